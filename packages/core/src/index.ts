@@ -80,7 +80,7 @@ export type {
 export { TreeReader } from './tree/tree-reader.ts'
 export { TreeWalk } from './tree/tree-walk.ts'
 export type { MemoryRoom, PreparerOptions, Requester, TooLongTransaction } from './txn/change-preparer.ts'
-export { create2PartsOf } from './txn/multi-layout.ts'
+export { create2PartsOf, estimateMultiParts } from './txn/multi-layout.ts'
 export { Preparer } from './txn/preparer.ts'
 export { WatchTable } from './watch/watch-table.ts'
 export { type EventPlace, WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watch/watcher.ts'

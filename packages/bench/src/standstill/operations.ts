@@ -31,6 +31,8 @@ const WORDS = 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst 
 const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask)/
 /** Nearly a megabyte, the most that a request may have. */
 const PATHS_PER_REQUEST = 25_000
+/** Just so few that the server goes through them in one step. */
+const GROUP_COUNT = 8000
 
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
@@ -43,6 +45,7 @@ export async function runOperations(stage: Stage): Promise<void> {
   await measure(`create ${ephemerals} ephemerals`, () => create(owner, member, ephemerals, CreateMode.ephemeral))
   await measure(`set ${watches} watches`, () => watcher.ask(Op.exists, read(missing, true), watches, ErrorCode.NO_NODE))
   await runReads(stage, owner)
+  await runFloods(stage, owner)
   await runListings(stage)
   await measure('set a quota', async () => {
     for (const name of ['', '/zookeeper_limits', '/zookeeper_stats'])
@@ -82,6 +85,41 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
       Array.from({ length: PATHS_PER_REQUEST }, (_, index) => member(index)),
     ),
   )
+  await owner.ask(Op.create, (out) =>
+    writeCreateRequest(out, { path: '/big', data: new Uint8Array(1_000_000), acl: OPEN_ACL, flags: CreateMode.persistent }),
+  )
+  await measure('multiRead of 60 MB', () => multi(Op.getData, Array<string>(60).fill('/big')))
+}
+
+/** Requests that are quick one by one, and come by the thousand without a pause. */
+async function runFloods({ measure }: Stage, client: BulkClient): Promise<void> {
+  await create(client, () => '/group')
+  await create(client, (index) => `/group/${index}`, GROUP_COUNT)
+  await measure(`500 times getAllChildrenNumber of ${GROUP_COUNT} nodes`, () =>
+    client.ask(Op.getAllChildrenNumber, (out) => out.writeString('/group'), 500),
+  )
+  await measure('500 times getData of 1 MB', () =>
+    client.ask(
+      Op.getData,
+      read(() => '/big', false),
+      500,
+    ),
+  )
+  const multi = (count: number): Promise<number> =>
+    client.ask(
+      Op.multi,
+      (out) =>
+        writeMultiRequest(
+          out,
+          Array.from({ length: count }, (_, index) => ({
+            op: Op.setData,
+            request: { path: `/group/${index % GROUP_COUNT}`, data: null, version: -1 },
+          })),
+        ),
+      count < PATHS_PER_REQUEST ? 500 : 1,
+    )
+  await measure('500 times a multi of 1000 changes', () => multi(1000))
+  await measure(`multi of ${PATHS_PER_REQUEST} changes`, () => multi(PATHS_PER_REQUEST))
 }
 
 async function runListings({ port, adminPort, measure }: Stage): Promise<void> {

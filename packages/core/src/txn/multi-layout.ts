@@ -1,6 +1,11 @@
 import { type ByteReader, DecodeError, isCreateMode, isTtlMode, Op } from '@tskeeper/protocol/server'
 import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
 
+/** Short multis are not walked over for an estimate. */
+const ESTIMATED_BYTES_MAX = 4096
+/** Of a delete with a short path. */
+const SHORT_PART_BYTES = 32
+
 /**
  * Walks over a multi's parts, from `input.position` to its end header, and returns how many there are; -1 if the multi as a
  * whole cannot be understood: a part of a kind that has no place in it, a null where there must be a value, flags that
@@ -16,14 +21,26 @@ export function countMultiParts(input: ByteReader): number {
   }
 }
 
+/** About how many parts a multi has; 0 for one that cannot be read. Leaves `input` where it was. */
+export function estimateMultiParts(input: ByteReader): number {
+  const length = input.remaining()
+  if (length <= ESTIMATED_BYTES_MAX) return Math.ceil(length / SHORT_PART_BYTES)
+  return Math.max(peek(input, countMultiParts) ?? 0, 0)
+}
+
 /**
  * Which of the multi's parts, beginning with 0, ask for a create2; null if none does, or if the multi cannot be read. The log does not
  * tell: there they are creates. Leaves `input` where it was.
  */
 export function create2PartsOf(input: ByteReader): readonly number[] | null {
+  return peek(input, findCreate2Parts)
+}
+
+/** Null if the bytes run out. */
+function peek<Result>(input: ByteReader, read: (input: ByteReader) => Result): Result | null {
   const begin = input.position
   try {
-    return findCreate2Parts(input)
+    return read(input)
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
     return null

@@ -124,7 +124,7 @@ export class ClientConnection implements ConnectionHandler, Watcher {
 
   /** Forgets the requests that wait to be handled. */
   dropInput(): void {
-    this.pause.remove(PauseReason.READS_BEFORE_WRITE)
+    this.pause.remove(PauseReason.WRITE_WAITS)
     this.input.drop()
   }
 

@@ -6,8 +6,8 @@ export const PauseReason = {
   CONNECTING: 1,
   /** The client does not read its replies. */
   REPLIES_UNREAD: 2,
-  /** The next request is a write, and many reads in front of it wait for an earlier write. */
-  READS_BEFORE_WRITE: 4,
+  /** The next request is a write, and many reads or parts of multis in front of it are unanswered. */
+  WRITE_WAITS: 4,
   /** The server handles no requests at all, because `requestThrottleLimit` is reached. */
   REQUEST_LIMIT: 8,
   /** The connection has requests in process, and `globalOutstandingLimit` is exceeded. */
@@ -16,7 +16,7 @@ export const PauseReason = {
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
 
 /** While one of these holds, whole requests may be waiting in the connection's input. */
-const HOLDS_REQUESTS = PauseReason.REPLIES_UNREAD | PauseReason.READS_BEFORE_WRITE | PauseReason.REQUEST_LIMIT
+const HOLDS_REQUESTS = PauseReason.REPLIES_UNREAD | PauseReason.WRITE_WAITS | PauseReason.REQUEST_LIMIT
 
 /**
  * The set of reasons why a connection is not read. Reasons come and go while requests are handled; the socket is paused or resumed once,

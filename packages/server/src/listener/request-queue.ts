@@ -7,6 +7,7 @@
 import type { Identity } from '@tskeeper/core'
 import type { RequestCursor } from './request-cursor.ts'
 
+/** The mark of a multi is lower by the number of its parts. */
 const MARK = -1
 /** Int length, double arrival. */
 const FRAME_PREFIX_BYTES = 12
@@ -25,6 +26,8 @@ export class RequestQueue {
   frameCount = 0
   /** Reads behind which there is a write: they must be answered before that is applied. */
   readsBeforeWrite = 0
+  /** Parts of the multis among the writes. */
+  partCount = 0
   /** Earlier identities of the client, and how many of the first reads came with them; nearly always empty. */
   private readonly earlierIdentities: { count: number; readonly identities: readonly Identity[] }[] = []
 
@@ -33,11 +36,12 @@ export class RequestQueue {
     return this.frameCount - this.readsBeforeWrite
   }
 
-  /** Adds a write. */
-  pushMark(): void {
+  /** Adds a write, or a multi of so many parts. */
+  pushMark(partCount = 0): void {
+    this.partCount += partCount
     this.readsBeforeWrite = this.frameCount
     this.reserve(4)
-    this.view.setInt32(this.tail, MARK)
+    this.view.setInt32(this.tail, MARK - partCount)
     this.tail += 4
     this.size++
   }
@@ -54,10 +58,11 @@ export class RequestQueue {
   }
 
   isFrameNext(): boolean {
-    return this.size > 0 && this.view.getInt32(this.head) !== MARK
+    return this.size > 0 && this.view.getInt32(this.head) > MARK
   }
 
   popMark(): void {
+    this.partCount -= MARK - this.view.getInt32(this.head)
     this.advance(4)
   }
 
@@ -99,6 +104,7 @@ export class RequestQueue {
     this.size = 0
     this.frameCount = 0
     this.readsBeforeWrite = 0
+    this.partCount = 0
   }
 
   private advance(length: number): void {

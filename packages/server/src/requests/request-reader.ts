@@ -3,7 +3,8 @@
 //   - the server opens the client's session,
 //   - too many requests of all clients are in process,
 //   - the client does not read: its replies fill the socket and one buffer,
-//   - or the next request is a write, and many reads in front of it wait for an earlier write.
+//   - the connection has had its share of this turn of the event loop,
+//   - or the next request is a write, and many reads or parts of multis in front of it are unanswered.
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp } from '@tskeeper/protocol/server'
@@ -11,9 +12,11 @@ import { type ClientConnection, ConnectionState } from '../listener/client-conne
 import { PauseReason } from '../listener/read-pause.ts'
 import type { ReplyFlusher } from '../listener/reply-flusher.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
+import type { RequestQueue } from '../listener/request-queue.ts'
 import { answerWord, type WordService } from '../listener/word-service.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
 import type { ServedReads } from '../runtime/network.ts'
+import type { FairShare } from './fair-share.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import type { RequestLimits } from './request-limits.ts'
 import type { RequestRouter } from './request-router.ts'
@@ -27,6 +30,8 @@ const OUTPUT_FLUSH_BYTES = 256 * 1024
  * the client does not read the replies. The limit bounds the memory for these replies.
  */
 const READS_BEFORE_WRITE_MAX = 16
+/** A write also waits behind so many parts of multis. All that is in process may be applied in one turn of the event loop. */
+const PARTS_BEFORE_WRITE_MAX = 4096
 /** Input that is kept for a client whose output is made in slices. */
 const HEARD_BYTES_MAX = 64 * 1024
 /** Requests in process from which on the server counts as busy. */
@@ -35,6 +40,7 @@ const BUSY_REQUESTS_MIN = 64
 export interface RequestReaderParts {
   readonly metrics: ServerMetrics
   readonly words: WordService
+  readonly share: FairShare
   readonly tracker: SessionTracker<ClientConnection>
   /** Sessions that only this server knows; null where there are none. */
   readonly local: LocalSessions | null
@@ -73,6 +79,7 @@ export class RequestReader {
   read(connection: ClientConnection, bytes: Uint8Array, view: DataView, length: number): void {
     if (!connection.isOpen) return
     this.begin(connection)
+    this.parts.share.begin(connection, this.times.nowMs, length)
     const { input } = connection
     let start = 0
     if (input.size > 0) start = this.completeFrame(connection, bytes, length)
@@ -103,6 +110,7 @@ export class RequestReader {
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
     if (mayHandle) {
+      this.parts.share.begin(connection, this.times.nowMs, 0)
       this.handleInput(connection)
       this.finish(connection)
     } else this.updatePause(connection)
@@ -188,9 +196,9 @@ export class RequestReader {
   /** Handles the frames in `bytes[start, end)`. Returns where the first frame begins that has to wait. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
     const { request, limits, router } = this
-    const { frameLengthMax } = this.parts
+    const { frameLengthMax, share } = this.parts
     const { pause, queue } = connection
-    pause.remove(PauseReason.READS_BEFORE_WRITE)
+    pause.remove(PauseReason.WRITE_WAITS)
     let at = start
     let count = 0
     while (end - at >= 4 && this.mayHandle(connection)) {
@@ -211,14 +219,16 @@ export class RequestReader {
         limits.throttle(connection)
         break
       }
-      if (queue.frameCount > READS_BEFORE_WRITE_MAX && isWriteFrame(view, frameStart, length)) {
-        pause.add(PauseReason.READS_BEFORE_WRITE)
+      if (holdsWrites(queue) && isWriteFrame(view, frameStart, length)) {
+        pause.add(PauseReason.WRITE_WAITS)
         break
       }
+      if (share.givesWay(connection)) break
       at = frameStart + length
       count++
       request.moveTo(bytes, view, frameStart, at)
       router.handle(connection, request)
+      share.handled(request.op, length)
     }
     this.countHandled(connection, count, at - start)
     return at
@@ -239,7 +249,10 @@ export class RequestReader {
 
   private mayHandle(connection: ClientConnection): boolean {
     if (connection.state === ConnectionState.CONNECTING || !connection.isOpen) return false
-    if (connection.hasGathered(OUTPUT_FLUSH_BYTES)) connection.flush()
+    if (connection.hasGathered(OUTPUT_FLUSH_BYTES)) {
+      connection.flush()
+      this.parts.share.flushed()
+    }
     // No more replies are made for a client that does not read them.
     return !connection.isBlocked
   }
@@ -275,9 +288,8 @@ export class RequestReader {
     const { queue, pause } = connection
     assert(!queue.isFrameNext(), 'what a client asked before a write is answered before it')
     queue.popMark()
-    if (queue.size === 0) return
-    this.answerDeferred(connection)
-    if (pause.has(PauseReason.READS_BEFORE_WRITE) && queue.frameCount <= READS_BEFORE_WRITE_MAX) this.continue(connection)
+    if (queue.isFrameNext()) this.answerDeferred(connection)
+    if (pause.has(PauseReason.WRITE_WAITS) && !holdsWrites(queue)) this.continue(connection)
   }
 
   /**
@@ -286,10 +298,15 @@ export class RequestReader {
    */
   private answerDeferred(connection: ClientConnection): void {
     const { queue } = connection
+    const { deferredRead } = this
+    const { share } = this.parts
+    share.begin(connection, this.times.nowMs, 0)
     while (connection.isOpen && queue.isFrameNext()) {
-      if (!this.mayHandle(connection) && queue.readsBeforeWrite === 0) return
-      queue.takeFrame(this.deferredRead)
-      this.router.answerDeferred(connection, this.deferredRead)
+      const mayHandle = this.mayHandle(connection)
+      if (queue.readsBeforeWrite === 0 && (!mayHandle || share.givesWay(connection))) return
+      queue.takeFrame(deferredRead)
+      this.router.answerDeferred(connection, deferredRead)
+      share.handled(deferredRead.op, deferredRead.frameLength)
       queue.dropFrame()
     }
   }
@@ -324,6 +341,10 @@ export class RequestReader {
     times.begin(connection.waitingSinceMs)
     if (!stale.dropStale(connection, times.waitedMs)) this.continue(connection, PauseReason.REQUEST_LIMIT)
   }
+}
+
+function holdsWrites({ frameCount, partCount }: RequestQueue): boolean {
+  return frameCount > READS_BEFORE_WRITE_MAX || partCount >= PARTS_BEFORE_WRITE_MAX
 }
 
 /** Is the request at `start` one that is written into the log? */

@@ -1,7 +1,7 @@
 // Dispatches the requests of clients by operation. The server answers a read at once, unless the same connection has an unfinished write:
 // then the read waits, because a client must see its own writes. Writes go to the `WritePath` of the server's role.
 
-import type { Session } from '@tskeeper/core'
+import { estimateMultiParts, type Session } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { DecodeError, ErrorCode, isClientOp, isWriteOp, Op } from '@tskeeper/protocol/server'
 import type { AuditTrail } from '../audit/audit-trail.ts'
@@ -190,7 +190,7 @@ export class RequestRouter {
 
   private submit(connection: ClientConnection, sessionId: bigint, request: RequestCursor): void {
     const { audit, writes } = this.parts
-    connection.queue.pushMark()
+    connection.queue.pushMark(request.op === Op.multi ? estimateMultiParts(request.record) : 0)
     request.sessionId = sessionId
     request.identities = connection.identities
     request.timeMs = this.times.wallClockMs()

@@ -13,6 +13,7 @@ import type { WordService } from '../listener/word-service.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
+import { FairShare } from '../requests/fair-share.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { LongReplies } from '../requests/long-replies.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
@@ -105,6 +106,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     })
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic } = metrics.requests
+    const turns = new Turns(timers)
     this.clients = new ClientService({
       clock,
       timers: runtime.timers,
@@ -122,7 +124,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         skipAcl,
         maxGetChildrenResponseCacheSize,
         readTraffic,
-        new LongReplies(new Turns(timers)),
+        new LongReplies(turns),
         config.juteMaxBuffer,
       ),
       writes: this.writes,
@@ -131,6 +133,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       local: parts.local,
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
       words: parts.words,
+      share: new FairShare(clock, turns),
       lastZxid: () => database.lastZxid,
       removeWatcher: (connection) => {
         database.watches.removeWatcher(connection)

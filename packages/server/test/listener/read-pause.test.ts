@@ -26,9 +26,9 @@ test('a socket is paused by the first reason and resumed when the last one is go
 test('a reason that comes and goes before it is applied does not reach the socket', () => {
   const { calls, socket } = recordingSocket()
   const pause = new ReadPause()
-  pause.set(PauseReason.READS_BEFORE_WRITE, true)
-  expect([pause.has(PauseReason.READS_BEFORE_WRITE), pause.holdsRequests]).toEqual([true, true])
-  pause.set(PauseReason.READS_BEFORE_WRITE, false)
+  pause.set(PauseReason.WRITE_WAITS, true)
+  expect([pause.has(PauseReason.WRITE_WAITS), pause.holdsRequests]).toEqual([true, true])
+  pause.set(PauseReason.WRITE_WAITS, false)
   pause.apply(socket)
   expect(calls).toEqual([])
 })
