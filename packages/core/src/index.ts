@@ -68,6 +68,7 @@ export { MissedEvents, type ResumedWatches } from './tree/missed-events.ts'
 export { NewNode } from './tree/new-node.ts'
 export type { Crc32 } from './tree/node-digest.ts'
 export * as NodeField from './tree/node-fields.ts'
+export type { PathReader } from './tree/path-readers.ts'
 export type { QuotaExcess } from './tree/quota-table.ts'
 export { RecentChanges } from './tree/recent-changes.ts'
 export type {

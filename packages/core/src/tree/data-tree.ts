@@ -40,6 +40,7 @@ import {
 import { linkChild, nextInPreorder, replaceChild, unlinkChild } from './node-links.ts'
 import { NodeTable } from './node-table.ts'
 import { LargeOwners } from './owned-totals.ts'
+import { PathReaders } from './path-readers.ts'
 import { QuotaTable } from './quota-table.ts'
 import { isBelowReserved } from './reserved-paths.ts'
 import { TreeDigest } from './tree-digest.ts'
@@ -94,6 +95,7 @@ export class DataTree {
   /** Nodes whose parent is ephemeral, which there are only while a log is replayed over a snapshot. */
   belowEphemeralCount = 0
   private readonly cursors: Set<TreeCursor> = new Set()
+  readonly readers: PathReaders = new PathReaders(this)
   readonly largeOwners: LargeOwners
   readonly gone: GoneNodes
 
@@ -376,6 +378,7 @@ export class DataTree {
 
   /** Data that the server keeps up itself, the usage of quotas: no transaction, no version, no watch. */
   overwriteData(place: number, data: Uint8Array): void {
+    if (this.readers.count > 0) this.readers.beforeChangeOf(place)
     this.refreshDigest(this.replaceData(place, byteAreaOf(data), 0, data.length))
   }
 

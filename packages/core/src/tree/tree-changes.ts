@@ -56,6 +56,10 @@ export class TreeChanges {
       return ErrorCode.NO_NODE
     }
     const { hash, parentLength } = tree
+    if (tree.readers.count > 0) {
+      tree.readers.beforeChangeAt(source.view, node.pathStart, node.pathLength)
+      tree.readers.beforeChangeOf(parent)
+    }
     const existing = tree.findHashed(hash, source.view, node.pathStart, node.pathLength)
     if (existing !== 0) {
       this.replaceAcl(existing, node.aclId)
@@ -111,6 +115,10 @@ export class TreeChanges {
     }
     const parent = nodes.getInt(node, PARENT)
     const parentLength = nodes.pathLength(parent)
+    if (tree.readers.count > 0) {
+      tree.readers.beforeChangeOf(node)
+      tree.readers.beforeChangeOf(parent)
+    }
     if (nodes.getInt(node, CHILD_COUNT) !== 0) this.removeDescendants(node)
     const aclId = nodes.getInt(node, ACL_ID)
     const parentAclId = nodes.getInt(parent, ACL_ID)
@@ -146,6 +154,7 @@ export class TreeChanges {
   deleteOwned(owner: bigint, zxid: number): void {
     this.recent.sessionEnds(owner, zxid)
     const { tree } = this
+    if (tree.readers.count > 0) tree.readers.beforeSessionEnd(owner)
     if (tree.belowEphemeralCount === 0) {
       if (!this.largeEnds.tryEnd(owner, zxid)) this.ownedDeletion.run(owner, zxid)
       return
@@ -173,6 +182,7 @@ export class TreeChanges {
     const found = tree.findHinted() || tree.find(source.view, pathStart, pathLength)
     this.changed = 0
     if (found === 0) return ErrorCode.NO_NODE
+    if (tree.readers.count > 0) tree.readers.beforeChangeOf(found)
     const { nodes } = tree
     const growth = (dataLength < 0 ? 0 : dataLength) - nodes.getInt(found, DATA_LENGTH)
     const node = tree.replaceData(found, source, dataStart, dataLength)
@@ -198,6 +208,7 @@ export class TreeChanges {
       tree.acls.release(aclId)
       return ErrorCode.NO_NODE
     }
+    if (tree.readers.count > 0) tree.readers.beforeChangeOf(found)
     const node = tree.expand(found)
     this.changed = node
     this.replaceAcl(node, aclId)

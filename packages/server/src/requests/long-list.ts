@@ -1,8 +1,9 @@
 import { type DataTree, FrozenWalk, type NodeRange } from '@tskeeper/core'
 import { ByteWriter } from '@tskeeper/protocol/server'
+import type { LongPart } from './long-replies.ts'
 
 /** A slice ends when it has made so many bytes. */
-const PIECE_BYTES = 240 * 1024
+export const PIECE_BYTES: number = 240 * 1024
 /** An entry takes as long as looking at so many nodes. */
 const NODES_PER_ENTRY = 2
 
@@ -10,8 +11,7 @@ const NODES_PER_ENTRY = 2
  * A part of a reply that is made in slices: the number of some nodes, and what there is to say of each. It shows the tree as it was when the
  * list began. Several replies may share one.
  */
-export class LongList {
-  /** The encoded list, once it `isComplete`. */
+export class LongList implements LongPart {
   readonly pieces: Uint8Array[] = []
   byteCount = 0
   count = 0
@@ -33,7 +33,6 @@ export class LongList {
     })
   }
 
-  /** Makes the next slice. */
   step(): void {
     const { pieces } = this
     const pieceCount = pieces.length
@@ -47,7 +46,6 @@ export class LongList {
     }
   }
 
-  /** A reply waits for the list, until it calls `leave`. */
   use(): void {
     this.userCount++
   }

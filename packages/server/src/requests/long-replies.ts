@@ -5,13 +5,30 @@ import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import type { Turns } from '../lib/turns.ts'
 import type { ClientConnection } from '../listener/client-connection.ts'
 import { REPLY_HEADER_SIZE } from '../listener/reply-frame.ts'
-import type { LongList } from './long-list.ts'
 
-/** A list that belongs at this position of the connection's buffer. */
-interface Gap {
-  readonly at: number
-  readonly list: LongList
+/** A part of a reply that is made in slices. */
+export interface LongPart {
+  /** Its bytes, once it `isComplete`. */
+  readonly pieces: readonly Uint8Array[]
+  /** As far as it has come. */
+  readonly byteCount: number
+  readonly isComplete: boolean
+  /** Makes the next slice. */
+  step(): void
+  /** A reply waits for the part, until it calls `leave`. */
+  use(): void
+  leave(): void
+}
+
+export interface LateList {
+  readonly list: LongPart
+  /** Called when its reply is about to be sent. */
   readonly onComplete: (() => void) | null
+}
+
+/** A part that belongs at this position of the connection's buffer. */
+interface Gap extends LateList {
+  readonly at: number
 }
 
 /** What the length of a frame can say. */
@@ -31,16 +48,10 @@ export class LongReplies {
   }
 
   /** The list belongs into the reply in hand, at the present end of `out`. */
-  leaveGap(out: ByteWriter, list: LongList, onComplete: (() => void) | null = null): void {
+  leaveGap(out: ByteWriter, list: LongPart, onComplete: (() => void) | null = null): void {
     list.use()
     this.gaps.push({ at: out.position, list, onComplete })
     this.isDue = true
-  }
-
-  /** The reply in hand has failed. */
-  dropGaps(): void {
-    for (const { list } of this.gaps.splice(0)) list.leave()
-    this.isDue = false
   }
 
   /** The reply in hand follows the events of this work, which returns true after its last slice. No later request may be in process. */

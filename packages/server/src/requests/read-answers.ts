@@ -35,8 +35,10 @@ import {
 import type { ClientConnection } from '../listener/client-connection.ts'
 import type { NamespaceTraffic } from '../metrics/namespace-traffic.ts'
 import { ChildrenCache } from './children-cache.ts'
-import { LongList } from './long-list.ts'
-import type { LongReplies } from './long-replies.ts'
+import { LongList, PIECE_BYTES } from './long-list.ts'
+import { type AnswerPart, LongMultiRead } from './long-multi-read.ts'
+import type { LateList, LongReplies } from './long-replies.ts'
+import { isMultiReadGood, MultiReadPart, partsPerSlice, writeMultiHeader } from './multi-read-part.ts'
 import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
 
 /** No operation of the protocol: stands for a request that is refused because it had waited for too long. */
@@ -52,6 +54,7 @@ export class ReadAnswers {
   private readonly isAclSkipped: boolean
   private readonly childrenCache: ChildrenCache
   private readonly traffic: NamespaceTraffic
+  private readonly part = new MultiReadPart()
 
   constructor(
     database: Database,
@@ -162,24 +165,33 @@ export class ReadAnswers {
     if (node === 0) return ErrorCode.NO_NODE
     if (!this.mayRead(node, connection.identities)) return ErrorCode.NO_AUTH
     if (isWatched) watches.addChild(connection, input, start, length, WATCH_STANDARD)
-    this.writeChildren(node, input, length + (hasStat ? STAT_BYTES : 0), out)
+    const late = this.writeChildren(node, input.view, start, length, hasStat ? STAT_BYTES : 0, out)
+    if (late !== null) this.long.leaveGap(out, late.list, late.onComplete)
     if (hasStat) tree.nodes.writeStat(node, out)
     return ErrorCode.OK
   }
 
-  /** The node's path is the last slice of `input`. The names count as traffic, and so do `otherBytes`. */
-  private writeChildren(node: number, input: ByteReader, otherBytes: number, out: ByteWriter): void {
+  /** Appends the names, or returns them as a list that takes long. Path and names count as traffic, and so do `otherBytes`. */
+  private writeChildren(
+    node: number,
+    path: DataView,
+    start: number,
+    length: number,
+    otherBytes: number,
+    out: ByteWriter,
+  ): LateList | null {
     const begin = out.position
     const list = this.childrenCache.write(node, out)
-    if (list === null) this.traffic.record(input.view, input.sliceStart, input.sliceLength, otherBytes + nameBytesOf(out, begin))
-    else this.writeChildrenLater(node, list, otherBytes, out)
+    if (list !== null) return this.childrenLater(node, list, length + otherBytes)
+    this.traffic.record(path, start, length, length + otherBytes + nameBytesOf(out, begin))
+    return null
   }
 
-  private writeChildrenLater(node: number, list: LongList, otherBytes: number, out: ByteWriter): void {
+  private childrenLater(node: number, list: LongList, otherBytes: number): LateList {
     const { bytes, view } = byteAreaOf(utf8Bytes(this.database.tree.path(node)))
-    this.long.leaveGap(out, list, () =>
-      this.traffic.record(view, 0, bytes.length, otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count)),
-    )
+    const onComplete = (): void =>
+      this.traffic.record(view, 0, bytes.length, otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count))
+    return { list, onComplete }
   }
 
   private getAcl(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
@@ -239,47 +251,49 @@ export class ReadAnswers {
 
   // --- multiRead -------------------------------------------------------------------------------
 
-  // Request: parts of MultiHeader (int type, boolean done, int err) and record; reply: likewise.
-  private multiRead(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
-    if (!isMultiReadGood(input)) return ErrorCode.MARSHALLING_ERROR
-    const endMax = out.position + this.multiReadBytesMax
-    for (;;) {
-      const op = input.readInt()
-      const isDone = input.readBoolean()
-      input.readInt()
-      if (isDone) break
-      this.readPart(op, connection, input, out)
-      if (out.position > endMax) {
-        this.long.dropGaps()
-        return ErrorCode.MARSHALLING_ERROR
+  private multiRead({ identities }: ClientConnection, input: ByteReader, out: ByteWriter): number {
+    const { part, long } = this
+    if (!isMultiReadGood(input, part)) return ErrorCode.MARSHALLING_ERROR
+    const endMax = out.position + PIECE_BYTES
+    let left = partsPerSlice(this.database.tree)
+    for (let at = input.position; part.read(input); at = input.position) {
+      if (left-- === 0 || out.position > endMax) {
+        input.position = at
+        long.leaveGap(out, this.readRestLater(input, identities))
+        break
       }
+      const late = this.readPart(part, identities, out)
+      if (late !== null) long.leaveGap(out, late.list, late.onComplete)
     }
-    if (this.long.isDue) this.long.bytesMax = this.multiReadBytesMax
+    if (long.isDue) long.bytesMax = this.multiReadBytesMax
     writeMultiHeader(out, Op.error, true, -1)
     return ErrorCode.OK
   }
 
-  private readPart(op: number, connection: ClientConnection, input: ByteReader, out: ByteWriter): void {
-    const length = input.readSlice()
-    const start = input.sliceStart
-    input.readBoolean()
+  private readRestLater(input: ByteReader, identities: readonly Identity[]): LongMultiRead {
+    const answer: AnswerPart = (part, out) => this.readPart(part, identities, out)
+    return new LongMultiRead(this.database.tree, input, answer, this.multiReadBytesMax)
+  }
+
+  private readPart(part: MultiReadPart, identities: readonly Identity[], out: ByteWriter): LateList | null {
+    const { op, view, pathStart: start, pathLength: length } = part
     const { tree } = this.database
-    const node = tree.find(input.view, start, length)
+    const node = tree.find(view, start, length)
     let code: number = ErrorCode.OK
     if (node === 0) code = ErrorCode.NO_NODE
-    else if (!this.mayRead(node, connection.identities)) code = ErrorCode.NO_AUTH
+    else if (!this.mayRead(node, identities)) code = ErrorCode.NO_AUTH
     if (code !== ErrorCode.OK) {
       writeMultiHeader(out, Op.error, false, code)
       out.writeInt(code)
-      return
+      return null
     }
     writeMultiHeader(out, op, false, 0)
+    if (op === Op.getChildren) return this.writeChildren(node, view, start, length, 0, out)
     const begin = out.position
-    if (op === Op.getData) {
-      tree.nodes.writeData(node, out)
-      tree.nodes.writeStat(node, out)
-      this.traffic.record(input.view, start, length, length + out.position - begin - LENGTH_BYTES)
-    } else this.writeChildren(node, input, length, out)
+    tree.nodes.writeData(node, out)
+    tree.nodes.writeStat(node, out)
+    this.traffic.record(view, start, length, length + out.position - begin - LENGTH_BYTES)
+    return null
   }
 
   // --- watches ---------------------------------------------------------------------------------
@@ -379,26 +393,4 @@ function echoPath(input: ByteReader, out: ByteWriter): number {
   out.writeInt(length)
   if (length > 0) out.writeBytes(input.bytes.subarray(input.sliceStart, input.sliceStart + length))
   return ErrorCode.OK
-}
-
-/** Walks over a whole multiRead: only reads of data and of children, none of a null path. */
-function isMultiReadGood(input: ByteReader): boolean {
-  const begin = input.position
-  for (;;) {
-    const op = input.readInt()
-    const isDone = input.readBoolean()
-    input.readInt()
-    if (isDone) break
-    if (op !== Op.getData && op !== Op.getChildren) return false
-    if (input.readSlice() < 0) return false
-    input.readBoolean()
-  }
-  input.position = begin
-  return true
-}
-
-function writeMultiHeader(out: ByteWriter, type: number, isDone: boolean, code: number): void {
-  out.writeInt(type)
-  out.writeBoolean(isDone)
-  out.writeInt(code)
 }

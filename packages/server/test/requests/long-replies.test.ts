@@ -126,6 +126,7 @@ test('a multiRead that asks for ten gigabytes is refused, and its connection goe
   server.settle()
   client.takeBytes()
   client.send(multiRead(Op.getData, '/big', 10_000), existsRequest(2, '/big'))
+  server.settle()
   expect(client.takeReplies().map(({ err }) => err)).toEqual([ErrorCode.MARSHALLING_ERROR, ErrorCode.OK])
 })
 

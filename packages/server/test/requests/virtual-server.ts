@@ -207,6 +207,12 @@ export class VirtualServer {
     } while (this.time.runSoon())
   }
 
+  /** One turn of the event loop. */
+  turn(): void {
+    this.disk.completeSyncs()
+    this.time.runSoon()
+  }
+
   advance(durationMs: number): void {
     this.time.advance(durationMs)
     this.settle()

@@ -1,0 +1,50 @@
+// The layout of a multiRead. Request and reply are parts of a MultiHeader (int type, boolean done, int err) and a record each.
+
+import type { DataTree } from '@tskeeper/core'
+import { type ByteReader, type ByteWriter, Op } from '@tskeeper/protocol/server'
+
+/** A part takes as long as looking at so many nodes. */
+const NODES_PER_PART = 8
+const NO_BYTES = new DataView(new ArrayBuffer(0))
+
+/** The part of a request that was read last, in place. */
+export class MultiReadPart {
+  /** A header, an empty path, and whether to watch it. */
+  static readonly BYTES_MIN = 14
+  op = 0
+  view: DataView = NO_BYTES
+  pathStart = 0
+  /** -1 for null. */
+  pathLength = 0
+
+  /** Reads the next part; false at the end of the request. */
+  read(input: ByteReader): boolean {
+    this.op = input.readInt()
+    const isDone = input.readBoolean()
+    input.readInt()
+    if (isDone) return false
+    this.view = input.view
+    this.pathLength = input.readSlice()
+    this.pathStart = input.sliceStart
+    input.readBoolean()
+    return true
+  }
+}
+
+/** Walks over a whole multiRead: only reads of data and of children, none of a null path. */
+export function isMultiReadGood(input: ByteReader, part: MultiReadPart): boolean {
+  const begin = input.position
+  while (part.read(input)) if ((part.op !== Op.getData && part.op !== Op.getChildren) || part.pathLength < 0) return false
+  input.position = begin
+  return true
+}
+
+export function partsPerSlice(tree: DataTree): number {
+  return Math.ceil(tree.sliceNodes() / NODES_PER_PART)
+}
+
+export function writeMultiHeader(out: ByteWriter, type: number, isDone: boolean, code: number): void {
+  out.writeInt(type)
+  out.writeBoolean(isDone)
+  out.writeInt(code)
+}

@@ -1,0 +1,134 @@
+// A multiRead is answered twice: once in one go, and once in slices between which the tree changes at random. Both replies must be the same.
+
+import { DataTree, SeededRandom } from '@tskeeper/core'
+import {
+  ByteReader,
+  ByteWriter,
+  CreateMode,
+  OPEN_ACL,
+  Op,
+  readMultiResponse,
+  writeCreateRequest,
+  writeMultiRequest,
+} from '@tskeeper/protocol/server'
+import { afterEach, expect, test, vi } from 'vitest'
+import { LongMultiRead } from '../../src/requests/long-multi-read.ts'
+import { bareRequest, createRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
+
+const QUOTA = '/zookeeper/quota/a'
+const PARENTS = ['/a', '/b', '/a/c']
+const LEAVES = ['', ...PARENTS].flatMap((parent) => Array.from({ length: 6 }, (_, index) => `${parent}/n${index}`))
+const PATHS = ['', '/', `${QUOTA}/zookeeper_stats`, ...PARENTS, ...PARENTS, ...LEAVES]
+
+afterEach(() => vi.restoreAllMocks())
+
+function request(op: number, write: (out: ByteWriter) => void): Uint8Array {
+  const out = new ByteWriter()
+  out.writeBytes(bareRequest(1, op))
+  write(out)
+  return out.toBytes()
+}
+
+class Writer {
+  client: VirtualClient
+  private readonly server: VirtualServer
+  private readonly random: SeededRandom
+
+  constructor(server: VirtualServer, random: SeededRandom) {
+    this.server = server
+    this.random = random
+    this.client = server.connect()
+  }
+
+  pick<T>(choices: readonly T[]): T {
+    return choices[this.random.below(choices.length)] as T
+  }
+
+  change(): void {
+    const { random } = this
+    const choice = random.below(40)
+    const path = this.pick(random.below(4) === 0 ? PARENTS : LEAVES)
+    const data = new Uint8Array(random.below(9)).fill(choice)
+    const flags = LEAVES.includes(path) && choice % 2 === 0 ? CreateMode.ephemeral : CreateMode.persistent
+    const versioned = (op: number, write: (out: ByteWriter) => void): Uint8Array =>
+      request(op, (out) => {
+        out.writeString(path)
+        write(out)
+        out.writeInt(-1)
+      })
+    if (choice < 22) this.client.send(request(Op.create, (out) => writeCreateRequest(out, { path, data, acl: OPEN_ACL, flags })))
+    else if (choice < 28) this.client.send(versioned(Op.delete, () => {}))
+    else if (choice < 35) this.client.send(versioned(Op.setData, (out) => out.writeBuffer(data)))
+    else if (choice < 39) this.client.send(versioned(Op.setACL, (out) => writeAcl(out, choice % 2 === 0 ? 31 : 30)))
+    else {
+      this.client.send(bareRequest(1, Op.closeSession))
+      this.client = this.server.open()
+      this.client.connect(10_000)
+    }
+  }
+}
+
+function writeAcl(out: ByteWriter, perms: number): void {
+  out.writeInt(1)
+  out.writeInt(perms)
+  out.writeString('world')
+  out.writeString('anyone')
+}
+
+/** Header and results. The order of children means nothing. */
+function decoded(reply: Uint8Array): unknown[] {
+  const input = new ByteReader(reply)
+  const header = [input.readInt(), input.readInt(), input.readNumber(), input.readInt()]
+  const results = readMultiResponse(input).map((result) =>
+    result.op === Op.getChildren ? result.response.children?.toSorted() : result,
+  )
+  return [header, ...results]
+}
+
+test('a multiRead in slices shows the tree as it was when the request came', async () => {
+  const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
+  const allEarly = vi.spyOn(LongMultiRead.prototype, 'beforeAnyChange')
+  const sliceNodes = vi.spyOn(DataTree.prototype, 'sliceNodes')
+  const server = await VirtualServer.start({})
+  const reader = server.connect()
+  const random = new SeededRandom(1)
+  const writer = new Writer(server, random)
+  writer.client.send(...['', '/zookeeper_limits', '/zookeeper_stats'].map((name) => createRequest(1, QUOTA + name)))
+  for (let round = 0; round < 150; round++) {
+    const parts = Array.from({ length: 40 }, () => ({
+      op: writer.pick([Op.getData, Op.getChildren]),
+      request: { path: writer.pick(PATHS), watch: false },
+    }))
+    const multiRead = request(Op.multiRead, (out) => writeMultiRequest(out, parts))
+    server.settle()
+    sliceNodes.mockReturnValue(8192)
+    reader.send(multiRead)
+    const whole = reader.takeBytes()
+    sliceNodes.mockReturnValue(3)
+    reader.send(multiRead)
+    expect(reader.takeBytes()).toHaveLength(0)
+    for (let turn = 0; turn < 20; turn++) {
+      writer.change()
+      server.turn()
+    }
+    server.settle()
+    expect(decoded(reader.takeBytes()), `round ${round}`).toEqual(decoded(whole))
+  }
+  expect(Math.min(early.mock.calls.length / 100, allEarly.mock.calls.length)).toBeGreaterThan(5)
+  await server.stop()
+})
+
+test('a multiRead whose client has gone costs later writes nothing', async () => {
+  vi.spyOn(DataTree.prototype, 'sliceNodes').mockReturnValue(8)
+  const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
+  const server = await VirtualServer.start({})
+  const [reader, writer] = [server.connect(), server.connect()]
+  const parts = LEAVES.map((path) => ({ op: Op.getData, request: { path, watch: false } }))
+  reader.send(request(Op.multiRead, (out) => writeMultiRequest(out, parts)))
+  reader.cut()
+  server.settle()
+  writer.send(createRequest(1, '/a'))
+  server.settle()
+  expect([writer.takeReplies().length, early.mock.calls.length]).toEqual([1, 0])
+  await server.stop()
+})
