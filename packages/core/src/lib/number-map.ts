@@ -2,7 +2,7 @@ const PAGE_SHIFT = 13
 const PAGE_SIZE = 1 << PAGE_SHIFT
 
 /**
- * A map by the numbers of nodes or of watched paths, which grows and shrinks in short steps. A `Map` moves all its entries when it does,
+ * A map by the numbers of nodes, which grows and shrinks in short steps. A `Map` moves all its entries when it does,
  * and a million take tens of milliseconds. The first entries keep the order in which they came.
  */
 export class NumberMap<Value> {

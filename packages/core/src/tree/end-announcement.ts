@@ -63,7 +63,7 @@ export class EndAnnouncement {
       const { value: watcher, done } = this.unseen.next()
       if (done === true) break
       this.cost++
-      if (this.watches.countPathsOf(watcher) <= costMax && this.tellWatcher(watcher)) this.release(watcher)
+      if (this.tellWatcher(watcher, costMax)) this.release(watcher)
     }
     this.tellNodes(costMax)
     for (const watcher of this.waiting.keys()) {
@@ -87,13 +87,13 @@ export class EndAnnouncement {
   }
 
   /** Gives the nodes that it watches their turn. False if it may hear of others, too. */
-  private tellWatcher(watcher: Watcher): boolean {
-    for (const { area, start, length, data } of this.watches.entriesOf(watcher)) {
+  private tellWatcher(watcher: Watcher, countMax: number): boolean {
+    return this.watches.visitAll(watcher, countMax, (path, start, length, modes) => {
       this.cost++
-      if (this.watchedParents.size > 0 && (data.get(watcher) & (WATCH_PERSISTENT | WATCH_RECURSIVE)) !== 0) return false
-      this.tellAt(area, start, length)
-    }
-    return true
+      if (this.watchedParents.size > 0 && (modes & (WATCH_PERSISTENT | WATCH_RECURSIVE)) !== 0) return false
+      this.tellAt(path, start, length)
+      return true
+    })
   }
 
   private release(watcher: Watcher): void {

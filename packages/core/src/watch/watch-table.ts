@@ -1,19 +1,18 @@
-// Who wants to be told of what. Two tables, data and child, share one entry for each watched path;
-// an entry holds, for each watcher (a client's connection), the modes in which it watches. Entries are found
-// by the hash of the path's bytes: applying a transaction makes no string, and costs one
-// comparison while nobody watches anything.
+// Who wants to be told of what. There are two tables, data and child, and in each a watcher (a client's connection) watches a path in some
+// modes. Paths are found by the hash of their bytes: applying a transaction makes no string, and costs one comparison while nobody watches
+// anything.
 //
 // An event reaches a watcher at most once, however many of its watches match. Its frame is encoded
 // once and handed to all.
 
 import { EventType } from '@tskeeper/protocol/server'
 import { OPEN_ACL_ID } from '../acl/acl-table.ts'
-import { type ByteArea } from '../lib/byte-area.ts'
-import { NumberMap } from '../lib/number-map.ts'
+import type { ByteArea } from '../lib/byte-area.ts'
 import { EventFrame } from './event-frame.ts'
-import { PathWatchers } from './path-watchers.ts'
-import { pathText, type WatchedPath, WatchedPaths } from './watched-paths.ts'
+import { WatchListing } from './watch-listing.ts'
+import type { WatchedPaths } from './watched-paths.ts'
 import { type EventPlace, WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watcher.ts'
+import { CHILD_SHIFT, DATA_MODES, type Holder, Watches, WatchList } from './watches.ts'
 
 /** Events of earlier transactions that have not fired yet. They must do so before the watches that they concern change. */
 export interface DueEvents {
@@ -24,39 +23,26 @@ export interface DueEvents {
 
 type EventPlaces = ReadonlyMap<Watcher, EventPlace>
 
-/** What one watcher watches. */
-class Watched {
-  readonly paths: NumberMap<WatchedPath> = new NumberMap()
-  /** Registrations in the data table, and in the child table. */
-  dataCount = 0
-  childCount = 0
-}
+/** Gets a path that is watched, and all modes of both tables. False ends the visits. */
+type WatchVisit = (path: ByteArea, start: number, length: number, modes: number) => boolean
 
-/** A watcher that is gone, and the paths that still have to forget it. */
+/** A watcher that is gone, and the first of its slots that may still have a watch. */
 interface Leaving {
-  readonly watcher: Watcher
-  readonly paths: IterableIterator<WatchedPath>
+  readonly holder: Holder
+  slot: number
 }
 
 /** What a watcher with no more paths than this has watched is forgotten at once when it goes. */
 const FORGOTTEN_AT_ONCE_MAX = 1000
 
 export class WatchTable {
+  readonly listing: WatchListing
+  private readonly watches: Watches
   private readonly paths: WatchedPaths
-  /** A watcher without watches keeps its set: it will watch again, or be gone soon. */
-  private readonly byWatcher: Map<Watcher, Watched> = new Map()
   /** Watchers that had very much: `forgetSome` has them forgotten. */
   private readonly leaving: Leaving[] = []
   private readonly frame = new EventFrame()
   private serial = 0
-  /** Registrations in the data table, one for each path and watcher; likewise in the child table. */
-  dataCount = 0
-  childCount = 0
-  /** Paths with registrations in the data table, and watchers with such. */
-  dataPathCount = 0
-  dataWatcherCount = 0
-  /** Registrations with the recursive mode: while there are none, ancestors are not looked at. */
-  private recursiveCount = 0
   /** Told the type of each event that somebody got, and how many watchers got it: for whoever counts. */
   onFired: ((type: number, watcherCount: number) => void) | null = null
   /** Watchers that got the event in hand. */
@@ -67,73 +53,89 @@ export class WatchTable {
 
   /** `seed` is the tree's path hash seed. */
   constructor(seed: number) {
-    this.paths = new WatchedPaths(seed)
+    this.watches = new Watches(seed)
+    this.paths = this.watches.paths
+    this.listing = new WatchListing(this.watches)
   }
 
   isEmpty(): boolean {
     return this.paths.size === 0
   }
 
+  /** Registrations in the data table, one for each path and watcher. */
+  get dataCount(): number {
+    return this.watches.dataCount
+  }
+
+  get childCount(): number {
+    return this.watches.childCount
+  }
+
+  /** Paths with registrations in the data table. */
+  get dataPathCount(): number {
+    return this.watches.dataPathCount
+  }
+
+  get dataWatcherCount(): number {
+    return this.watches.dataWatcherCount
+  }
+
   // --- registering -----------------------------------------------------------------------------
 
   addData(watcher: Watcher, path: ByteArea, start: number, length: number, mode: number): void {
-    const watched = this.watchedBy(watcher)
-    const entry = this.entryFor(watcher, watched, path, start, length)
-    const modes = entry.data.get(watcher)
-    if (modes === 0) {
-      if (entry.data.size === 0) this.dataPathCount++
-      if (watched.dataCount === 0) this.dataWatcherCount++
-      watched.dataCount++
-      this.dataCount++
-    }
-    if ((mode & ~modes & WATCH_RECURSIVE) !== 0) {
-      entry.recursive ??= new Set()
-      entry.recursive.add(watcher)
-      this.recursiveCount++
-    }
-    entry.data.set(watcher, modes | mode)
+    this.add(watcher, path, start, length, mode)
   }
 
   addChild(watcher: Watcher, path: ByteArea, start: number, length: number, mode: number): void {
-    const watched = this.watchedBy(watcher)
-    const entry = this.entryFor(watcher, watched, path, start, length)
-    const modes = entry.child.get(watcher)
-    if (modes === 0) {
-      watched.childCount++
-      this.childCount++
-    }
-    entry.child.set(watcher, modes | mode)
+    this.add(watcher, path, start, length, mode << CHILD_SHIFT)
+  }
+
+  private add(watcher: Watcher, path: ByteArea, start: number, length: number, modes: number): void {
+    this.due?.fireAt(path, start, length)
+    const { watches } = this
+    const holder = watches.holderFor(watcher)
+    const entry = this.paths.findOrAdd(path, start, length)
+    const watch = watches.find(entry, holder) || watches.add(entry, holder)
+    watches.setModes(watch, watches.modesOf(watch) | modes)
   }
 
   /** addWatch: a persistent watch stands in both tables, a recursive one in the data table. */
   addPersistent(watcher: Watcher, path: ByteArea, start: number, length: number, isRecursive: boolean): void {
     this.due?.fireFor(watcher)
-    this.addData(watcher, path, start, length, isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT)
-    if (!isRecursive) this.addChild(watcher, path, start, length, WATCH_PERSISTENT)
+    this.add(watcher, path, start, length, isRecursive ? WATCH_RECURSIVE : WATCH_PERSISTENT | (WATCH_PERSISTENT << CHILD_SHIFT))
   }
 
   /** The modes of this watcher at exactly this path. */
   dataModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
-    this.due?.fireAt(path, start, length)
-    return this.paths.find(path, start, length)?.data.get(watcher) ?? 0
+    return this.modesAt(watcher, path, start, length) & DATA_MODES
   }
 
   childModes(watcher: Watcher, path: ByteArea, start: number, length: number): number {
+    return this.modesAt(watcher, path, start, length) >> CHILD_SHIFT
+  }
+
+  private modesAt(watcher: Watcher, path: ByteArea, start: number, length: number): number {
+    const watch = this.watchAt(watcher, path, start, length)
+    return watch === 0 ? 0 : this.watches.modesOf(watch)
+  }
+
+  private watchAt(watcher: Watcher, path: ByteArea, start: number, length: number): number {
     this.due?.fireAt(path, start, length)
-    return this.paths.find(path, start, length)?.child.get(watcher) ?? 0
+    const holder = this.watches.holders.get(watcher)
+    const entry = this.paths.find(path, start, length)
+    return holder === undefined || entry === 0 ? 0 : this.watches.find(entry, holder)
   }
 
   /** Takes modes away at exactly this path; true if there was any of them. */
   remove(watcher: Watcher, path: ByteArea, start: number, length: number, dataModes: number, childModes: number): boolean {
     if (this.due !== null && (this.dataModes(watcher, path, start, length) & dataModes & ~WATCH_STANDARD) !== 0)
       this.due.fireFor(watcher)
-    const entry = this.paths.find(path, start, length)
-    if (entry === null) return false
-    const had = (entry.data.get(watcher) & dataModes) | (entry.child.get(watcher) & childModes)
-    this.takeData(entry, watcher, dataModes)
-    this.takeChild(entry, watcher, childModes)
-    this.dropIfUnused(entry, watcher)
-    return had !== 0
+    const watch = this.watchAt(watcher, path, start, length)
+    if (watch === 0) return false
+    const modes = this.watches.modesOf(watch)
+    const left = modes & ~(dataModes | (childModes << CHILD_SHIFT))
+    this.watches.setModes(watch, left)
+    return left !== modes
   }
 
   /**
@@ -141,14 +143,11 @@ export class WatchTable {
    * still come to it, and it must ignore them.
    */
   removeWatcher(watcher: Watcher): void {
-    const watched = this.byWatcher.get(watcher)
-    if (watched === undefined) return
-    this.byWatcher.delete(watcher)
-    this.dataCount -= watched.dataCount
-    this.childCount -= watched.childCount
-    if (watched.dataCount > 0) this.dataWatcherCount--
-    const leaving = { watcher, paths: watched.paths.values() }
-    if (watched.paths.size > FORGOTTEN_AT_ONCE_MAX) this.leaving.push(leaving)
+    const holder = this.watches.holders.get(watcher)
+    if (holder === undefined) return
+    this.watches.leave(holder)
+    const leaving = { holder, slot: 0 }
+    if (holder.watches.end > FORGOTTEN_AT_ONCE_MAX) this.leaving.push(leaving)
     else this.forget(leaving, Number.POSITIVE_INFINITY)
   }
 
@@ -164,16 +163,15 @@ export class WatchTable {
   }
 
   /** True when no path is left. */
-  private forget({ watcher, paths }: Leaving, countMax: number): boolean {
-    for (let count = 0; count < countMax; count++) {
-      const { value: entry, done } = paths.next()
-      if (done === true) return true
-      if (entry.data.delete(watcher) && entry.data.size === 0) this.dataPathCount--
-      if (entry.recursive?.delete(watcher) === true) this.recursiveCount--
-      entry.child.delete(watcher)
-      this.paths.dropIfUnused(entry)
+  private forget(leaving: Leaving, countMax: number): boolean {
+    const { holder } = leaving
+    for (let count = 0; holder.watches.size > 0; count++) {
+      if (count >= countMax) return false
+      const watch = holder.watches.at(leaving.slot++)
+      if (watch !== 0) this.watches.setModes(watch, 0)
     }
-    return false
+    this.watches.release(holder)
+    return true
   }
 
   // --- firing ----------------------------------------------------------------------------------
@@ -220,9 +218,11 @@ export class WatchTable {
    */
   areChildrenWatched(path: ByteArea, start: number, length: number): boolean {
     if (this.paths.size === 0) return false
-    const entry = this.paths.find(path, start, length)
-    if (entry !== null && (entry.child.size > 0 || (entry.recursive?.size ?? 0) > 0)) return true
-    return this.recursiveCount > 0 && this.paths.recursiveAbove(path, start, length).length > 0
+    const { watches, paths } = this
+    const isRecursive = (entry: number): boolean => watches.lengthOf(entry, WatchList.RECURSIVE) > 0
+    const entry = paths.find(path, start, length)
+    if (entry !== 0 && (watches.lengthOf(entry, WatchList.CHILD) > 0 || isRecursive(entry))) return true
+    return watches.recursiveCount > 0 && paths.above(path, start, length).some(isRecursive)
   }
 
   /** Does anybody watch a path with this hash? */
@@ -271,53 +271,27 @@ export class WatchTable {
   }
 
   private fireData(path: ByteArea, start: number, length: number, aclId: number): void {
-    if (this.recursiveCount > 0) this.fireAncestors(path, start, length, aclId)
-    const entry = this.paths.find(path, start, length)
-    if (entry !== null && entry.data.size > 0) this.fire(entry, entry.data, entry.child, aclId)
+    if (this.watches.recursiveCount > 0)
+      for (const entry of this.paths.above(path, start, length)) this.fire(entry, WatchList.RECURSIVE, 0, aclId)
+    this.fire(this.paths.find(path, start, length), WatchList.DATA, WATCH_STANDARD, aclId)
   }
 
   private fireChild(path: ByteArea, start: number, length: number, aclId: number): void {
-    const entry = this.paths.find(path, start, length)
-    if (entry !== null && entry.child.size > 0) this.fire(entry, entry.child, entry.data, aclId)
+    this.fire(this.paths.find(path, start, length), WatchList.CHILD, WATCH_STANDARD << CHILD_SHIFT, aclId)
   }
 
-  /** Tells all who watch. With thousands of watchers each look-up here counts. */
-  private fire(entry: WatchedPath, watching: PathWatchers, otherwise: PathWatchers, aclId: number): void {
-    const audience = watching.size
-    const { first, others } = watching
-    if (first !== null) this.fireOne(entry, watching, otherwise, first, watching.firstModes, aclId, audience)
-    if (others !== null)
-      for (const [watcher, modes] of others) this.fireOne(entry, watching, otherwise, watcher, modes, aclId, audience)
-    this.paths.dropIfUnused(entry)
-  }
-
-  private fireOne(
-    entry: WatchedPath,
-    watching: PathWatchers,
-    otherwise: PathWatchers,
-    watcher: Watcher,
-    modes: number,
-    aclId: number,
-    audience: number,
-  ): void {
-    this.tell(watcher, aclId, audience)
-    if ((modes & WATCH_STANDARD) === 0) return
-    if (modes !== WATCH_STANDARD) {
-      // Unless it has gone because of the event.
-      if (watching.has(watcher)) watching.set(watcher, modes & ~WATCH_STANDARD)
-      return
-    }
-    if (watching.delete(watcher) && watching === entry.data && watching.size === 0) this.dataPathCount--
-    const watched = this.byWatcher.get(watcher)
-    if (watched === undefined) return
-    if (watching === entry.data) this.countDataGone(watched)
-    else this.countChildGone(watched)
-    if (!otherwise.has(watcher)) watched.paths.delete(entry.number)
-  }
-
-  private fireAncestors(path: ByteArea, start: number, length: number, aclId: number): void {
-    for (const { recursive } of this.paths.recursiveAbove(path, start, length)) {
-      if (recursive !== null) for (const watcher of recursive) this.tell(watcher, aclId, recursive.size)
+  /** Tells all in a list of the path, if there is one, and takes the mode away that fires only once. */
+  private fire(entry: number, list: WatchList, usedUp: number, aclId: number): void {
+    if (entry === 0) return
+    const { watches } = this
+    const audience = watches.lengthOf(entry, list)
+    watches.beginWalk(entry, list)
+    for (let watch = watches.nextOfWalk(); watch !== 0; watch = watches.nextOfWalk()) {
+      const { watcher } = watches.holderOf(watch)
+      const modes = watches.modesOf(watch)
+      // First this: the watcher may go because of the event.
+      if ((modes & usedUp) !== 0) watches.setModes(watch, modes & ~usedUp)
+      this.tell(watcher, aclId, audience)
     }
   }
 
@@ -335,14 +309,14 @@ export class WatchTable {
   // --- firing after the transaction ------------------------------------------------------------
 
   get watcherCount(): number {
-    return this.byWatcher.size
+    return this.watches.holders.size
   }
 
   /** Has all who watch something keep a place for late events. */
   keepPlaces(): Map<Watcher, EventPlace> {
     const places = new Map<Watcher, EventPlace>()
-    for (const [watcher, { paths }] of this.byWatcher)
-      if (paths.size > 0)
+    for (const { watcher, watches } of this.watches.holders.values())
+      if (watches.size > 0)
         places.set(
           watcher,
           watcher.keepEventPlace?.() ?? { add: (frame, length) => watcher.notify(frame, length, 1), close() {} },
@@ -368,123 +342,33 @@ export class WatchTable {
     zxid: number,
     aclId: number,
   ): number {
-    const entry = this.paths.find(path, start, Math.max(parentLength, 1))
-    if (entry === null) return 0
-    this.begin(EventType.nodeChildrenChanged, path, start, entry.length, zxid, places)
-    for (const [watcher, modes] of entry.child) if ((modes & WATCH_PERSISTENT) !== 0) this.tell(watcher, aclId, 1)
+    const { watches } = this
+    const length = Math.max(parentLength, 1)
+    const entry = this.paths.find(path, start, length)
+    if (entry === 0) return 0
+    const count = watches.lengthOf(entry, WatchList.CHILD)
+    this.begin(EventType.nodeChildrenChanged, path, start, length, zxid, places)
+    watches.beginWalk(entry, WatchList.CHILD)
+    for (let watch = watches.nextOfWalk(); watch !== 0; watch = watches.nextOfWalk())
+      if ((watches.modesOf(watch) & (WATCH_PERSISTENT << CHILD_SHIFT)) !== 0) this.tell(watches.holderOf(watch).watcher, aclId, 1)
     this.end(EventType.nodeChildrenChanged)
-    return entry.child.size
+    return count
   }
 
-  // --- for operators ---------------------------------------------------------------------------
-  //
-  // There may be millions of watches. Whoever lists them stops now and then, to go on after others have changed the table: what stands there all
-  // the time is given once. Each step takes little time; one that finds nothing gives null.
-
-  /** Each path with data watches, and who holds them. */
-  *dataWatches(): Generator<readonly [path: string, watchers: Iterable<Watcher>] | null> {
-    for (const entry of this.paths.all)
-      yield entry !== null && entry.data.size > 0 ? [pathText(entry), entry.data.watchers()] : null
-  }
-
-  /** Each watcher with data watches, and their paths. */
-  *dataWatchers(): Generator<readonly [watcher: Watcher, paths: Iterable<string | null>]> {
-    for (const [watcher, watched] of this.byWatcher) if (watched.dataCount > 0) yield [watcher, dataPathsOf(watcher, watched)]
-  }
-
-  /** Who watches exactly this path, and in which modes: those of the data table, then those of the child table. */
-  *watchersAt(path: string): Generator<readonly [watcher: Watcher, dataModes: number, childModes: number]> {
-    const entry = this.paths.findText(path)
-    if (entry === null) return
-    for (const [watcher, modes] of entry.data) yield [watcher, modes, entry.child.get(watcher)]
-    for (const [watcher, modes] of entry.child) if (!entry.data.has(watcher)) yield [watcher, 0, modes]
-  }
-
-  /** Who watches this path and what is below it. */
-  recursiveWatchersAt(path: string): Iterable<Watcher> {
-    return this.paths.findText(path)?.recursive ?? []
-  }
-
-  /** The paths that this watcher watches, in whatever mode. */
-  *pathsOf(watcher: Watcher): Generator<string> {
-    for (const entry of this.entriesOf(watcher)) yield pathText(entry)
-  }
-
-  entriesOf(watcher: Watcher): Iterable<WatchedPath> {
-    return this.byWatcher.get(watcher)?.paths.values() ?? []
-  }
-
-  /** How many these are. */
-  countPathsOf(watcher: Watcher): number {
-    return this.byWatcher.get(watcher)?.paths.size ?? 0
-  }
-
-  // --- entries ---------------------------------------------------------------------------------
-
-  private watchedBy(watcher: Watcher): Watched {
-    let watched = this.byWatcher.get(watcher)
-    if (watched === undefined) {
-      watched = new Watched()
-      this.byWatcher.set(watcher, watched)
+  /** Visits all paths of the watcher. False if it has had more than `countMax` at a time, or a visit was the last. */
+  visitAll(watcher: Watcher, countMax: number, visit: WatchVisit): boolean {
+    const { watches, paths } = this
+    const held = watches.holders.get(watcher)?.watches
+    if (held === undefined) return true
+    if (held.end > countMax) return false
+    for (let slot = 0; slot < held.end; slot++) {
+      const watch = held.at(slot)
+      if (watch === 0) continue
+      const entry = watches.entryOf(watch)
+      const modes = watches.modesOf(watch)
+      if (!visit(paths.area(entry), paths.start(entry), paths.length(entry), (modes & DATA_MODES) | (modes >> CHILD_SHIFT)))
+        return false
     }
-    return watched
+    return true
   }
-
-  private entryFor(watcher: Watcher, watched: Watched, path: ByteArea, start: number, length: number): WatchedPath {
-    this.due?.fireAt(path, start, length)
-    const entry = this.paths.findOrAdd(path, start, length)
-    if (!entry.data.has(watcher) && !entry.child.has(watcher)) watched.paths.add(entry.number, entry)
-    return entry
-  }
-
-  private takeData(entry: WatchedPath, watcher: Watcher, taken: number): void {
-    const modes = entry.data.get(watcher)
-    if ((modes & taken & WATCH_RECURSIVE) !== 0) {
-      entry.recursive?.delete(watcher)
-      this.recursiveCount--
-    }
-    const left = modes & ~taken
-    if (modes === 0 || left === modes) return
-    if (left !== 0) {
-      entry.data.set(watcher, left)
-      return
-    }
-    entry.data.delete(watcher)
-    if (entry.data.size === 0) this.dataPathCount--
-    this.countDataGone(this.watchedBy(watcher))
-  }
-
-  private takeChild(entry: WatchedPath, watcher: Watcher, taken: number): void {
-    const modes = entry.child.get(watcher)
-    const left = modes & ~taken
-    if (modes === 0 || left === modes) return
-    if (left !== 0) {
-      entry.child.set(watcher, left)
-      return
-    }
-    entry.child.delete(watcher)
-    this.countChildGone(this.watchedBy(watcher))
-  }
-
-  private countDataGone(watched: Watched): void {
-    this.dataCount--
-    watched.dataCount--
-    if (watched.dataCount === 0) this.dataWatcherCount--
-  }
-
-  private countChildGone(watched: Watched): void {
-    this.childCount--
-    watched.childCount--
-  }
-
-  private dropIfUnused(entry: WatchedPath, watcher: Watcher): void {
-    if (entry.data.has(watcher) || entry.child.has(watcher)) return
-    this.byWatcher.get(watcher)?.paths.delete(entry.number)
-    this.paths.dropIfUnused(entry)
-  }
-}
-
-/** What the watcher has in the data table, null for what it has in the other one only. */
-function* dataPathsOf(watcher: Watcher, { paths }: Watched): Generator<string | null> {
-  for (const entry of paths.values()) yield entry.data.has(watcher) ? pathText(entry) : null
 }

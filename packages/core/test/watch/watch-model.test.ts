@@ -66,7 +66,7 @@ class WatchModel {
 
 const path = fc.constantFrom('/', '/a', '/a/b', '/a/b/c', '/ab', '/b')
 const eventPath = path.filter((path) => path !== '/')
-const watcher = fc.nat(2)
+const watcher = fc.nat(3)
 const mode = fc.constantFrom(WATCH_STANDARD, WATCH_PERSISTENT, WATCH_RECURSIVE)
 const modes = fc.constantFrom(WATCH_STANDARD, WATCH_PERSISTENT, WATCH_RECURSIVE, 7, 0)
 const step = fc.oneof(
@@ -105,7 +105,7 @@ test('the same watchers are told of the same events, and the same watches are le
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), fc.integer(), (steps, seed) => {
       const watches = new TextWatches(new WatchTable(seed))
       const model = new WatchModel()
-      const watchers = [0, 1, 2].map((index) => new RecordingWatcher(String(index)))
+      const watchers = [0, 1, 2, 3].map((index) => new RecordingWatcher(String(index)))
       const of = (index: number): RecordingWatcher => watchers[index] as RecordingWatcher
       for (const step of steps) {
         switch (step.kind) {
@@ -130,6 +130,11 @@ test('the same watchers are told of the same events, and the same watches are le
             fireBoth(watches, model, watchers, step)
         }
         expect([watches.table.dataCount, watches.table.childCount]).toEqual([model.count('data'), model.count('child')])
+        const data = model.registrations.filter(({ table }) => table === 'data')
+        expect([watches.table.dataPathCount, watches.table.dataWatcherCount]).toEqual([
+          new Set(data.map((r) => r.path)).size,
+          new Set(data.map((r) => r.watcher)).size,
+        ])
         expect(watches.table.isEmpty()).toBe(model.registrations.length === 0)
       }
       for (const watcher of watchers.keys()) watches.table.removeWatcher(of(watcher))

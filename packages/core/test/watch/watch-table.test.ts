@@ -1,11 +1,12 @@
 // The table itself: registering, looking up, taking away, and what is left when nobody watches any more.
 
 import { EventType } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { byteAreaOf } from '../../src/lib/byte-area.ts'
 import { hashEnd, hashStep } from '../../src/lib/path-hash.ts'
 import { WatchTable } from '../../src/watch/watch-table.ts'
 import { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD } from '../../src/watch/watcher.ts'
+import { Watches } from '../../src/watch/watches.ts'
 import { areaOf } from '../txn/workbench.ts'
 import { RecordingWatcher, TextWatches } from './recording-watcher.ts'
 
@@ -166,13 +167,10 @@ test('a recursive watch costs those who watch the same or another node nothing',
   const below = new RecordingWatcher()
   watches.addPersistent(below, '/a', true)
   // Nobody may go through all who watch the node, so this looks inside.
-  const paths = watches.table.entriesOf(below)
-  const refuse = (): never => {
-    throw new Error('went through all watchers')
-  }
-  for (const watched of paths)
-    Object.assign(watched.data.others ?? {}, { [Symbol.iterator]: refuse, entries: refuse, keys: refuse, forEach: refuse })
+  const looks = vi.spyOn(Watches.prototype, 'holderOf')
   watches.dataChanged('/a/b')
+  expect(looks).toHaveBeenCalledTimes(1)
+  looks.mockRestore()
   expect(below.take()).toEqual(['data /a/b'])
 })
 
@@ -270,11 +268,10 @@ test('what a watcher watched is forgotten with each watch, not only when it goes
     if (i % 2 === 0) watches.deleted(`/n${i}`)
     else watches.remove(watcher, `/n${i}`, ...ANY)
   }
-  // A client that stays connected for months must not add up to a leak, so this looks inside.
-  const byWatcher = Reflect.get(watches.table, 'byWatcher') as Map<RecordingWatcher, { paths: Set<unknown> }>
-  expect(byWatcher.get(watcher)?.paths.size).toBe(1)
+  // A client that stays connected for months must not add up to a leak.
+  expect(watches.table.listing.countPathsOf(watcher)).toBe(1)
   watches.remove(watcher, '/kept', ...PERSISTENT)
-  expect(byWatcher.get(watcher)?.paths.size).toBe(0)
+  expect(watches.table.listing.countPathsOf(watcher)).toBe(0)
 })
 
 test('A209: the paths with data watches are listed with their watchers', () => {
@@ -284,12 +281,12 @@ test('A209: the paths with data watches are listed with their watchers', () => {
   watches.addData(other, '/a', WATCH_PERSISTENT)
   watches.addPersistent(one, '/é', true)
   watches.addChild(other, '/only-children', WATCH_STANDARD)
-  const byPath = [...watches.table.dataWatches()].flatMap((found) => (found === null ? [] : [[found[0], [...found[1]]]]))
+  const byPath = [...watches.table.listing.dataWatches()].flatMap((found) => (found === null ? [] : [[found[0], [...found[1]]]]))
   expect(byPath.sort()).toEqual([
     ['/a', [one, other]],
     ['/é', [one]],
   ])
-  const byWatcher = [...watches.table.dataWatchers()].map(([watcher, paths]) => [watcher, [...paths]])
+  const byWatcher = [...watches.table.listing.dataWatchers()].map(([watcher, paths]) => [watcher, [...paths]])
   expect(byWatcher).toEqual([
     [one, ['/a', '/é']],
     [other, ['/a', null]],
@@ -304,15 +301,15 @@ test('what one watcher watches, and who watches one path in which modes, can be 
   watches.addData(one, '/é', WATCH_STANDARD)
   watches.addChild(other, '/é', WATCH_STANDARD)
   watches.addData(one, '/b', WATCH_STANDARD)
-  expect([...watches.table.watchersAt('/é')]).toEqual([
+  expect([...watches.table.listing.watchersAt('/é')]).toEqual([
     [one, WATCH_PERSISTENT | WATCH_STANDARD, WATCH_PERSISTENT],
     [other, 0, WATCH_STANDARD],
   ])
-  expect([...watches.table.watchersAt('/c')]).toEqual([])
-  expect([...watches.table.pathsOf(one)].sort()).toEqual(['/b', '/é'])
-  expect([watches.table.countPathsOf(one), watches.table.countPathsOf(other)]).toEqual([2, 1])
+  expect([...watches.table.listing.watchersAt('/c')]).toEqual([])
+  expect([...watches.table.listing.pathsOf(one)].sort()).toEqual(['/b', '/é'])
+  expect([watches.table.listing.countPathsOf(one), watches.table.listing.countPathsOf(other)]).toEqual([2, 1])
   watches.table.removeWatcher(one)
-  expect([[...watches.table.pathsOf(one)], watches.table.countPathsOf(one)]).toEqual([[], 0])
+  expect([[...watches.table.listing.pathsOf(one)], watches.table.listing.countPathsOf(one)]).toEqual([[], 0])
 })
 
 test('who counts is told the type of each event and how many got it, and nothing of events that nobody got', () => {
@@ -338,5 +335,18 @@ test('the empty path can be the first that is watched', () => {
   const watches = table()
   const watcher = new RecordingWatcher()
   watches.addData(watcher, '', WATCH_STANDARD)
-  expect([watches.modes(watcher, ''), [...watches.table.pathsOf(watcher)]]).toEqual([[WATCH_STANDARD, 0], ['']])
+  expect([watches.modes(watcher, ''), [...watches.table.listing.pathsOf(watcher)]]).toEqual([[WATCH_STANDARD, 0], ['']])
+})
+
+test('an event that ends other watchers of its path still reaches the rest, each once', () => {
+  const watches = new TextWatches(new WatchTable(1))
+  const watchers = Array.from({ length: 6 }, () => new RecordingWatcher())
+  for (const [index, watcher] of watchers.entries())
+    watches.addData(watcher, '/a', index % 2 === 0 ? WATCH_STANDARD : WATCH_PERSISTENT)
+  const ending = watchers[1] as RecordingWatcher
+  ending.notify = () => {
+    for (const watcher of watchers.slice(1, 4)) watches.table.removeWatcher(watcher)
+  }
+  watches.dataChanged('/a')
+  expect([watchers.map((watcher) => watcher.take().length), watches.table.dataCount]).toEqual([[1, 0, 0, 0, 1, 1], 1])
 })

@@ -364,14 +364,14 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   *watchesBySession(): Generator<readonly [bigint, Iterable<string | null>] | null> {
-    for (const [watcher, paths] of this.parts.replica.database.watches.dataWatchers()) {
+    for (const [watcher, paths] of this.parts.replica.database.watches.listing.dataWatchers()) {
       const id = sessionIdOf(watcher)
       yield id === null ? null : [id, paths]
     }
   }
 
   *watchesByPath(): Generator<readonly [string, Iterable<bigint | null>] | null> {
-    for (const watched of this.parts.replica.database.watches.dataWatches())
+    for (const watched of this.parts.replica.database.watches.listing.dataWatches())
       yield watched === null ? null : [watched[0], sessionIdsOf(watched[1])]
   }
 

@@ -85,7 +85,7 @@ export async function describeSession(
   if (row === undefined) return null
   const { tree, watches } = parts.database
   const session = sessionView(parts, row)
-  const watched = row.connection === null ? [] : watches.pathsOf(row.connection)
+  const watched = row.connection === null ? [] : watches.listing.pathsOf(row.connection)
   return {
     session,
     ephemerals: await pathsView(parts.tree, pathsOf(tree, tree.ephemerals.get(row.id) ?? []), pause),
@@ -134,7 +134,7 @@ function weightOf({ database }: SessionListParts, { id, connection }: Row, order
     case 'outstanding':
       return queue.size
     case 'watches':
-      return database.watches.countPathsOf(connection)
+      return database.watches.listing.countPathsOf(connection)
     case 'age':
       return -statistics.establishedMs
   }
@@ -165,7 +165,7 @@ function connectionView(connection: ClientConnection, database: Database, view: 
     outstanding: queue.size,
     received: statistics.received,
     sent: statistics.sent,
-    watchCount: database.watches.countPathsOf(connection),
+    watchCount: database.watches.listing.countPathsOf(connection),
   }
 }
 

@@ -144,10 +144,10 @@ export class TreeReader {
       if (first.length < WATCHES_MAX) first.push({ session: hexText(session), path: at, kinds })
     }
     const { watches } = this.parts.database
-    for (const [watcher, data, child] of watches.watchersAt(path)) add(watcher, path, kindsOf(data, child))
+    for (const [watcher, data, child] of watches.listing.watchersAt(path)) add(watcher, path, kindsOf(data, child))
     for (let above = path; above !== '/'; ) {
       above = parentPath(above)
-      for (const watcher of watches.recursiveWatchersAt(above)) add(watcher, above, ['recursive'])
+      for (const watcher of watches.listing.recursiveWatchersAt(above)) add(watcher, above, ['recursive'])
     }
     return { total, first }
   }

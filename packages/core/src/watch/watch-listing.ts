@@ -1,0 +1,70 @@
+// The watches as operators see them. There may be millions, so whoever lists them stops now and then, to go on after others have changed the
+// table: what stands there all the time is given once. Each step takes little time; one that finds nothing gives null.
+
+import type { Watcher } from './watcher.ts'
+import { CHILD_SHIFT, DATA_MODES, type Holder, type Watches, WatchList } from './watches.ts'
+
+export class WatchListing {
+  private readonly watches: Watches
+
+  constructor(watches: Watches) {
+    this.watches = watches
+  }
+
+  /** Each path with data watches, and who holds them. */
+  *dataWatches(): Generator<readonly [path: string, watchers: Iterable<Watcher>] | null> {
+    const { watches } = this
+    const { paths } = watches
+    for (let entry = 1; entry < paths.records.end; entry++)
+      yield watches.lengthOf(entry, WatchList.DATA) > 0 ? [paths.text(entry), this.watchersOf(entry, WatchList.DATA)] : null
+  }
+
+  /** Each watcher with data watches, and their paths. */
+  *dataWatchers(): Generator<readonly [watcher: Watcher, paths: Iterable<string | null>]> {
+    for (const holder of this.watches.holders.values())
+      if (holder.dataCount > 0) yield [holder.watcher, this.pathsIn(holder, DATA_MODES)]
+  }
+
+  /** Who watches exactly this path, and in which modes: those of the data table, then those of the child table. */
+  watchersAt(path: string): (readonly [watcher: Watcher, dataModes: number, childModes: number])[] {
+    const { watches } = this
+    const entry = watches.paths.findText(path)
+    if (entry === 0) return []
+    return [...new Set([...watches.listOf(entry, WatchList.DATA), ...watches.listOf(entry, WatchList.CHILD)])].map((watch) => {
+      const modes = watches.modesOf(watch)
+      return [watches.holderOf(watch).watcher, modes & DATA_MODES, modes >> CHILD_SHIFT]
+    })
+  }
+
+  /** Who watches this path and what is below it. */
+  recursiveWatchersAt(path: string): Iterable<Watcher> {
+    const entry = this.watches.paths.findText(path)
+    return entry === 0 ? [] : this.watchersOf(entry, WatchList.RECURSIVE)
+  }
+
+  /** The paths that this watcher watches, in whatever mode. */
+  *pathsOf(watcher: Watcher): Generator<string> {
+    const holder = this.watches.holders.get(watcher)
+    if (holder !== undefined) for (const path of this.pathsIn(holder, ANY_MODE)) if (path !== null) yield path
+  }
+
+  /** How many these are. */
+  countPathsOf(watcher: Watcher): number {
+    return this.watches.holders.get(watcher)?.watches.size ?? 0
+  }
+
+  private watchersOf(entry: number, list: WatchList): Watcher[] {
+    const { watches } = this
+    return watches.listOf(entry, list).map((watch) => watches.holderOf(watch).watcher)
+  }
+
+  private *pathsIn(holder: Holder, modes: number): Generator<string | null> {
+    const { watches } = this
+    for (let slot = 0; slot < holder.watches.end; slot++) {
+      const watch = holder.watches.at(slot)
+      yield watch !== 0 && (watches.modesOf(watch) & modes) !== 0 ? watches.paths.text(watches.entryOf(watch)) : null
+    }
+  }
+}
+
+const ANY_MODE = -1

@@ -1,0 +1,256 @@
+// Who watches which path in which modes. There is a record for each pair of a path and a watcher, outside the JavaScript heap: as objects, a
+// million of them took 300 MB, and each collection stopped the server for tens of milliseconds.
+//
+// A path has three lists of such records, so that an event goes through no watch that it does not fire:
+//
+//   path "/a"   data       -> (client 1) -> (client 2)      each list in the order of registration;
+//               child      -> (client 2)                    the first record's link back leads to the last
+//               recursive  -> (client 1)
+
+import { IntRecords } from '../lib/int-records.ts'
+import { PageMemory } from '../lib/page-memory.ts'
+import { hashEnd } from '../lib/path-hash.ts'
+import { PathIndex } from '../lib/path-index.ts'
+import { SlotList } from '../lib/slot-list.ts'
+import { OWN_FIELD_COUNT, WatchedPaths } from './watched-paths.ts'
+import { WATCH_RECURSIVE, type Watcher } from './watcher.ts'
+
+export const WatchList = { DATA: 0, CHILD: 1, RECURSIVE: 2 } as const
+export type WatchList = (typeof WatchList)[keyof typeof WatchList]
+const LIST_COUNT = 3
+
+/** A watch has the modes of the data table in its low bits, and those of the child table above them. */
+export const CHILD_SHIFT = 3
+export const DATA_MODES = 7
+const CHILD_MODES = DATA_MODES << CHILD_SHIFT
+
+// The fields of a watch.
+const ENTRY = 0
+const HOLDER = 1
+const MODES = 2
+/** In the holder's list. */
+const SLOT = 3
+/** One for each list, as with the next. */
+const NEXT = 4
+const PREVIOUS = NEXT + LIST_COUNT
+
+// The fields of a path.
+const WATCH_COUNT = OWN_FIELD_COUNT
+/** A watch that is not in the index. Most paths have no other one. */
+const UNINDEXED = WATCH_COUNT + 1
+/** One for each list, as with the next. */
+const FIRST = UNINDEXED + 1
+const LENGTH = FIRST + LIST_COUNT
+
+/** A watcher and what it watches. */
+export class Holder {
+  readonly watcher: Watcher
+  readonly id: number
+  readonly watches: SlotList = new SlotList()
+  /** Its registrations in the data table, and in the child table. */
+  dataCount = 0
+  childCount = 0
+  /** The watcher is gone for good. Its watches do not count any more, while they wait to be taken out. */
+  hasLeft = false
+
+  constructor(watcher: Watcher, id: number) {
+    this.watcher = watcher
+    this.id = id
+  }
+}
+
+export class Watches {
+  readonly paths: WatchedPaths
+  /** A watcher without watches keeps its holder: it will watch again, or be gone soon. */
+  readonly holders: Map<Watcher, Holder> = new Map()
+  /** Registrations in the data table, one for each path and watcher; likewise in the child table. */
+  dataCount = 0
+  childCount = 0
+  /** Paths with registrations in the data table, and watchers with such. */
+  dataPathCount = 0
+  dataWatcherCount = 0
+  recursiveCount = 0
+  private readonly records: IntRecords
+  private readonly entries: IntRecords
+  /** By path and holder. */
+  private readonly index = new PathIndex()
+  private readonly holdersById: (Holder | null)[] = []
+  private readonly freeIds: number[] = []
+  /** The list that `beginWalk` began, and its next watch. */
+  private walkedList: WatchList = WatchList.DATA
+  private walkedNext = 0
+
+  constructor(seed: number) {
+    const memory = new PageMemory()
+    this.paths = new WatchedPaths(memory, seed, LENGTH + LIST_COUNT)
+    this.entries = this.paths.records
+    this.records = new IntRecords(memory, PREVIOUS + LIST_COUNT)
+  }
+
+  // --- holders ---------------------------------------------------------------------------------
+
+  holderFor(watcher: Watcher): Holder {
+    let holder = this.holders.get(watcher)
+    if (holder === undefined) {
+      holder = new Holder(watcher, this.freeIds.pop() ?? this.holdersById.length)
+      this.holdersById[holder.id] = holder
+      this.holders.set(watcher, holder)
+    }
+    return holder
+  }
+
+  /** The watcher is gone for good. The caller takes its watches out, and then calls `release`. */
+  leave(holder: Holder): void {
+    this.holders.delete(holder.watcher)
+    holder.hasLeft = true
+    this.dataCount -= holder.dataCount
+    this.childCount -= holder.childCount
+    if (holder.dataCount > 0) this.dataWatcherCount--
+  }
+
+  release({ id }: Holder): void {
+    this.holdersById[id] = null
+    this.freeIds.push(id)
+  }
+
+  // --- watches ---------------------------------------------------------------------------------
+
+  /** The holder's watch of this path, 0 if there is none. */
+  find(entry: number, { id }: Holder): number {
+    const { entries, records, index } = this
+    const unindexed = entries.get(entry, UNINDEXED)
+    if (unindexed !== 0 && records.get(unindexed, HOLDER) === id) return unindexed
+    if (entries.get(entry, WATCH_COUNT) === (unindexed === 0 ? 0 : 1)) return 0
+    const hash = this.hashOf(entry, id)
+    let watch = index.first(hash)
+    while (watch !== 0 && (records.get(watch, ENTRY) !== entry || records.get(watch, HOLDER) !== id)) watch = index.next(hash)
+    return watch
+  }
+
+  /** A watch without modes: the caller gives it some. */
+  add(entry: number, holder: Holder): number {
+    const { entries, records } = this
+    const watch = records.allocate()
+    records.set(watch, ENTRY, entry)
+    records.set(watch, HOLDER, holder.id)
+    records.set(watch, SLOT, holder.watches.add(watch))
+    entries.add(entry, WATCH_COUNT, 1)
+    if (entries.get(entry, UNINDEXED) === 0) entries.set(entry, UNINDEXED, watch)
+    else this.index.add(this.hashOf(entry, holder.id), watch)
+    return watch
+  }
+
+  entryOf(watch: number): number {
+    return this.records.get(watch, ENTRY)
+  }
+
+  holderOf(watch: number): Holder {
+    return this.holdersById[this.records.get(watch, HOLDER)] as Holder
+  }
+
+  modesOf(watch: number): number {
+    return this.records.get(watch, MODES)
+  }
+
+  /** Without any mode the watch goes, and with its last watch the path. */
+  setModes(watch: number, modes: number): void {
+    const before = this.modesOf(watch)
+    const entry = this.entryOf(watch)
+    const holder = this.holderOf(watch)
+    this.records.set(watch, MODES, modes)
+    const data = change(before, modes, DATA_MODES)
+    const child = change(before, modes, CHILD_MODES)
+    const recursive = change(before, modes, WATCH_RECURSIVE)
+    if (data !== 0 && this.relink(entry, watch, WatchList.DATA, data) === (data > 0 ? 1 : 0)) this.dataPathCount += data
+    if (child !== 0) this.relink(entry, watch, WatchList.CHILD, child)
+    if (recursive !== 0) this.relink(entry, watch, WatchList.RECURSIVE, recursive)
+    this.recursiveCount += recursive
+    if (!holder.hasLeft) this.count(holder, data, child)
+    if (modes === 0) this.drop(entry, watch, holder)
+  }
+
+  private count(holder: Holder, data: number, child: number): void {
+    if (holder.dataCount === 0 || holder.dataCount + data === 0) this.dataWatcherCount += data
+    holder.dataCount += data
+    holder.childCount += child
+    this.dataCount += data
+    this.childCount += child
+  }
+
+  private drop(entry: number, watch: number, holder: Holder): void {
+    const { entries, records } = this
+    if (entries.get(entry, UNINDEXED) === watch) entries.set(entry, UNINDEXED, 0)
+    else this.index.remove(this.hashOf(entry, holder.id), watch)
+    holder.watches.delete(records.get(watch, SLOT))
+    records.free(watch)
+    if (entries.add(entry, WATCH_COUNT, -1) === 0) this.paths.drop(entry)
+  }
+
+  private hashOf(entry: number, holderId: number): number {
+    return hashEnd(this.paths.hash(entry) ^ Math.imul(holderId, 0x9e3779b1))
+  }
+
+  // --- the lists of a path ---------------------------------------------------------------------
+
+  /** 0 also for the number of a path that has gone. */
+  lengthOf(entry: number, list: WatchList): number {
+    return this.entries.get(entry, LENGTH + list)
+  }
+
+  /** A copy, with at most one watch for each connection. */
+  listOf(entry: number, list: WatchList): number[] {
+    const watches: number[] = []
+    for (let watch = this.entries.get(entry, FIRST + list); watch !== 0; watch = this.records.get(watch, NEXT + list))
+      watches.push(watch)
+    return watches
+  }
+
+  /** One walk goes on at a time. Any watch may go meanwhile: an event can end connections. */
+  beginWalk(entry: number, list: WatchList): void {
+    this.walkedList = list
+    this.walkedNext = this.entries.get(entry, FIRST + list)
+  }
+
+  /** 0 at the end. */
+  nextOfWalk(): number {
+    const watch = this.walkedNext
+    if (watch !== 0) this.walkedNext = this.records.get(watch, NEXT + this.walkedList)
+    return watch
+  }
+
+  /** Puts the watch into the list (1) or takes it out (-1). Returns the list's length. */
+  private relink(entry: number, watch: number, list: WatchList, difference: number): number {
+    if (difference > 0) this.link(entry, watch, list)
+    else this.unlink(entry, watch, list)
+    return this.entries.add(entry, LENGTH + list, difference)
+  }
+
+  private link(entry: number, watch: number, list: WatchList): void {
+    const { entries, records } = this
+    const first = entries.get(entry, FIRST + list)
+    const last = first === 0 ? watch : records.get(first, PREVIOUS + list)
+    records.set(watch, NEXT + list, 0)
+    records.set(watch, PREVIOUS + list, last)
+    if (first === 0) entries.set(entry, FIRST + list, watch)
+    else {
+      records.set(last, NEXT + list, watch)
+      records.set(first, PREVIOUS + list, watch)
+    }
+  }
+
+  private unlink(entry: number, watch: number, list: WatchList): void {
+    const { entries, records } = this
+    const first = entries.get(entry, FIRST + list)
+    const next = records.get(watch, NEXT + list)
+    const previous = records.get(watch, PREVIOUS + list)
+    if (watch === this.walkedNext && list === this.walkedList) this.walkedNext = next
+    if (watch === first) entries.set(entry, FIRST + list, next)
+    else records.set(previous, NEXT + list, next)
+    records.set(next === 0 ? first : next, PREVIOUS + list, previous)
+  }
+}
+
+/** 1 if the first of these modes has come, -1 if the last has gone. */
+function change(before: number, after: number, modes: number): number {
+  return ((after & modes) === 0 ? 0 : 1) - ((before & modes) === 0 ? 0 : 1)
+}
