@@ -3,7 +3,7 @@ const PAGE_SIZE = 1 << PAGE_SHIFT
 
 /**
  * A map by the numbers of nodes, which grows and shrinks in short steps. A `Map` moves all its entries when it does,
- * and a million take tens of milliseconds. The first entries keep the order in which they came.
+ * and a million take tens of milliseconds.
  */
 export class NumberMap<Value> {
   size = 0
@@ -24,12 +24,6 @@ export class NumberMap<Value> {
 
   delete(key: number): void {
     if (this.first.delete(key) || this.pages?.get(key >>> PAGE_SHIFT)?.delete(key) === true) this.size--
-  }
-
-  /** The map may change meanwhile: what is there all the time comes once. */
-  *values(): Generator<Value, void> {
-    yield* this.first.values()
-    for (const page of this.pages?.values() ?? []) yield* page.values()
   }
 
   private pageFor(key: number): Map<number, Value> {

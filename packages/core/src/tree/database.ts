@@ -345,7 +345,7 @@ export class Database {
     const length = Math.max(reader.readSlice(), 0)
     const start = reader.sliceStart
     const aclId = readAclId(reader, this.acls)
-    const code = changes.setAcl(reader.view, start, length, aclId, reader.readInt())
+    const code = changes.setAcl(reader, start, length, aclId, reader.readInt())
     this.node = changes.changed
     return code
   }

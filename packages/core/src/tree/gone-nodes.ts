@@ -49,7 +49,7 @@ export class GoneNodes {
   /** At most so many nodes of ended sessions are among the children of this one. */
   countBelow(parent: number): number {
     let count = 0
-    for (const { session } of this.remains) count += session.totals.families.get(parent)?.count ?? 0
+    for (const { session } of this.remains) count += session.totals.families.countBelow(parent)
     return count
   }
 

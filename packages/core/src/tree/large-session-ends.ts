@@ -6,7 +6,9 @@ import type { DueEvents, WatchTable } from '../watch/watch-table.ts'
 import type { Watcher } from '../watch/watcher.ts'
 import type { DataTree } from './data-tree.ts'
 import { EndAnnouncement } from './end-announcement.ts'
-import { childrenGone } from './owned-deletion.ts'
+import type { Families } from './families.ts'
+import { digestWithPzxid, replaceRecordDigest, zxidBytes } from './node-digest.ts'
+import { FLAG_IN_DIGEST } from './node-fields.ts'
 
 /** Records of earlier ends that may wait. A log that is replayed may have one end after the other, and nobody who clears away in between. */
 const WAITING_MAX = 2_000_000
@@ -34,17 +36,28 @@ export class LargeSessionEnds implements DueEvents {
     tree.gone.addSession(session)
     tree.digest.subtract(totals.digest)
     tree.nodeCount -= totals.count
-    tree.dataBytes -= totals.pathBytes
-    for (const { parent, count, dataBytes } of totals.families.values()) {
-      tree.dataBytes -= dataBytes
-      tree.quotas.changed(parent, -dataBytes, -count)
-      childrenGone(tree, parent, count, zxid)
-    }
+    tree.dataBytes -= totals.pathBytes + totals.dataBytes
+    tree.quotas.familiesGone(totals.families)
+    this.changeParents(totals.families, zxid)
     if (!watches.isEmpty()) {
-      this.announcements.push(new EndAnnouncement(tree, watches, session, zxid))
+      this.announcements.push(new EndAnnouncement(tree, watches, session, zxid, this.announcements))
       watches.due = this
     }
     return true
+  }
+
+  /** There may be as many parents as nodes, so this takes some tens of nanoseconds for each. */
+  private changeParents({ parents, counts }: Families, zxid: number): void {
+    const { nodes, digest, checksums } = this.tree
+    const pzxid = zxidBytes(zxid)
+    for (let place = 0; place < parents.length; place++) {
+      const parent = parents[place] as number
+      const page = nodes.page(parent)
+      const at = nodes.offset(parent)
+      if (checksums.isEnabled && nodes.hasFlag(parent, FLAG_IN_DIGEST))
+        replaceRecordDigest(page, at, digestWithPzxid(page, at, pzxid), digest)
+      nodes.loseChildren(parent, counts[place] as number, zxid)
+    }
   }
 
   /** An announcement begins with a step for each watcher. */

@@ -322,6 +322,14 @@ export class NodeTable {
     page.setInt32(at + CVERSION, (2 * persistedCversion - childCount) | 0)
   }
 
+  /** What the deletion of so many children by the transaction `zxid` does to the Stat of their parent. */
+  loseChildren(node: number, goneCount: number, zxid: number): void {
+    const page = this.page(node)
+    const at = this.offset(node)
+    this.setChildren(node, page.getInt32(at + PERSISTED_CVERSION), page.getInt32(at + CHILD_COUNT) - goneCount)
+    if (zxid > numberAt(page, at + PZXID)) setNumberAt(page, at + PZXID, zxid)
+  }
+
   // --- bytes of either kind --------------------------------------------------------------------
 
   /** Copies the path to `target[at...]`, where there is room for `pathLength(node)` bytes. */

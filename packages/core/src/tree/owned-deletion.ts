@@ -3,17 +3,7 @@
 
 import type { WatchTable } from '../watch/watch-table.ts'
 import type { DataTree } from './data-tree.ts'
-import {
-  ACL_ID,
-  CHILD_COUNT,
-  DATA_LENGTH,
-  FLAG_IN_DIGEST,
-  PARENT,
-  PATH_HASH,
-  PATH_REF,
-  PERSISTED_CVERSION,
-  PZXID,
-} from './node-fields.ts'
+import { ACL_ID, DATA_LENGTH, FLAG_IN_DIGEST, PARENT, PATH_HASH, PATH_REF } from './node-fields.ts'
 import { ROOT_PATH } from './reserved-paths.ts'
 
 export class OwnedDeletion {
@@ -68,7 +58,8 @@ export class OwnedDeletion {
     const { parent, goneCount, tree, zxid } = this
     if (parent === 0) return
     if (!this.hasOwnQuotas) tree.quotas.changed(parent, -this.goneBytes, -goneCount)
-    childrenGone(tree, parent, goneCount, zxid)
+    tree.nodes.loseChildren(parent, goneCount, zxid)
+    tree.refreshDigest(parent)
     this.parent = 0
     this.goneCount = 0
     this.goneBytes = 0
@@ -90,14 +81,6 @@ export class OwnedDeletion {
     // Those who wanted to hear once have heard.
     if (this.isWatched) this.isWatched = areChildrenWatched(this.tree, this.watches, parent)
   }
-}
-
-/** What the deletion of so many children does to their parent. */
-export function childrenGone(tree: DataTree, parent: number, goneCount: number, zxid: number): void {
-  const { nodes } = tree
-  nodes.setChildren(parent, nodes.getInt(parent, PERSISTED_CVERSION), nodes.getInt(parent, CHILD_COUNT) - goneCount)
-  if (zxid > nodes.getNumber(parent, PZXID)) nodes.setNumber(parent, PZXID, zxid)
-  tree.refreshDigest(parent)
 }
 
 /** Does somebody hear of each child of this node that goes? */

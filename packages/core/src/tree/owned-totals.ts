@@ -1,39 +1,27 @@
 // Sums over the ephemeral nodes of sessions that own very many. They tell what the end of such a session does to the digest, the parents
 // and the quotas, without a look at each node.
 
-import { NumberMap } from '../lib/number-map.ts'
 import type { OwnedNodes } from './ephemeral-table.ts'
+import { Families } from './families.ts'
 import { DATA_LENGTH, DIGEST, FLAG_IN_DIGEST, KIND_EPHEMERAL, PARENT, STORED_OWNER } from './node-fields.ts'
 import type { NodeTable } from './node-table.ts'
 import { TreeDigest } from './tree-digest.ts'
 
-/** The nodes of one session below one parent. */
-export interface Family {
-  readonly parent: number
-  count: number
-  dataBytes: number
-}
-
 export class OwnedTotals {
   count = 0
   pathBytes = 0
+  dataBytes = 0
   /** Nodes below /zookeeper/, which may define quotas. */
   reservedCount = 0
   readonly digest: TreeDigest = new TreeDigest()
-  /** By parent. */
-  readonly families: NumberMap<Family> = new NumberMap()
+  readonly families: Families = new Families()
 
   /** Counts the node in (1) or out (-1). */
   tally(nodes: NodeTable, node: number, sign: 1 | -1): void {
-    const parent = nodes.getInt(node, PARENT)
-    let family = this.families.get(parent)
-    if (family === undefined) {
-      family = { parent, count: 0, dataBytes: 0 }
-      this.families.add(parent, family)
-    }
-    family.count += sign
-    family.dataBytes += sign * nodes.getInt(node, DATA_LENGTH)
-    if (family.count === 0) this.families.delete(parent)
+    // Not -0, which would turn the column into one of fractions.
+    const dataBytes = Math.imul(sign, nodes.getInt(node, DATA_LENGTH))
+    this.families.change(nodes.getInt(node, PARENT), sign, dataBytes)
+    this.dataBytes += dataBytes
     this.count += sign
     this.pathBytes += sign * nodes.pathLength(node)
     if (!nodes.hasFlag(node, FLAG_IN_DIGEST)) this.reservedCount += sign
@@ -72,8 +60,10 @@ export class LargeOwners {
   }
 
   resized(node: number, addedBytes: number): void {
-    const family = this.of(node)?.families.get(this.nodes.getInt(node, PARENT))
-    if (family !== undefined) family.dataBytes += addedBytes
+    const totals = this.of(node)
+    if (totals === undefined) return
+    totals.families.change(this.nodes.getInt(node, PARENT), 0, addedBytes)
+    totals.dataBytes += addedBytes
   }
 
   delete(owner: bigint): void {

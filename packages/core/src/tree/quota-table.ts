@@ -3,7 +3,8 @@
 // ordinary nodes that clients create; the server keeps the usage up to date, without transactions.
 
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
-import { DATA_LENGTH, OWNER } from './node-fields.ts'
+import type { Families } from './families.ts'
+import { DATA_LENGTH, OWNER, PARENT } from './node-fields.ts'
 import { nextInPreorder } from './node-links.ts'
 import type { NodeTable } from './node-table.ts'
 import { QUOTA_PATH } from './reserved-paths.ts'
@@ -131,7 +132,34 @@ export class QuotaTable {
   changed(node: number, addedBytes: number, addedNodes: number): void {
     if (this.prefixes.size === 0) return
     const prefix = this.deepestPrefix(this.tree.path(node))
-    if (prefix === null) return
+    if (prefix !== null) this.addUsage(prefix, addedBytes, addedNodes)
+  }
+
+  /** The same for all nodes of a session, none of which has a quota of its own. Each quota is written once, and no path is looked at. */
+  familiesGone({ parents, counts, dataBytes }: Families): void {
+    if (this.prefixes.size === 0) return
+    const { nodes } = this.tree
+    const sums = new Map([...this.prefixes].map((prefix) => [this.tree.findPath(prefix), { prefix, count: 0, bytes: 0 }]))
+    sums.delete(0)
+    // Neighbours mostly have the same ancestors.
+    let lastAbove = 0
+    let lastTop = 0
+    for (let place = 0; place < parents.length; place++) {
+      const parent = parents[place] as number
+      const above = nodes.getInt(parent, PARENT)
+      if (above !== lastAbove) {
+        lastAbove = above
+        for (lastTop = above; lastTop !== 0 && !sums.has(lastTop); ) lastTop = nodes.getInt(lastTop, PARENT)
+      }
+      const sum = sums.get(parent) ?? (lastTop === 0 ? undefined : sums.get(lastTop))
+      if (sum === undefined) continue
+      sum.count += counts[place] as number
+      sum.bytes += dataBytes[place] as number
+    }
+    for (const { prefix, count, bytes } of sums.values()) if (count > 0) this.addUsage(prefix, -bytes, -count)
+  }
+
+  private addUsage(prefix: string, addedBytes: number, addedNodes: number): void {
     const stats = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
     if (stats === 0) return
     const usage = parseUsage(this.text(stats))

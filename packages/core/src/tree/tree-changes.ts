@@ -200,15 +200,17 @@ export class TreeChanges {
   }
 
   /** Replaces the ACL by one that is already counted for this node. */
-  setAcl(path: DataView, start: number, length: number, aclId: number, aversion: number): number {
+  setAcl(path: ByteArea, start: number, length: number, aclId: number, aversion: number): number {
     const { tree } = this
-    const found = tree.find(path, start, length)
+    const found = tree.find(path.view, start, length)
     this.changed = 0
     if (found === 0) {
       tree.acls.release(aclId)
       return ErrorCode.NO_NODE
     }
     if (tree.readers.count > 0) tree.readers.beforeChangeOf(found)
+    // Events of earlier transactions are for those whom the old list lets read.
+    this.watches.due?.fireAt(path, start, length)
     const node = tree.expand(found)
     this.changed = node
     this.replaceAcl(node, aclId)

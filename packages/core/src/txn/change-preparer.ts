@@ -135,7 +135,7 @@ export class ChangePreparer {
     this.transactionStart = out.position
     this.tooLongBytes = 0
     this.hints.clear()
-    this.view.begin()
+    this.view.begin(zxid)
   }
 
   /**

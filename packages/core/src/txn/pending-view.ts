@@ -11,8 +11,7 @@
 //   zxid 7 is applied           -> /a's record is of zxid 8: it stays       queue: (8, /a) (8, /a/b)
 //   zxid 8 is applied           -> both records go                          queue: empty
 //
-// The end of a session needs no record for each node that goes with it: while it is pending, the tree's ephemeral nodes of this session
-// count as absent.
+// The end of a session needs fewer records: see pending-ends.ts.
 //
 // The digest that the tree will have after each transaction is kept up here in the same way.
 
@@ -21,10 +20,9 @@ import type { ByteArea } from '../lib/byte-area.ts'
 import { PathIndex } from '../lib/path-index.ts'
 import { isCompact } from '../tree/compact-table.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { refreshRecordDigest } from '../tree/node-digest.ts'
+import { recordDigest, refreshRecordDigest } from '../tree/node-digest.ts'
 import {
   ACL_ID,
-  CHILD_COUNT,
   CZXID,
   DATA_REF,
   DIGEST,
@@ -34,16 +32,14 @@ import {
   FLAG_FRESH_EPHEMERAL,
   FLAG_IN_DIGEST,
   FLAG_PENDING,
-  KIND_EPHEMERAL,
   PARENT,
   PATH_HASH,
   PATH_REF,
-  PERSISTED_CVERSION,
-  PZXID,
   RECORD_WORDS,
   STORED_OWNER,
 } from '../tree/node-fields.ts'
 import { TreeDigest } from '../tree/tree-digest.ts'
+import { PendingEnds } from './pending-ends.ts'
 
 /** Zxid of the last transaction that touched a pending record: where the tree's records have their links. */
 const PENDING_ZXID = FIRST_CHILD
@@ -61,8 +57,9 @@ export class PendingView {
   private queueNodes = new Int32Array(1024)
   private queueHead = 0
   private queueSize = 0
-  /** Sessions whose end is pending, with its zxid, in the order of these. */
-  private readonly endings: Map<bigint, number> = new Map()
+  readonly ends: PendingEnds
+  /** Of the transaction that is being prepared. */
+  private zxid = 0
   /** Changes that were ever prepared, whatever became of them. */
   preparedCount = 0
   /** What a multi that fails must put back is kept from `beginMulti` on. */
@@ -80,6 +77,7 @@ export class PendingView {
 
   constructor(tree: DataTree) {
     this.tree = tree
+    this.ends = new PendingEnds(tree)
   }
 
   /** Number of records; 0 when nothing is pending. */
@@ -91,8 +89,9 @@ export class PendingView {
    * The next transaction is about to be prepared. While nothing is pending, the view is the tree, whatever has been done to
    * it in the meantime: by recovery, by a snapshot, by a cleaning up without a transaction.
    */
-  begin(): void {
-    if (this.index.size === 0) this.digest.copyFrom(this.tree.digest)
+  begin(zxid: number): void {
+    this.zxid = zxid
+    if (this.index.size === 0 && this.ends.size === 0) this.digest.copyFrom(this.tree.digest)
   }
 
   // --- looking ---------------------------------------------------------------------------------
@@ -104,13 +103,21 @@ export class PendingView {
       if (pending !== 0) return this.tree.nodes.hasFlag(pending, FLAG_ABSENT) ? 0 : pending
     }
     const node = this.tree.findHashed(hash, path, start, length)
-    return this.endings.size > 0 && this.isEnding(node) ? 0 : node
+    return this.ends.size > 0 && node !== 0 ? this.afterEnds(node) : node
   }
 
-  /** Will the node go with its session? */
-  private isEnding(node: number): boolean {
-    const { nodes } = this.tree
-    return nodes.kind(node) === KIND_EPHEMERAL && this.endings.has(nodes.getLong(node, STORED_OWNER))
+  /** What the pending ends of sessions leave of a node of the tree that has no record. */
+  private afterEnds(node: number): number {
+    const { ends, tree } = this
+    if (ends.takes(node)) return 0
+    const goneCount = ends.goneBelow(node)
+    if (goneCount === 0) return node
+    const { nodes } = tree
+    const pending = this.change(node, this.zxid)
+    nodes.loseChildren(pending, goneCount, ends.goneZxid)
+    // The digest of the view has counted this change already.
+    if (this.hasDigest(pending)) nodes.setInt(pending, DIGEST, recordDigest(nodes.page(pending), nodes.offset(pending)))
+    return pending
   }
 
   /** After `tree.locate`: the parent as it will be. */
@@ -123,7 +130,7 @@ export class PendingView {
 
   /** The root as it will be. */
   root(): number {
-    return this.findPending(ROOT_HASH, NO_PATH, 0, 0) || this.tree.root
+    return this.findPending(ROOT_HASH, NO_PATH, 0, 0) || this.afterEnds(this.tree.root)
   }
 
   private findPending(hash: number, path: DataView, start: number, length: number): number {
@@ -220,10 +227,8 @@ export class PendingView {
   }
 
   childrenGone(parent: number, count: number, zxid: number): number {
-    const { nodes } = this.tree
     const pending = this.change(parent, zxid)
-    nodes.setChildren(pending, nodes.getInt(pending, PERSISTED_CVERSION), nodes.getInt(pending, CHILD_COUNT) - count)
-    if (zxid > nodes.getNumber(pending, PZXID)) nodes.setNumber(pending, PZXID, zxid)
+    this.tree.nodes.loseChildren(pending, count, zxid)
     this.refreshDigest(pending)
     return pending
   }
@@ -251,15 +256,18 @@ export class PendingView {
   /** After a record's Stat or content changed. */
   refreshDigest(pending: number): void {
     const { nodes } = this.tree
-    if (!this.tree.checksums.isEnabled || !nodes.hasFlag(pending, FLAG_IN_DIGEST)) return
-    refreshRecordDigest(nodes.page(pending), nodes.offset(pending), this.digest)
+    if (this.hasDigest(pending)) refreshRecordDigest(nodes.page(pending), nodes.offset(pending), this.digest)
+  }
+
+  hasDigest(node: number): boolean {
+    return this.tree.checksums.isEnabled && this.tree.nodes.hasFlag(node, FLAG_IN_DIGEST)
   }
 
   /** The ephemeral nodes that a session will own: nodes of the tree and pending records, in the order of their creation. */
   ephemeralsOf(owner: bigint): number[] {
     const { nodes, ephemerals } = this.tree
     // A copy in one go is much quicker than a list that grows to half a million.
-    const owned = this.endings.has(owner) ? [] : ephemerals.numbersOf(owner).slice()
+    const owned = this.ends.has(owner) ? [] : ephemerals.numbersOf(owner).slice()
     let count = 0
     for (const node of owned) {
       if (node === 0) continue
@@ -284,10 +292,6 @@ export class PendingView {
     return records
   }
 
-  isEndPending(owner: bigint): boolean {
-    return this.endings.has(owner)
-  }
-
   /** The record for the path of a node of the tree, 0 if there is none. */
   pendingOf(node: number): number {
     const { index } = this
@@ -297,12 +301,6 @@ export class PendingView {
     if (index.first(hash) === 0) return 0
     const ref = nodes.getUint(node, PATH_REF)
     return this.findPending(hash, nodes.slabs.chunk(ref).view, nodes.slabs.offset(ref), nodes.pathLength(node))
-  }
-
-  /** The session ends with the transaction `zxid`: its nodes in the tree will be gone, but for those that have records, which are the caller's. */
-  endSession(owner: bigint, zxid: number): void {
-    this.endings.delete(owner)
-    this.endings.set(owner, zxid)
   }
 
   /** Sessions end far less often than nodes are made: looking through what is pending is cheaper than keeping lists. */
@@ -327,7 +325,7 @@ export class PendingView {
   /** The transaction `zxid` was applied: records that nothing later touches go. */
   applied(zxid: number): void {
     const { nodes } = this.tree
-    if (this.endings.size > 0) this.endingsApplied(zxid)
+    if (this.ends.size > 0) this.ends.applied(zxid)
     while (this.queueSize > 0 && (this.queueZxids[this.queueHead] as number) <= zxid) {
       const node = this.queueNodes[this.queueHead] as number
       const touchedAt = this.queueZxids[this.queueHead] as number
@@ -336,13 +334,6 @@ export class PendingView {
       if (nodes.getNumber(node, PENDING_ZXID) === touchedAt) this.drop(node)
       // A later transaction touches it, too; but now the tree has the node and lists it under its owner.
       else if (nodes.getNumber(node, CZXID) === touchedAt) this.forgetEphemeral(node)
-    }
-  }
-
-  private endingsApplied(zxid: number): void {
-    for (const [owner, endZxid] of this.endings) {
-      if (endZxid > zxid) return
-      this.endings.delete(owner)
     }
   }
 

@@ -1,6 +1,8 @@
 // The end of a session, on its way to a transaction: lists the nodes that go, and takes them out of the pending view.
 
+import { setNumberAt } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
+import { digestWithPzxid, zxidBytes } from '../tree/node-digest.ts'
 import {
   DIGEST,
   FLAG_ABSENT,
@@ -26,43 +28,82 @@ export class SessionEndPreparer {
 
   /** Appends the transaction's record. False if that lacks its list, which would have had more than `listBytesMax`. */
   write(owner: bigint, zxid: number, listBytesMax: number, out: ByteWriter): boolean {
-    if (this.removeByTotals(owner, zxid, listBytesMax)) return !this.isListed
-    const owned = this.view.ephemeralsOf(owner)
-    const isTooLong = this.isListed && this.listBytes(owned) > listBytesMax
-    if (this.isListed && !isTooLong) {
-      out.writeInt(owned.length)
-      for (const node of owned) this.view.tree.nodes.writePath(node, out)
+    const { view } = this
+    const totals = view.ends.has(owner) ? undefined : view.tree.largeOwners.get(owner)
+    if (totals === undefined) {
+      const owned = view.ephemeralsOf(owner)
+      const isComplete = !this.isListed || this.writeList(owned, listBytesMax, out)
+      this.removeOwned(owner, owned, zxid)
+      return isComplete
     }
-    this.removeOwned(owner, owned, zxid)
-    return !isTooLong
+    const replaced = this.replacedOf(owner)
+    const listBytesMin = 4 * (totals.count - replaced.count) + totals.pathBytes - replaced.pathBytes
+    const isComplete =
+      !this.isListed || (listBytesMin <= listBytesMax && this.writeList(view.ephemeralsOf(owner), listBytesMax, out))
+    this.removeByTotals(owner, totals, replaced, zxid)
+    return isComplete
   }
 
-  /** Takes the nodes of a large session out without a look at each. False, with nothing done, for others, and if the transaction may list them. */
-  private removeByTotals(owner: bigint, zxid: number, listBytesMax: number): boolean {
-    const { view } = this
-    const { nodes, largeOwners } = view.tree
-    const totals = largeOwners.get(owner)
-    if (totals === undefined || view.isEndPending(owner)) return false
-    const records = view.records()
-    // Where there is a pending record, that counts instead of the tree's node.
+  /** False, with nothing written, if the list is too long. */
+  private writeList(owned: readonly number[], listBytesMax: number, out: ByteWriter): boolean {
+    if (this.listBytes(owned) > listBytesMax) return false
+    out.writeInt(owned.length)
+    for (const node of owned) this.view.tree.nodes.writePath(node, out)
+    return true
+  }
+
+  /** The session's nodes in the tree that have a pending record, which counts instead. */
+  private replacedOf(owner: bigint): OwnedTotals {
     const replaced = new OwnedTotals()
-    for (const record of records) {
+    for (const record of this.view.records()) {
       const node = this.nodeAt(record)
-      if (this.isOwned(node, owner)) replaced.tally(nodes, node, 1)
+      if (this.isOwned(node, owner)) replaced.tally(this.view.tree.nodes, node, 1)
     }
-    const listBytesMin = 4 * (totals.count - replaced.count) + totals.pathBytes - replaced.pathBytes
-    if (this.isListed && listBytesMin <= listBytesMax) return false
-    for (const record of records) if (this.isOwned(record, owner)) view.removeChild(record, this.parentOf(record), zxid)
-    for (const { parent, count } of totals.families.values()) {
-      const left = count - (replaced.families.get(parent)?.count ?? 0)
-      if (left > 0) view.childrenGone(view.pendingOf(parent) || parent, left, zxid)
+    return replaced
+  }
+
+  /** Takes the nodes of a large session out without a look at each, and without a record for each parent. */
+  private removeByTotals(owner: bigint, { families, digest }: OwnedTotals, replaced: OwnedTotals, zxid: number): void {
+    const { view } = this
+    for (const record of view.records()) if (this.isOwned(record, owner)) view.removeChild(record, this.parentOf(record), zxid)
+    // First as if no parent had a record. Then that is taken back for those that have one.
+    const leaving = this.parentsDifference(families.parents, zxid)
+    const recorded: number[] = []
+    for (const record of view.records()) {
+      const parent = this.nodeAt(record)
+      const count = families.countBelow(parent)
+      if (count > 0) recorded.push(parent)
+      const left = count - replaced.families.countBelow(parent)
+      if (left > 0) view.childrenGone(record, left, zxid)
     }
-    const leaving = new TreeDigest()
-    leaving.copyFrom(totals.digest)
+    leaving.subtract(this.parentsDifference(recorded, zxid))
     leaving.subtract(replaced.digest)
     view.digest.subtract(leaving)
-    view.endSession(owner, zxid)
-    return true
+    view.digest.subtract(digest)
+    view.ends.addLarge(owner, zxid)
+  }
+
+  /** By how much the digests of these nodes of the tree get lower when they lose children. */
+  private parentsDifference(parents: readonly number[], zxid: number): TreeDigest {
+    const { view } = this
+    const { ends } = view
+    const { nodes } = view.tree
+    const difference = new TreeDigest()
+    const pzxid = zxidBytes(zxid)
+    const earlier = zxidBytes(0)
+    for (let place = 0; place < parents.length; place++) {
+      const parent = parents[place] as number
+      if (!view.hasDigest(parent)) continue
+      const page = nodes.page(parent)
+      const at = nodes.offset(parent)
+      let before = page.getUint32(at + DIGEST)
+      if (ends.hasLarge && ends.goneBelow(parent) > 0) {
+        setNumberAt(earlier, 0, ends.goneZxid)
+        before = digestWithPzxid(page, at, earlier)
+      }
+      difference.replace(digestWithPzxid(page, at, pzxid), before)
+    }
+    return difference
   }
 
   private isOwned(node: number, owner: bigint): boolean {
@@ -70,10 +111,11 @@ export class SessionEndPreparer {
     return nodes.kind(node) === KIND_EPHEMERAL && !nodes.hasFlag(node, FLAG_ABSENT) && nodes.getLong(node, STORED_OWNER) === owner
   }
 
-  /** The tree's node at the path of a pending record; 0 if there is none, and for the root. */
+  /** The tree's node at the path of a pending record; 0 if there is none. */
   private nodeAt(record: number): number {
     const { tree } = this.view
     const { nodes } = tree
+    if (nodes.pathLength(record) === 0) return tree.root
     const ref = nodes.getUint(record, PATH_REF)
     return tree.findHashed(
       nodes.getInt(record, PATH_HASH),
@@ -113,7 +155,7 @@ export class SessionEndPreparer {
     }
     if (count === 0) return
     this.view.childrenGone(this.parentOf(last), count, zxid)
-    this.view.endSession(owner, zxid)
+    this.view.ends.add(owner, zxid)
   }
 
   /** The parent as it will be of a node that is known by its number: one of the tree's or a pending record. */

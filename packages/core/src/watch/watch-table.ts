@@ -21,7 +21,7 @@ export interface DueEvents {
   fireFor(watcher: Watcher): void
 }
 
-type EventPlaces = ReadonlyMap<Watcher, EventPlace>
+export type EventPlaces = ReadonlyMap<Watcher, EventPlace>
 
 /** Gets a path that is watched, and all modes of both tables. False ends the visits. */
 type WatchVisit = (path: ByteArea, start: number, length: number, modes: number) => boolean
@@ -205,6 +205,7 @@ export class WatchTable {
     parentAclId: number,
   ): void {
     if (this.paths.size === 0) return
+    this.due?.fireAt(path, start, length)
     this.begin(EventType.nodeDeleted, path, start, length, zxid)
     this.fireData(path, start, length, aclId)
     this.fireChild(path, start, length, aclId)
@@ -241,9 +242,16 @@ export class WatchTable {
     if (this.childCount === 0) return
     // The root's own path is one byte long, although as a parent it is the empty prefix.
     const length = parentLength === 0 ? 1 : parentLength
-    this.begin(EventType.nodeChildrenChanged, path, start, length, zxid)
-    this.fireChild(path, start, length, parentAclId)
+    this.due?.fireAt(path, start, length)
+    this.fireChildren(null, path, start, length, zxid, parentAclId)
+  }
+
+  /** The event for the children of the node at this path. Returns how many watchers got it. */
+  fireChildren(places: EventPlaces | null, path: ByteArea, start: number, length: number, zxid: number, aclId: number): number {
+    this.begin(EventType.nodeChildrenChanged, path, start, length, zxid, places)
+    this.fireChild(path, start, length, aclId)
     this.end(EventType.nodeChildrenChanged)
+    return this.toldCount
   }
 
   /** Writes an event that was found while watches are set again: for one watcher, not registered, zxid -1. */

@@ -2,7 +2,7 @@
 // other deletes node by node. Nobody may see a difference.
 
 import { SeededRandom } from '@tskeeper/protocol/basics'
-import { ByteWriter } from '@tskeeper/protocol/server'
+import { ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { beginSnapshot } from '../../src/tree/database-snapshot.ts'
 import { FrozenWalk, nodesBelow, nodesOwnedBy } from '../../src/tree/frozen-walk.ts'
@@ -15,6 +15,8 @@ const PARENTS = ['/a', '/a/b', '/c']
 const LEAVES = ['', ...PARENTS].flatMap((parent) => ['x', 'y', 'z'].map((name) => `${parent}/${name}`))
 const PATHS = ['/', ...PARENTS, ...LEAVES]
 const SEEDS = Number(process.env['TSKEEPER_SCHEDULES'] ?? 40)
+/** With this seed a child of the second end has its turn before the first end has told of their parent. */
+const TWO_ENDS_ONE_PARENT = 1027
 
 /** Keeps events in the order in which a connection would send them. Each is text that begins with its zxid. */
 class OrderedWatcher implements Watcher {
@@ -122,7 +124,7 @@ function tidyAll({ database }: Workbench): void {
 test('transactions, trees, snapshots and events are the same whether nodes go at once or in slices', () => {
   let untidyCount = 0
   let parentCount = 0
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of [TWO_ENDS_ONE_PARENT, ...Array.from({ length: SEEDS }, (_, index) => index + 1)]) {
     const [plain, sliced] = [new Side(seed), slicedSide(seed)]
     const { database } = sliced.bench
     const random = new SeededRandom(seed + 1e6)
@@ -203,4 +205,21 @@ test('a frozen walk meets the nodes that were there when it began, each once', (
     }
   }
   expect(metCount).toBeGreaterThan(100)
+})
+
+test('the end of a large session makes no pending record for its parents, and later writes see them as they will be', () => {
+  const bench = new Workbench({}, { isCloseSessionListed: true })
+  bench.database.tree.sliceNodes = () => 8
+  const parents = Array.from({ length: 50 }, (_, index) => `/p${index}`)
+  for (const parent of parents) {
+    bench.run(bench.create(parent))
+    for (const session of [1n, 2n]) bench.run(bench.create(`${parent}/of-${session}`, 'e', 1, session))
+  }
+  const pending = [bench.closeSession(1n)]
+  expect(bench.preparer.view.size).toBe(0)
+  pending.push(bench.delete('/p0'), bench.closeSession(2n), bench.delete('/p0'), bench.delete('/p1'), bench.setData('/p2', 'x'))
+  expect(pending.map((prepared) => bench.run(prepared))).toEqual([0, ErrorCode.NOT_EMPTY, 0, 0, 0, 0])
+  tidyAll(bench)
+  expectSound(bench.database)
+  expect([bench.database.digestMismatchCount, bench.stat('/p2').numChildren, bench.stat('/p3').cversion]).toEqual([0, 0, 4])
 })

@@ -196,7 +196,7 @@ test.each([
   const bench = furnished()
   const { tree } = bench.database
   bench.database.changes.setData(areaOf('/a'), 0, 2, 0, 0, version, 9, 9)
-  bench.database.changes.setAcl(areaOf('/a').view, 0, 2, tree.nodes.getInt(bench.database.find('/a'), ACL_ID), version)
+  bench.database.changes.setAcl(areaOf('/a'), 0, 2, tree.nodes.getInt(bench.database.find('/a'), ACL_ID), version)
   expect(bench.run(bench.setData('/a', 'x', version))).toBe(0)
   expect(bench.stat('/a').version).toBe(next)
   expect(bench.run(bench.setAcl('/a', openAcl, version))).toBe(0)
