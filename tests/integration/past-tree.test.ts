@@ -45,7 +45,7 @@ async function differingZxids(server: ServerFixture): Promise<number[]> {
   const digests = [...loggedDigests(server.dataFolder)].filter(([, digest]) => digest !== null)
   expect(digests.length).toBeGreaterThan(100)
   for (const [zxid, digest] of digests) {
-    const past = await PastTree.open(source, { zxid })
+    const past = await PastTree.open(source, { zxid }, { hasDigest: true })
     if (!past.isExact || past.database.tree.digest.toBigInt() !== digest) differing.push(zxid)
   }
   return differing

@@ -1,21 +1,29 @@
 /** `npm run bench:history`: how long it takes to ask a long history. See docs/benchmarks.md. */
 import { spawn } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, linkSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { numberOption, readCommandLine, wholeFrom } from './command-line.ts'
+import { inTurn } from './compare/in-turn.ts'
+import { MeasuredServer } from './compare/measured-server.ts'
+import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
+import { parseTarget } from './compare/target.ts'
 import { samplePath, writeSampleHistory } from './history/sample-history.ts'
 
 const USAGE = `usage: bench:history [options]
 
-Writes a data directory with a long history, about 200 bytes for each transaction, and measures commands that ask it.
+Writes a data directory with a long history, about 200 bytes for each transaction, and measures commands that ask it. Then it
+compares the tree of the past with the start of a server on the same files.
 
   --transactions N   (10000000)
   --nodes N          (1000000)
+  --repeat N         runs of each command (5)
   --dir DIRECTORY    keeps the data there, and uses what a run with the same options has left`
 
 const PROGRAM = fileURLToPath(new URL('../../cli/dist/bundle/main.js', import.meta.url))
+/** With this variable Node reads a file of certificates before any program, which takes 0.1 s. A server's launcher removes it, too. */
+const ENVIRONMENT = { ...process.env, NODE_EXTRA_CA_CERTS: undefined }
 
 interface Run {
   readonly firstMs: number
@@ -26,7 +34,7 @@ interface Run {
 
 async function measure(args: readonly string[]): Promise<Run> {
   const beganMs = performance.now()
-  const child = spawn(process.execPath, [PROGRAM, ...args], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const child = spawn(process.execPath, [PROGRAM, ...args], { env: ENVIRONMENT, stdio: ['ignore', 'pipe', 'inherit'] })
   let firstMs = 0
   let peakMb = 0
   child.stdout.on('data', () => {
@@ -54,33 +62,71 @@ function peakOf(pid: number | undefined): number {
 const settings = readCommandLine(
   USAGE,
   {
-    options: { transactions: { type: 'string' }, nodes: { type: 'string' }, dir: { type: 'string' }, help: { type: 'boolean' } },
+    options: {
+      transactions: { type: 'string' },
+      nodes: { type: 'string' },
+      repeat: { type: 'string' },
+      dir: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   },
   ({ values }) => ({
     transactions: numberOption(values, 'transactions', 10_000_000, wholeFrom(10_000)),
     nodes: numberOption(values, 'nodes', 1_000_000, wholeFrom(100)),
+    repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
     directory: values.dir ?? null,
   }),
 )
-const { transactions, nodes } = settings
+const { transactions, nodes, repeats } = settings
 const directory = settings.directory ?? mkdtempSync(join(tmpdir(), 'bench-history-'))
+const path = samplePath(Math.floor(nodes / 3))
+
+async function measureCommands(): Promise<void> {
+  console.log('command | first line ms | all ms | MB')
+  for (const args of [
+    ['history', path],
+    ['history', path, '--since', '10m'],
+    ['history', '/services/app-7', '-R', '-n', '1000'],
+  ]) {
+    const runs: Run[] = []
+    while (runs.length < repeats) runs.push(await measure([...args, '--data', directory]))
+    const figures = (['firstMs', 'totalMs', 'peakMb'] as const).map((key) => spreadText(spreadOf(runs.map((run) => run[key]))))
+    console.log([args.join(' '), ...figures].join(' | '))
+  }
+}
+
+/** Both load the last snapshot, and replay the same transactions. */
+async function compareWithStart(): Promise<void> {
+  const args = ['get', path, '--at', `0x${transactions.toString(16)}`, '--data', directory]
+  const get = async (): Promise<number> => (await measure(args)).totalMs
+  const { a, b } = await inTurn([get, startServer], repeats, (run) => run())
+  const ratio = ratioOf(a.map((ms, index) => [ms, b[index] ?? null]))
+  console.log(`\nget --at, ms | start of a server, ms | ratio\n${[spreadOf(a), spreadOf(b), ratio].map(spreadText).join(' | ')}`)
+}
+
+/** On links to the files, so that what the server writes does not stay. */
+async function startServer(): Promise<number> {
+  const place = join(directory, 'server')
+  const server = await MeasuredServer.create(parseTarget('ours'), place)
+  const files = join(place, 'data', 'version-2')
+  mkdirSync(files, { recursive: true })
+  try {
+    for (const name of readdirSync(join(directory, 'version-2'))) linkSync(join(directory, 'version-2', name), join(files, name))
+    return await server.start({}, path)
+  } finally {
+    await server.kill()
+    server.clear()
+  }
+}
+
 try {
   if (!existsSync(join(directory, 'version-2'))) {
     console.log(`Writing ${transactions} transactions to ${directory} ...`)
     const snapshots = [Math.floor(transactions * 0.95)]
     writeSampleHistory({ dataDirectory: directory, transactions, nodes, endMs: Date.now(), stepMs: 10, snapshots })
   }
-  const path = samplePath(Math.floor(nodes / 3))
-  console.log('command | first line ms | all ms | MB')
-  for (const args of [
-    ['history', path],
-    ['history', path, '--since', '10m'],
-    ['history', '/services/app-7', '-R', '-n', '1000'],
-    ['get', path, '--at', '1m'],
-  ]) {
-    const { firstMs, totalMs, peakMb } = await measure([...args, '--data', directory])
-    console.log(`${args.join(' ')} | ${firstMs.toFixed(0)} | ${totalMs.toFixed(0)} | ${peakMb.toFixed(0)}`)
-  }
+  await measureCommands()
+  await compareWithStart()
 } finally {
   if (settings.directory === null) rmSync(directory, { recursive: true, force: true })
 }

@@ -67,7 +67,7 @@ export async function openBackup(
   }
   if (moment === null) return replay(disk, directory, logDirectory, workDirectory)
   const source = { disk, snapshotDirectory: directory, logDirectory, journalDirectories: [] }
-  const { database, replayedCount, isExact } = await PastTree.open(source, moment)
+  const { database, replayedCount, isExact } = await PastTree.open(source, moment, { hasDigest: true })
   return { ...(await save(database, replayedCount, workDirectory)), isExact }
 }
 

@@ -20,6 +20,7 @@ Fills a server, and prints for each operation the longest turn of its event loop
   --ephemerals N   of one session (500000)
   --watches N      of one connection (1000000)
   --parents N      of the nodes of a second session (1000)
+  --sessions N     that are connected in the end; needs as many files, see ulimit -n (20000)
   --threads N      for clients (0)
   --target TARGET  ours, or cmd:PROGRAM ARGUMENTS {cfg} for another build (ours)`
 
@@ -40,6 +41,7 @@ const settings = readCommandLine(
       ephemerals: value,
       watches: value,
       parents: value,
+      sessions: value,
       threads: value,
       target: value,
       help: { type: 'boolean' },
@@ -50,6 +52,7 @@ const settings = readCommandLine(
     ephemerals: numberOption(values, 'ephemerals', 500_000, wholeFrom(1)),
     watches: numberOption(values, 'watches', 1_000_000, wholeFrom(1)),
     parents: numberOption(values, 'parents', 1000, wholeFrom(1)),
+    sessions: numberOption(values, 'sessions', 20_000, wholeFrom(1)),
     threads: numberOption(values, 'threads', 0, wholeFrom(0)),
     target: parseTarget(values.target ?? 'ours'),
   }),

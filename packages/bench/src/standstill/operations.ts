@@ -22,6 +22,8 @@ export interface Stage {
   readonly watches: number
   /** Parents of the nodes of the second large session. */
   readonly parents: number
+  /** Connections of the last part. */
+  readonly sessions: number
   /** Runs the operation, and prints its row. */
   readonly measure: (name: string, operation: () => Promise<unknown>) => Promise<void>
 }
@@ -33,6 +35,7 @@ const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask)/
 const PATHS_PER_REQUEST = 25_000
 /** Just so few that the server goes through them in one step. */
 const GROUP_COUNT = 8000
+const OPENED_AT_ONCE = 100
 
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
@@ -54,6 +57,7 @@ export async function runOperations(stage: Stage): Promise<void> {
   await measure('end of the session', () => owner.close())
   await measure('end of the watching connection', () => watcher.close())
   await runWatchedEnd(stage)
+  await runCrowd(stage)
 }
 
 async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Promise<void> {
@@ -169,6 +173,38 @@ async function runWatchedEnd({ port, ephemerals, parents, measure }: Stage): Pro
     for (const client of [each, above]) await client.untilEvents(ephemerals)
   })
   for (const client of [each, above]) client.cut()
+}
+
+/** Very many sessions, each with a connection, an ephemeral node and a watch on the same node. */
+async function runCrowd(stage: Stage): Promise<void> {
+  const { port, sessions, measure } = stage
+  const writer = await BulkClient.open(port)
+  const crowd: BulkClient[] = []
+  const join = async (index: number): Promise<void> => {
+    const client = await BulkClient.open(port)
+    crowd.push(client)
+    await create(client, () => `/crowd/${index}`, 1, CreateMode.ephemeral)
+    await client.ask(
+      Op.exists,
+      read(() => '/news', true),
+      1,
+      ErrorCode.NO_NODE,
+    )
+  }
+  await create(writer, () => '/crowd')
+  await measure(`open ${sessions} sessions`, async () => {
+    for (let from = 0; from < sessions; from += OPENED_AT_ONCE)
+      await Promise.all(Array.from({ length: Math.min(OPENED_AT_ONCE, sessions - from) }, (_, index) => join(from + index)))
+  })
+  await runListings({ ...stage, measure: (name, operation) => measure(`${name} with all of them`, operation) })
+  await measure('one event for all of them', async () => {
+    await create(writer, () => '/news')
+    for (const client of crowd) await client.untilEvents(1)
+  })
+  await measure('all of them leave', async () => {
+    for (const client of crowd) client.cut()
+  })
+  await writer.close()
 }
 
 type Write = (out: ByteWriter, index: number) => void

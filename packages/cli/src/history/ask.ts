@@ -1,8 +1,5 @@
 // Asks about the past: a directory, or a running server through its admin port. The answers are the same.
 
-import type { IncomingMessage } from 'node:http'
-import { request as plainRequest } from 'node:http'
-import { request as secureRequest } from 'node:https'
 import { hexText } from '@tskeeper/protocol/basics'
 import {
   type AnswerItem,
@@ -11,19 +8,13 @@ import {
   type Moment,
   type PastNode,
   PastTree,
-  parseAnswerLine,
   type Question,
   type ServerEntry,
   withJournal,
 } from '@tskeeper/server/history'
-import { adminAddress } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
 import type { Environment } from '../environment.ts'
-import { textLines } from '../shell/text/text-lines.ts'
 import { type HistoryPlace, inWords, openPlace, outOfReachText } from './history-place.ts'
-
-const PREFIX = '/history'
-const CONNECT_TIMEOUT_MS = 10_000
 
 /**
  * The pieces of the answer. Throws a `CommandError` if there is none. Of several servers the first one answers, and the others add what they know of
@@ -117,42 +108,12 @@ export async function openTree(
   return { ...tree, node: (each) => nodes.get(each) ?? null }
 }
 
+/** Loading HTTP takes a fifth of the time until a directory's first answer, so only this way does it. */
 async function* askServer(
   admin: string,
   question: Question,
-  { auth }: HistoryPlace,
-  { variables }: Environment,
+  place: HistoryPlace,
+  environment: Environment,
 ): AsyncGenerator<AnswerItem> {
-  const url = adminAddress(admin, '--admin')
-  url.pathname = PREFIX
-  url.search = new URLSearchParams({ question: JSON.stringify(question) }).toString()
-  const response = await get(url, auth ?? variables['TSKEEPER_AUTH'] ?? 'ip')
-  if (response.statusCode !== 200) throw new CommandError(`${url.host} does not answer: ${await refusalIn(response)}`)
-  for await (const { line } of textLines(response, url.host)) yield parseAnswerLine(line)
-}
-
-function get(url: URL, authorization: string): Promise<IncomingMessage> {
-  const request = (url.protocol === 'https:' ? secureRequest : plainRequest)(url, { headers: { authorization }, agent: false })
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => request.destroy(new Error('no connection')), CONNECT_TIMEOUT_MS)
-    request.on('socket', (socket) => socket.once('connect', () => clearTimeout(timer)))
-    request.on('response', resolve)
-    request.on('error', (error) => {
-      clearTimeout(timer)
-      reject(new CommandError(`There is no admin server at ${url.host}: ${error.message || error.name}`))
-    })
-    request.end()
-  })
-}
-
-async function refusalIn(response: IncomingMessage): Promise<string> {
-  const pieces: Buffer[] = []
-  for await (const piece of response) pieces.push(piece as Buffer)
-  try {
-    const { error } = JSON.parse(Buffer.concat(pieces).toString('utf8')) as { readonly error?: unknown }
-    if (typeof error === 'string') return error
-  } catch {
-    // A page for people. Servers of Apache's and older releases know no such question.
-  }
-  return `status ${response.statusCode}. Is it the admin port of a tskeeper server that can be asked about its history?`
+  yield* (await import('./ask-server.ts')).askServer(admin, question, place, environment)
 }

@@ -7,7 +7,7 @@
 import { Database, DatabaseRestorer, NodeField } from '@tskeeper/core'
 import { hexText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Acl, ByteReader, ByteWriter, ownerTtlMs } from '@tskeeper/protocol/server'
-import { nodeRuntime } from '../runtime/node-runtime.ts'
+import { nativeCrc32 } from '../runtime/native-crc32.ts'
 import { CorruptSnapshotError } from '../storage/corrupt-snapshot-error.ts'
 import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../storage/file-names.ts'
 import { LogJoints } from '../storage/log-joints.ts'
@@ -68,10 +68,17 @@ export class PastTree {
     this.lastZxid = file.zxid
   }
 
-  /** The tree at a moment, or the newest one for null. Throws `HistoryError`, and for damaged files `CorruptLogError`. */
-  static async open(source: HistorySource, moment: Moment | null): Promise<PastTree> {
+  /**
+   * The tree at a moment, or the newest one for null. Throws `HistoryError`, and for damaged files `CorruptLogError`. A digest takes time, and
+   * only a tree that becomes a snapshot needs one.
+   */
+  static async open(
+    source: HistorySource,
+    moment: Moment | null,
+    { hasDigest = false }: { readonly hasDigest?: boolean } = {},
+  ): Promise<PastTree> {
     const wanted = zxidOf(source, moment)
-    const tree = new PastTree(source, await loadBefore(source, wanted))
+    const tree = new PastTree(source, await loadBefore(source, wanted, hasDigest))
     tree.replay(wanted)
     if (wanted > tree.zxid && moment !== null && 'zxid' in moment) {
       throw new HistoryError(`There is no transaction ${hexText(wanted)} yet: the last one is ${hexText(tree.zxid)}`)
@@ -183,7 +190,7 @@ interface LoadedSnapshot {
 }
 
 /** The newest snapshot that has nothing of what came after `wanted`. */
-async function loadBefore(source: HistorySource, wanted: number): Promise<LoadedSnapshot> {
+async function loadBefore(source: HistorySource, wanted: number, hasDigest: boolean): Promise<LoadedSnapshot> {
   const { disk, snapshotDirectory } = source
   const files = listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX).filter((file) => isPlausibleSnapshot(disk, file))
   const candidates = files.filter(({ zxid }) => zxid <= wanted).reverse()
@@ -195,7 +202,7 @@ async function loadBefore(source: HistorySource, wanted: number): Promise<Loaded
     const statedEnd = formatOfName(file.name) === 'plain' ? lastTransactionOf(disk, file) : null
     if (!isFinished && statedEnd !== null && statedEnd > wanted) continue
     try {
-      const database = newDatabase()
+      const database = newDatabase(hasDigest)
       const { digest, lastProcessedZxid } = await loadSnapshot(disk, file, new DatabaseRestorer(database))
       const end = Math.max(digest?.zxid ?? 0, lastProcessedZxid ?? 0)
       const loaded = { file, database, isExact: isFinished || file.zxid === 0 || (end > 0 && end <= wanted) }
@@ -211,7 +218,6 @@ async function loadBefore(source: HistorySource, wanted: number): Promise<Loaded
   throw new OutOfReachError(logsBegin(source))
 }
 
-function newDatabase(): Database {
-  const { crc32 } = nodeRuntime()
-  return new Database({ hashSeed: 0, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false, crc32 })
+function newDatabase(isDigestEnabled: boolean): Database {
+  return new Database({ hashSeed: 0, isDigestEnabled, areExtendedTypesEnabled: true, hasOldTtlNodes: false, crc32: nativeCrc32 })
 }

@@ -22,7 +22,7 @@ export async function comparePastTrees(node: ServerNode, history: ReplicatedHist
     // A failed request changes nothing, and has no digest.
     const recorded = readTransaction(new ByteReader(transaction.bytes)).digest?.treeDigest
     if (recorded === undefined) continue
-    const past = await PastTree.open(source, { zxid }).catch((error: unknown) => {
+    const past = await PastTree.open(source, { zxid }, { hasDigest: true }).catch((error: unknown) => {
       if (error instanceof OutOfReachError && count === 0) return null
       throw error
     })
