@@ -46,8 +46,8 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   /** Replaced, never changed: a request may hold on to it. */
   identities: readonly Identity[]
   lastEventSerial = 0
-  /** An event that is shared with other clients is for this client, too, and has not left yet. */
-  hasSharedEvent = false
+  /** Events that many clients get, and that have not left for this one yet. They go before all other output. */
+  sharedEvents: Uint8Array | null = null
 
   /** Bytes that wait: a piece of a frame whose rest has not come, or whole frames that cannot be handled now. */
   readonly input: KeptInput = new KeptInput()
@@ -157,18 +157,20 @@ export class ClientConnection implements ConnectionHandler, Watcher {
 
   /** The client has got everything that was written for it. */
   get isAllSent(): boolean {
-    return this.output.isEmpty
+    return this.output.isEmpty && this.sharedEvents === null
   }
 
   /** Where replies go; flushed at the end of the tick. */
   replies(): ByteWriter {
     const { gathered } = this.output
     if (gathered !== null) return gathered
-    const { flusher } = this.service
-    if (this.hasSharedEvent) flusher.sharedEvent?.send()
+    const { sharedEvents } = this
+    this.sharedEvents = null
     // First this: it may flush before it adds, and this connection can be in its list already.
-    flusher.add(this)
-    return this.output.begin()
+    this.service.flusher.add(this)
+    const out = this.output.begin()
+    if (sharedEvents !== null) out.writeBytes(sharedEvents)
+    return out
   }
 
   /** Gives the replies to the socket, unless it still holds the last ones. */
@@ -195,8 +197,8 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   /** Keeps a place behind the output so far. Until it is closed and sent, the connection is like one whose client does not read. */
   keepPlace(): OutputPlace {
     const place = new OutputPlace(this)
-    if (this.hasSharedEvent) this.service.flusher.sharedEvent?.send()
     if (!this.isOpen) return place
+    if (this.sharedEvents !== null) this.replies()
     this.output.keep(place)
     if (!this.isBlocked) {
       this.pause.add(PauseReason.REPLIES_UNREAD)
@@ -236,12 +238,8 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   notify(frame: Uint8Array, length: number, audience: number): void {
     if (!this.isOpen) return
     const { flusher } = this.service
-    const { sharedEvent } = flusher
-    if (sharedEvent?.suits(length, audience) === true && this.output.isEmpty) {
-      sharedEvent.add(this, this.socket, frame, length)
-    } else if (!this.writeEvent(frame, length)) {
-      return
-    }
+    const isShared = this.output.isEmpty && flusher.sharedEvent?.add(this, frame, length, audience) === true
+    if (!isShared && !this.writeEvent(frame, length)) return
     this.statistics.sent++
     flusher.countEvent(length)
   }
@@ -257,11 +255,12 @@ export class ClientConnection implements ConnectionHandler, Watcher {
     return true
   }
 
-  /** The socket took only a part of a shared event. The rest goes through the connection's own buffer. */
-  sendRest(frame: Uint8Array, start: number, end: number): void {
-    if (!this.isOpen) return
-    this.replies().writeBytes(frame.subarray(start, end))
-    this.flush()
+  /** The socket has been offered the shared events. What it has not taken goes through the connection's own buffer. */
+  sharedEventsOffered(): void {
+    if (this.sharedEvents !== null) {
+      this.replies()
+      this.flush()
+    } else if (this.endsWhenDone) this.service.endIfDone(this)
   }
 
   mayRead(aclId: number): boolean {
@@ -273,7 +272,7 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   /** Accepts nothing more; closes when everything written has left. */
   end(): void {
     if (!this.isOpen) return
-    if (this.hasSharedEvent) this.service.flusher.sharedEvent?.send()
+    if (this.sharedEvents !== null) this.replies()
     this.flush()
     this.state = ConnectionState.CLOSING
     this.closingSinceMs = this.clock.monotonicMs()
@@ -300,6 +299,7 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   destroy(): void {
     if (this.state === ConnectionState.CLOSED) return
     this.state = ConnectionState.CLOSING
+    this.sharedEvents = null
     if (this.closingSinceMs < 0) this.closingSinceMs = this.clock.monotonicMs()
     this.socket.destroy()
   }
@@ -307,6 +307,7 @@ export class ClientConnection implements ConnectionHandler, Watcher {
   onClose(): void {
     if (this.state === ConnectionState.CLOSED) return
     this.state = ConnectionState.CLOSED
+    this.sharedEvents = null
     this.service.closed(this)
     this.dropInput()
     this.output.close()

@@ -32,7 +32,7 @@ export class ReplyFlusher {
   constructor(metrics: ServerMetrics, timers: Timers, fanOut: FanOut | null) {
     this.metrics = metrics
     this.timers = timers
-    this.sharedEvent = fanOut === null ? null : new SharedEvent(fanOut)
+    this.sharedEvent = fanOut === null ? null : new SharedEvent(fanOut, timers, this.flushNow)
   }
 
   get isOwedTooMuch(): boolean {

@@ -9,6 +9,7 @@
 import type { Server } from 'node:net'
 import { writeDirectly } from './direct-write.ts'
 import { type ConnectionHandler, idleHandler, type NetworkConnection } from './network.ts'
+import type { Pace } from './pace.ts'
 import { peerAddress } from './peer-address.ts'
 import { sharedBytes, sharedView } from './shared-input-socket.ts'
 import { type ShutdownRequest, type StreamBinding, type StreamHandle, streamBinding } from './stream-binding.ts'
@@ -57,17 +58,19 @@ export class AcceptedConnection implements NetworkConnection {
   private handle: TcpHandle | null
   private readonly binding: StreamBinding
   private readonly gone: () => void
+  private readonly endings: Pace
   private isWaitingForDrain = false
   private hasPeerEnded = false
   private isEnding = false
   private isShutDown = false
   private readonly completed = (isGood: boolean): void => this.writeCompleted(isGood)
 
-  /** `gone` is called when the connection is closed, after its handler knows. */
-  constructor(handle: TcpHandle, binding: StreamBinding, hasKeepAlive: boolean, gone: () => void) {
+  /** `gone` is called when the connection is closed, after its handler knows. `endings` paces the end of input and the closing. */
+  constructor(handle: TcpHandle, binding: StreamBinding, hasKeepAlive: boolean, gone: () => void, endings: Pace) {
     this.handle = handle
     this.binding = binding
     this.gone = gone
+    this.endings = endings
     const peer: { address?: string; port?: number } = {}
     // Fails if the peer has gone already, which reading will show.
     handle.getpeername(peer)
@@ -90,14 +93,16 @@ export class AcceptedConnection implements NetworkConnection {
   private received(): void {
     const count = this.binding.streamBaseState[this.binding.kReadBytesOrError] as number
     if (count > 0) this.handler.onData(sharedBytes, sharedView, count)
-    else if (count === UV_EOF) this.ended()
+    else if (count === UV_EOF) this.inputEnded()
     else if (count < 0) this.close(systemError('read', count))
   }
 
-  private ended(): void {
+  private inputEnded(): void {
     this.hasPeerEnded = true
-    this.handler.onEnd()
-    this.closeIfBothEnded()
+    this.endings.run(() => {
+      if (this.handle !== null) this.handler.onEnd()
+      this.closeIfBothEnded()
+    })
   }
 
   write(bytes: Uint8Array, length: number): boolean {
@@ -147,12 +152,15 @@ export class AcceptedConnection implements NetworkConnection {
     const { handle } = this
     if (handle === null) return
     this.handle = null
-    handle.close(() => {
-      const { handler } = this
-      this.handler = idleHandler
-      handler.onClose(error)
-      this.gone()
-    })
+    if (this.endings.isBehind) handle.readStop()
+    this.endings.run(() => handle.close(() => this.closed(error)))
+  }
+
+  private closed(error: Error | null): void {
+    const { handler } = this
+    this.handler = idleHandler
+    handler.onClose(error)
+    this.gone()
   }
 }
 

@@ -3,8 +3,8 @@
 
 import type { writeSync } from 'node:fs'
 
-/** Sockets that are served at a time, and the longest message for them in bytes. */
-export const FAN_OUT_COUNT_MAX = 4096
+/** Sockets that are served at a time, which takes some milliseconds, and the longest message for them in bytes. */
+export const FAN_OUT_COUNT_MAX = 384
 export const FAN_OUT_LENGTH_MAX = 4096
 /** Sockets that a thread takes at once: few enough that nobody waits for long for the other's last ones. */
 const SHARE_SIZE = 16

@@ -7,7 +7,7 @@ import type { NetworkConnection } from './network.ts'
 export interface FanOut {
   /** From so many connections on it is worth its while. */
   readonly audienceMin: number
-  /** How many it takes at a time. */
+  /** How many it takes in one turn of the event loop. */
   readonly countMax: number
   /** More bytes than these are not for it. */
   readonly lengthMax: number

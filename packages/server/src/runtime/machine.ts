@@ -63,7 +63,8 @@ export function readMemoryMaxBytes(): number {
 /** Open file descriptors of the process; null where the system does not tell. */
 export function countOpenFiles(): number | null {
   try {
-    return readdirSync('/proc/self/fd').length
+    // Linux tells the number as the size since 6.2, and 0 before. To list 20,000 descriptors takes 30 ms.
+    return statSync('/proc/self/fd').size || readdirSync('/proc/self/fd').length
   } catch {
     return null
   }

@@ -57,7 +57,7 @@ export class NodeFanOut implements FanOut {
     memory.length[0] = length
     memory.assisted[0] = 0
     Atomics.store(memory.left, 0, count)
-    if (this.assistant !== null) wake(memory)
+    if (this.assistant !== null && count > memory.shareSize) wake(memory)
     this.idleTimer?.refresh()
     const sent = sendShares(memory, writeSync, false)
     awaitAssistant(memory, count - sent)

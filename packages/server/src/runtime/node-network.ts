@@ -12,10 +12,14 @@ import {
   type Network,
   type NetworkConnection,
 } from './network.ts'
+import { Pace } from './pace.ts'
 import { peerAddress } from './peer-address.ts'
 import { ServerGroup } from './server-group.ts'
 import { connectSharing, receiveEvents } from './shared-input-socket.ts'
 import type { StreamBinding, StreamHandle } from './stream-binding.ts'
+
+/** About three milliseconds' work. */
+const ENDINGS_PER_TURN = 128
 
 /** Sockets of `node:net`. */
 export class NodeNetwork implements Network {
@@ -119,6 +123,8 @@ class NodeListener implements Listener {
   private readonly group: ServerGroup
   /** Of those that the servers do not count, since they have not made them. */
   private openCount = 0
+  /** One for each port: members of the ensemble do not wait behind clients. */
+  private readonly endings = new Pace(ENDINGS_PER_TURN)
   private done: (() => void) | null = null
   /** One function for all connections. */
   private readonly gone = (): void => {
@@ -136,7 +142,7 @@ class NodeListener implements Listener {
 
   open(handle: TcpHandle, binding: StreamBinding, hasKeepAlive: boolean): NetworkConnection {
     this.openCount++
-    return new AcceptedConnection(handle, binding, hasKeepAlive, this.gone)
+    return new AcceptedConnection(handle, binding, hasKeepAlive, this.gone, this.endings)
   }
 
   close(done: () => void): void {

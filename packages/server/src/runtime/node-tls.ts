@@ -19,6 +19,7 @@ import {
   type NetworkConnection,
 } from './network.ts'
 import { connectionOver } from './node-network.ts'
+import { Pace } from './pace.ts'
 import { peerAddress } from './peer-address.ts'
 import { ServerGroup } from './server-group.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from './tls.ts'
@@ -29,6 +30,9 @@ const { connect: connectTls, createSecureContext } = process.getBuiltinModule('n
 
 /** What a connection copies and takes at once; beyond, who writes has to wait. */
 const BUFFERED_BYTES_MAX = 64 * 1024
+
+/** Ends of input, for each port. Closing an encrypted connection takes several times as long as closing a plain one. */
+const ENDINGS_PER_TURN = 32
 
 type Accept = (connection: NetworkConnection) => void
 type ListenReady = (error: Error | null, port: number) => void
@@ -64,10 +68,11 @@ export class NodeSecureNetwork implements SecureNetwork {
   }
 
   private open(options: ListenOptions, accept: Accept, ready: ListenReady, isPlainAccepted: boolean): Listener {
+    const endings = new Pace(ENDINGS_PER_TURN)
     const acceptor: TlsAcceptor = new TlsAcceptor({
       options: this.options,
       gate: this.gate,
-      acceptSecure: (socket, certificate) => accept(new SecureConnection(socket, certificate)),
+      acceptSecure: (socket, certificate) => accept(new SecureConnection(socket, certificate, endings)),
       acceptPlain: isPlainAccepted ? (socket) => accept(connectionOver(socket)) : null,
     })
     this.acceptors.add(acceptor)
@@ -169,7 +174,7 @@ class SecureAttempt implements ConnectionAttempt {
   private succeed(handler: ConnectionHandler, certificate: X509Certificate): void {
     if (this.isOver) return
     this.conclude()
-    const connection = new SecureConnection(this.socket, certificate)
+    const connection = new SecureConnection(this.socket, certificate, new Pace(1))
     connection.handler = handler
     this.ready(null, connection)
   }
@@ -195,7 +200,7 @@ class SecureConnection implements NetworkConnection {
     if (!error && this.socket?.destroyed === false) this.handler.onDrain()
   }
 
-  constructor(socket: TLSSocket, certificate: X509Certificate | undefined) {
+  constructor(socket: TLSSocket, certificate: X509Certificate | undefined, endings: Pace) {
     this.socket = socket
     this.remoteAddress = peerAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
@@ -203,7 +208,7 @@ class SecureConnection implements NetworkConnection {
     socket.on('data', (chunk: Buffer) =>
       this.handler.onData(chunk, new DataView(chunk.buffer, chunk.byteOffset, chunk.length), chunk.length),
     )
-    socket.on('end', () => this.handler.onEnd())
+    socket.on('end', () => endings.run(() => this.handler.onEnd()))
     socket.on('error', (error) => {
       this.error = error
     })

@@ -5,6 +5,7 @@ import { SESSION_PASSWORD_LENGTH, sessionPassword } from '@tskeeper/core'
 import { ByteReader, ByteWriter, Op } from '@tskeeper/protocol/server'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { configFromProperties } from '../../src/config/load-config.ts'
+import type { FanOut } from '../../src/runtime/fan-out.ts'
 import { MemoryDisk } from '../../src/runtime/memory-disk.ts'
 import type {
   ConnectionAttempt,
@@ -182,7 +183,7 @@ export class VirtualServer {
   isDiskHeld = false
 
   /** Settings as they would stand in zoo.cfg; `chance` is every random number. */
-  static async start(settings: Readonly<Record<string, string | number>>, chance = 0): Promise<VirtualServer> {
+  static async start(settings: Readonly<Record<string, string | number>>, chance = 0, fanOut?: FanOut): Promise<VirtualServer> {
     const server = new VirtualServer()
     const { time, disk, logger } = server
     const file = {
@@ -195,7 +196,14 @@ export class VirtualServer {
     }
     const properties = new Map(Object.entries(file).map(([key, value]) => [key, String(value)]))
     const config = configFromProperties(properties, { disk, logger, workingDirectory: '/', properties: new Map() })
-    const runtime = { clock: time, timers: time, disk, network: server.#network, random: new FixedRandom(chance) }
+    const runtime = {
+      clock: time,
+      timers: time,
+      disk,
+      network: server.#network,
+      random: new FixedRandom(chance),
+      ...(fanOut && { fanOut }),
+    }
     server.#running = await startServer(config, { runtime, logger })
     return server
   }

@@ -2,6 +2,7 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { AcceptedConnection, takeConnections } from '../../src/runtime/accepted-connection.ts'
 import type { ConnectionHandler } from '../../src/runtime/network.ts'
+import { Pace } from '../../src/runtime/pace.ts'
 import { receiveEvents } from '../../src/runtime/shared-input-socket.ts'
 
 let server: Server
@@ -55,7 +56,7 @@ async function open(): Promise<Pair> {
   const far = new Far()
   const accepted = new Promise<AcceptedConnection>((resolve) => {
     takeConnections(server, (handle, binding) => {
-      const connection = new AcceptedConnection(handle, binding, true, () => {})
+      const connection = new AcceptedConnection(handle, binding, true, () => {}, new Pace(1))
       connection.handler = far
       resolve(connection)
     })

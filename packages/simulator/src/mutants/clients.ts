@@ -34,8 +34,27 @@ export const CLIENTS: readonly Mutant[] = [
     'cut-events',
     'what a socket did not take of an event for many clients is forgotten',
     ClientConnection,
-    'sendRest',
-    () => () => {},
+    'sharedEventsOffered',
+    () =>
+      function (this: ClientConnection): void {
+        this.sharedEvents = null
+      },
+  ),
+  mutant(
+    'reply-passes-shared-event',
+    'a reply leaves while an event for many clients still waits in line',
+    ClientConnection,
+    'replies',
+    (own) =>
+      function (this: ClientConnection): unknown {
+        const { sharedEvents } = this
+        // The rest of an event that has begun to leave is not concerned.
+        if (sharedEvents === null || sharedEvents.byteOffset > 0) return own.call(this)
+        this.sharedEvents = null
+        const out = own.call(this)
+        this.sharedEvents = sharedEvents
+        return out
+      },
   ),
   mutant(
     'local-sync',
