@@ -1,0 +1,116 @@
+/** `npm run bench:cost`: compares the processor time that two builds or configurations take for an operation. See docs/benchmarks.md. */
+import { execFileSync } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { numberOption, parsePattern, readCommandLine, realFrom, UsageError, wholeFrom } from './command-line.ts'
+import { measureLoad } from './compare/measured-load.ts'
+import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
+import { killAllGroups } from './compare/process-group.ts'
+import { type LoadRow, loadRows } from './compare/rows.ts'
+import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
+import { parseTarget, type Target } from './compare/target.ts'
+
+const USAGE = `usage: bench:cost [options]
+
+Runs two servers on the same processor at the same time, and their loads on another one. Whatever slows the machine down meets both alike, so
+differences of a few percent show, which runs in turns hide. The times are higher than those of a server that runs alone. Needs Linux.
+
+  --a, --b TARGET            ours, or 'cmd:PROGRAM ARGUMENTS {cfg}' for another build (ours)
+  --a-set, --b-set KEY=VALUE a line for that server's configuration
+  --only REGEX               the rows of bench:compare whose name matches (those of gets and sets with 64x32)
+  --repeat N                 pairs per row, each with new servers (5)
+  --duration S               of each measured interval (5), after --warmup S (5)`
+
+const SERVER_PROCESSOR = '0'
+const LOAD_PROCESSOR = '1'
+
+interface Side {
+  readonly target: Target
+  readonly config: ExtraConfig
+}
+
+function sideOf(target = 'ours', line?: string): Side {
+  const { name, command } = parseTarget(target)
+  const [, key, value = ''] = /^([^=]+)=(.*)$/.exec(line ?? '') ?? []
+  if (line !== undefined && key === undefined) throw new UsageError(`a line of the configuration is KEY=VALUE, not ${line}`)
+  return {
+    target: { name, command: ['taskset', '-c', SERVER_PROCESSOR, ...command] },
+    config: key === undefined ? {} : { [key]: value },
+  }
+}
+
+function rowsOf(pattern = '^[gs]et 64x32'): LoadRow[] {
+  const only = parsePattern('--only', pattern)
+  const rows = loadRows(false).filter(({ name, isCounted }) => !isCounted && only.test(name))
+  if (rows.length === 0) throw new UsageError(`--only ${pattern} matches no row: bench:compare --list prints their names`)
+  return rows
+}
+
+const text = { type: 'string' } as const
+const settings = readCommandLine(
+  USAGE,
+  {
+    options: {
+      a: text,
+      b: text,
+      'a-set': text,
+      'b-set': text,
+      only: text,
+      repeat: text,
+      duration: text,
+      warmup: text,
+      help: { type: 'boolean' },
+    },
+  },
+  ({ values }) => ({
+    sides: [sideOf(values.a, values['a-set']), sideOf(values.b, values['b-set'])],
+    rows: rowsOf(values.only),
+    repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
+    durationS: numberOption(values, 'duration', 5, realFrom(1)),
+    warmupS: numberOption(values, 'warmup', 5, realFrom(0)),
+  }),
+)
+
+/** Microseconds for an operation, in the order of the sides. */
+async function measurePair(sides: readonly Side[], row: LoadRow, top: string): Promise<number[]> {
+  const servers: MeasuredServer[] = []
+  try {
+    for (const [index, { target, config }] of sides.entries()) {
+      const server = await MeasuredServer.create(target, join(top, String(index)))
+      servers.push(server)
+      await server.start(config)
+    }
+    const argv = [...row.argv, '--duration', String(settings.durationS), '--warmup', String(settings.warmupS)]
+    return (await Promise.all(servers.map((server) => measureLoad(server, argv)))).map((result) => {
+      if ('failed' in result) throw new Error(`${row.name}: ${result.failed}`)
+      return result.cpuUsPerOperation
+    })
+  } finally {
+    for (const server of servers) {
+      await server.kill()
+      server.clear()
+    }
+  }
+}
+
+const top = mkdtempSync(join(tmpdir(), 'bench-cost-'))
+process.once('exit', () => {
+  killAllGroups()
+  rmSync(top, { recursive: true, force: true, maxRetries: 3 })
+})
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
+// The load generators inherit this.
+execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', LOAD_PROCESSOR, String(process.pid)])
+
+console.log('load | a, us for an operation | b | speed of b against a')
+for (const row of settings.rows) {
+  const pairs: (readonly [number, number])[] = []
+  for (let repeat = 0; repeat < settings.repeats; repeat++) {
+    const inOrder = <Item>(items: readonly Item[]): readonly Item[] => (repeat % 2 === 0 ? items : items.toReversed())
+    const [a = 0, b = 0] = inOrder(await measurePair(inOrder(settings.sides), row, top))
+    pairs.push([a, b])
+  }
+  const spreads = [spreadOf(pairs.map(([a]) => a)), spreadOf(pairs.map(([, b]) => b)), ratioOf(pairs)]
+  console.log([row.name, ...spreads.map(spreadText)].join(' | '))
+}
