@@ -188,6 +188,8 @@ class StandaloneServer implements RunningServer {
     const { stack } = this.serving
     replica.dropOrphanedEphemerals()
     stack.adoptSessions(replica.database, this.options.runtime.clock.monotonicMs())
+    // Nobody knows what the sessions from before watch.
+    replica.database.recent.keepOnlyFor(replica.database.sessions.keys())
     front.serve(stack, 'serving')
   }
 

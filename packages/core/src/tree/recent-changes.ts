@@ -1,6 +1,8 @@
 // The newest changes of the tree, for clients that lost their connection and want the events of the meantime. The transaction log would
 // not do: it has neither the Stat nor the ACL that a node had at a change. Every server keeps them, also when it replays its log, so a
 // client can continue on another member, or after a restart.
+//
+// That costs a small write a tenth of its time. A server that stands alone knows all watches, so it keeps nothing while no session can ask.
 
 import { EventType } from '@tskeeper/protocol/server'
 import { OPEN_ACL_ID } from '../acl/acl-table.ts'
@@ -24,12 +26,32 @@ export class RecentChanges {
   private completeAfter = 0
   /** The zxids at which the open sessions began, except for those from a snapshot. */
   private readonly sessionStarts = new Map<bigint, number>()
+  /** The sessions that may have persistent watches; null unless this server knows that. */
+  private askers: Set<bigint> | null = null
+  private isRecording: boolean
   private readonly tree: DataTree
   private newest: ChangePage | null = null
 
   constructor(tree: DataTree, bytesMax: number) {
     this.tree = tree
     this.pageCountMax = Math.ceil(bytesMax / CHANGE_PAGE_BYTES)
+    this.isRecording = this.pageCountMax > 0
+  }
+
+  /** From now on only these sessions and those named by `keepFor` can ask for changes. */
+  keepOnlyFor(sessionIds: Iterable<bigint>): void {
+    this.askers = new Set(sessionIds)
+    this.askersChanged()
+  }
+
+  /** The session has set a persistent watch. */
+  keepFor(sessionId: bigint): void {
+    this.askers?.add(sessionId)
+    this.askersChanged()
+  }
+
+  private askersChanged(): void {
+    this.isRecording = this.pageCountMax > 0 && this.askers?.size !== 0
   }
 
   /** Are all changes after `zxid` here? A session gets none from before its start, which it could not have watched. */
@@ -54,11 +76,12 @@ export class RecentChanges {
   /** Call it before the nodes of the session are deleted. */
   sessionEnds(sessionId: bigint, zxid: number): void {
     this.sessionStarts.delete(sessionId)
+    if (this.askers?.delete(sessionId) === true) this.askersChanged()
     const { ephemerals, nodes, belowEphemeralCount } = this.tree
     const owned = ephemerals.get(sessionId)
-    if (owned === undefined || this.pageCountMax === 0) return
+    if (owned === undefined) return
     // Ephemeral nodes have children only in the replay over a fuzzy snapshot.
-    if (owned.size > OWNED_COUNT_MAX || belowEphemeralCount > 0) {
+    if (!this.isRecording || owned.size > OWNED_COUNT_MAX || belowEphemeralCount > 0) {
       this.forgetUpTo(zxid)
       return
     }
@@ -70,7 +93,11 @@ export class RecentChanges {
 
   /** Call it after a node was created or changed, or before it is deleted. */
   record(type: number, node: number, path: ByteArea, start: number, length: number, zxid: number): void {
-    if (this.pageCountMax === 0) return
+    if (this.isRecording) this.append(type, node, path, start, length, zxid)
+    else this.forgetUpTo(zxid)
+  }
+
+  private append(type: number, node: number, path: ByteArea, start: number, length: number, zxid: number): void {
     const { nodes } = this.tree
     const dataLength = nodes.getInt(node, DATA_LENGTH)
     const hasValue = type !== EventType.nodeDeleted && dataLength <= DATA_BYTES_MAX

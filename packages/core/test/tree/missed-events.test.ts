@@ -68,3 +68,19 @@ test('a change of the members is a gap for the watches that cover its node', () 
   const paths = ['/', '/zookeeper', '/zookeeper/config', '/zoo']
   expect(paths.map((path) => search(since, path).isComplete)).toEqual([false, false, false, true])
 })
+
+test('a server that knows all watches keeps changes only while a session may ask for them', () => {
+  const { database, apply, search } = stage()
+  const began = apply(OPEN_SESSION)
+  apply(OPEN_SESSION, 2n)
+  database.recent.keepOnlyFor([2n])
+  apply(createOf('/kept', 1))
+  expect(search(began, '/').isComplete).toBe(true)
+  apply(closeSessionOf(null), 2n)
+  const { position } = database.recent.pages[0]?.records ?? {}
+  const unkept = apply(createOf('/unkept', 2))
+  expect([database.recent.pages[0]?.records.position, search(began, '/').isComplete]).toEqual([position, false])
+  database.recent.keepFor(SESSION)
+  apply(createOf('/later', 3))
+  expect(search(unkept, '/later')).toMatchObject({ isComplete: true, pages: 1 })
+})

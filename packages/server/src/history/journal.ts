@@ -6,7 +6,7 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError, type DiskFile } from '../runtime/disk.ts'
-import type { Clock, Timers } from '../runtime/runtime.ts'
+import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
 import { filesIn } from '../storage/file-names.ts'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
 
@@ -15,6 +15,12 @@ const FILE_BYTES = 4 << 20
 const FILES_MAX = 16
 /** What waits while the disk is busy; more events than that are lost. */
 const WAITING_BYTES_MAX = 1 << 20
+/**
+ * A write for each line takes a sixth of the time of a short session. So after this many writes in one second, lines gather for some
+ * milliseconds. Few lines are still written at once: the server may be about to be killed.
+ */
+const PROMPT_WRITES_MAX = 50
+const REST_MS = 20
 /** The process is late by chance for shorter times. */
 const PAUSE_MIN_MS = 1000
 /** Operators want to know that it happens, not how often. */
@@ -43,6 +49,11 @@ export class Journal {
   private state: 'waiting' | 'open' | 'over' = 'waiting'
   /** A write is to begin soon, or is under way in the background: the file must stay open. */
   private isWriting = false
+  /** Set during the rest after a write. */
+  private rest: TimerHandle | null = null
+  /** The second of the last write, on the monotonic clock, and the writes in it. */
+  private second = 0
+  private writeCount = 0
   private lastQuotaMs = Number.NEGATIVE_INFINITY
 
   constructor(parts: JournalParts) {
@@ -92,7 +103,7 @@ export class Journal {
   }
 
   private writeSoon(): void {
-    if (this.state !== 'open' || this.isWriting || this.lines.length === 0) return
+    if (this.state !== 'open' || this.isWriting || this.rest !== null || this.lines.length === 0) return
     this.isWriting = true
     this.parts.timers.soon(() => this.attempt(() => this.write()))
   }
@@ -113,7 +124,22 @@ export class Journal {
     this.isWriting = false
     if (error !== null) this.fail(error)
     if (this.state === 'over' || this.fileBytes > this.fileBytesMax) this.closeFile()
-    this.writeSoon()
+    if (this.state === 'open' && this.countWrite() > PROMPT_WRITES_MAX) this.takeRest()
+    else this.writeSoon()
+  }
+
+  private countWrite(): number {
+    const second = Math.floor(this.parts.clock.monotonicMs() / 1000)
+    if (second !== this.second) this.writeCount = 0
+    this.second = second
+    return ++this.writeCount
+  }
+
+  private takeRest(): void {
+    this.rest = this.parts.timers.after(REST_MS, () => {
+      this.rest = null
+      this.writeSoon()
+    })
   }
 
   private takeLines(): Uint8Array {
@@ -170,6 +196,7 @@ export class Journal {
   private end(): void {
     this.state = 'over'
     this.lines = []
+    this.rest?.cancel()
     if (!this.isWriting) this.closeFile()
   }
 }

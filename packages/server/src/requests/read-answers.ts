@@ -305,6 +305,7 @@ export class ReadAnswers {
     if (length < 0) return ErrorCode.MARSHALLING_ERROR
     if (mode !== AddWatchMode.persistent && mode !== AddWatchMode.persistentRecursive) return ErrorCode.MARSHALLING_ERROR
     this.database.watches.addPersistent(connection, input, start, length, mode === AddWatchMode.persistentRecursive)
+    this.keepChangesFor(connection)
     out.writeInt(0)
     return ErrorCode.OK
   }
@@ -338,6 +339,7 @@ export class ReadAnswers {
     const { database } = this
     const count = countWatchedPaths(input, hasPersistent)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
+    if (hasPersistent) this.keepChangesFor(connection)
     const sliceCount = Math.ceil(database.tree.sliceNodes() / NODES_PER_WATCH)
     // A write behind this request must find all watches set.
     if (count <= sliceCount || connection.queue.size > 1) new WatchRenewal(database, connection, input, count).step(count)
@@ -347,6 +349,10 @@ export class ReadAnswers {
       this.long.leaveWork(() => renewal.step(sliceCount))
     }
     return ErrorCode.OK
+  }
+
+  private keepChangesFor({ session }: ClientConnection): void {
+    if (session !== null && this.database.sessions.has(session.id)) this.database.recent.keepFor(session.id)
   }
 
   // --- access ----------------------------------------------------------------------------------

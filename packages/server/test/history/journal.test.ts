@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Journal, listJournals } from '../../src/history/journal.ts'
 import type { JournalEvent } from '../../src/history/journal-event.ts'
 import { readJournals, type ServerEntry } from '../../src/history/journal-reader.ts'
@@ -91,6 +91,24 @@ test('old files make room for new ones', () => {
   const entries = fixture.entries().filter(({ event }) => event === 'looking')
   expect(entries.length).toBeGreaterThan(40)
   expect(JSON.stringify(entries.at(-1))).toContain('"99 ')
+})
+
+test('a flood of events gathers between writes, and none is lost', () => {
+  const fixture = new Fixture()
+  const rests = vi.spyOn(fixture.timers, 'after')
+  const journal = fixture.journal()
+  journal.open()
+  const restsAfter = (count: number): number => {
+    for (let index = 0; index < count; index++) {
+      journal.note(connected('0x1', 'a:1'))
+      fixture.timers.run()
+    }
+    return rests.mock.calls.length
+  }
+  expect([restsAfter(50), restsAfter(3)]).toEqual([0, 3])
+  fixture.clock.advance(1000)
+  expect(restsAfter(10)).toBe(3)
+  expect(fixture.entries('0x1').filter(({ event }) => event === 'connected')).toHaveLength(63)
 })
 
 test('a disk that refuses ends the journal, and nothing else', () => {
