@@ -20,7 +20,7 @@ differences of a few percent show, which runs in turns hide. The times are highe
   --a-set, --b-set KEY=VALUE a line for that server's configuration
   --only REGEX               the rows of bench:compare whose name matches (those of gets and sets with 64x32)
   --repeat N                 pairs per row, each with new servers (5)
-  --duration S               of each measured interval (5), after --warmup S (5)`
+  --duration S               of each measured interval (5), after --warmup S (10), in which the engine compiles`
 
 const SERVER_PROCESSOR = '0'
 const LOAD_PROCESSOR = '1'
@@ -68,7 +68,7 @@ const settings = readCommandLine(
     rows: rowsOf(values.only),
     repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
     durationS: numberOption(values, 'duration', 5, realFrom(1)),
-    warmupS: numberOption(values, 'warmup', 5, realFrom(0)),
+    warmupS: numberOption(values, 'warmup', 10, realFrom(0)),
   }),
 )
 

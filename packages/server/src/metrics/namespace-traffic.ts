@@ -12,12 +12,15 @@ const SLASH = 0x2f
 class Namespace {
   /** As a path has it, with the leading slash. */
   readonly prefix: DataView
+  /** Node 20 makes a call for the length of a view. */
+  readonly length: number
   readonly summary: Summary
   /** Another one with the same hash. */
   readonly next: Namespace | null
 
   constructor(prefix: DataView, summary: Summary, next: Namespace | null) {
     this.prefix = prefix
+    this.length = prefix.byteLength
     this.summary = summary
     this.next = next
   }
@@ -35,7 +38,7 @@ export class NamespaceTraffic {
   record(view: DataView, start: number, length: number, sizeBytes: number): void {
     if (length < 2) return
     const { last } = this
-    if (isInside(last.prefix, view, start, length)) last.summary.record(sizeBytes)
+    if (isInside(last, view, start, length)) last.summary.record(sizeBytes)
     else this.find(view, start, length).record(sizeBytes)
   }
 
@@ -44,7 +47,7 @@ export class NamespaceTraffic {
     let hash = 0
     while (end < start + length && view.getUint8(end) !== SLASH) hash = (Math.imul(hash, 31) + view.getUint8(end++)) | 0
     for (let namespace = this.known.get(hash) ?? null; namespace !== null; namespace = namespace.next) {
-      if (!isInside(namespace.prefix, view, start, length)) continue
+      if (!isInside(namespace, view, start, length)) continue
       this.last = namespace
       return namespace.summary
     }
@@ -59,8 +62,7 @@ export class NamespaceTraffic {
   }
 }
 
-function isInside(prefix: DataView, view: DataView, start: number, length: number): boolean {
-  const end = prefix.byteLength
+function isInside({ prefix, length: end }: Namespace, view: DataView, start: number, length: number): boolean {
   if (length < end || (length > end && view.getUint8(start + end) !== SLASH)) return false
   return hasSameBytes(prefix, 0, view, start, end)
 }
