@@ -103,11 +103,11 @@ function threadsTable(rows: readonly ThreadsRow[]): string {
 }
 
 function handshakesTable(rows: readonly HandshakesRow[]): string {
-  const lines = rows.map(({ threads, retries, sessionsPerS, silenceMs, ownPauseMs, elections }) =>
-    [threads, retries, sessionsPerS, silenceMs, ownPauseMs, elections].map(Math.round).join(' | '),
+  const lines = rows.map(({ threads, retries, sessionsPerS, silenceMs, leavingSilenceMs, ownPauseMs, elections }) =>
+    [threads, retries, sessionsPerS, silenceMs, leavingSilenceMs, ownPauseMs, elections].map(Math.round).join(' | '),
   )
   return markdownTable(
-    'threads | retries | sessions/s | longest wait of others, ms | longest pause of this program, ms | elections',
+    'threads | retries | sessions/s | longest wait of others, ms | the same while they leave | longest pause of this program, ms | elections',
     lines,
   )
 }

@@ -1,6 +1,8 @@
 // Thousands of clients connect at once with TLS and certificates. What do the clients notice that were there before?
 
 import { type ChildProcess, fork } from 'node:child_process'
+import { existsSync, writeFileSync } from 'node:fs'
+import { constants, setPriority } from 'node:os'
 import { join } from 'node:path'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { fileURLToPath } from 'node:url'
@@ -12,7 +14,7 @@ import type { Target } from '../compare/target.ts'
 import { ControlSession } from '../load/control-session.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 import type { ProcessorShare } from './processor-share.ts'
-import { threadShare, workerIds } from './server-threads.ts'
+import { threadIds, threadShare, workerIds } from './server-threads.ts'
 
 export interface HandshakesOptions {
   readonly target: Target
@@ -30,6 +32,8 @@ export interface HandshakesRow {
   readonly sessionsPerS: number
   /** The longest that another client has waited for a read. */
   readonly silenceMs: number
+  /** The same while all of them leave. */
+  readonly leavingSilenceMs: number
   /** The longest that the measuring process itself has stood still: the noise of `silenceMs`. */
   readonly ownPauseMs: number
   readonly elections: number
@@ -38,6 +42,7 @@ export interface HandshakesRow {
 /** For each server: so many that each of its threads is likely to have one. */
 const BYSTANDERS = 12
 const BYSTANDER_REST_MS = 20
+const LEAVING_MS = 2000
 const SESSION_TIMEOUT_MS = 600_000
 
 export async function measureHandshakes(threads: number, options: HandshakesOptions): Promise<HandshakesRow> {
@@ -48,10 +53,11 @@ export async function measureHandshakes(threads: number, options: HandshakesOpti
   const shares: ProcessorShare[] = []
   const crowds = ports.map((port, index) => {
     const count = Math.floor((clientCount + index) / serverCount)
-    return fork(programPath('scale/tls-crowd'), [String(count), String(port), keyPath('client')])
+    return fork(programPath('scale/tls-crowd'), [String(count), String(port), keyPath('client')], { detached: true })
   })
   try {
     await Promise.all(crowds.map(messageOf))
+    for (const { pid } of crowds) if (pid !== undefined) giveLowestPriority(pid)
     await ensemble.startEmpty(ports.map((port) => configOf(port, threads)))
     if (cores !== null)
       for (const id of threads === 0 ? ensemble.groupIds : ensemble.groupIds.flatMap(workerIds))
@@ -65,6 +71,15 @@ export async function measureHandshakes(threads: number, options: HandshakesOpti
     for (const share of shares) share.remove()
     ensemble.clear()
   }
+}
+
+/** The clients stand for other machines: they get what the servers leave of the processors. */
+function giveLowestPriority(processId: number): void {
+  const { PRIORITY_LOW } = constants.priority
+  for (const id of threadIds(processId)) setPriority(id, PRIORITY_LOW)
+  // Where Linux groups processes by their sessions, the priority of a thread counts only inside its group.
+  const group = `/proc/${processId}/autogroup`
+  if (existsSync(group)) writeFileSync(group, String(PRIORITY_LOW))
 }
 
 async function letIn(
@@ -90,7 +105,17 @@ async function letIn(
     ])
     const retries = counts.map(Number).reduce((sum, count) => sum + count)
     const sessionsPerS = (1000 * clientCount) / (performance.now() - beganMs)
-    return { retries, sessionsPerS, silenceMs: Math.max(...waitsMs), ownPauseMs: pauses.max / 1e6 }
+    const ownPauseMs = pauses.max / 1e6
+    const left = AbortSignal.timeout(LEAVING_MS)
+    const leavingWaitsMs = Promise.all(bystanders.map((bystander) => longestWaitMs(bystander, left)))
+    for (const crowd of crowds) crowd.kill()
+    return {
+      retries,
+      sessionsPerS,
+      silenceMs: Math.max(...waitsMs),
+      leavingSilenceMs: Math.max(...(await leavingWaitsMs)),
+      ownPauseMs,
+    }
   } finally {
     pauses.disable()
     for (const bystander of bystanders) bystander.destroy()

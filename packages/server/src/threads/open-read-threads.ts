@@ -3,7 +3,8 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { ReadThreads } from './read-threads.ts'
 
-const REPORT_INTERVAL_MAX_MS = 100
+/** The statistics lag by so much. Each report costs the main thread a microsecond for each busy client. */
+const REPORT_INTERVAL_MAX_MS = 250
 
 /** Starts the threads that the configuration asks for; null if there are none to be had. */
 export async function openReadThreads(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<ReadThreads | null> {
@@ -23,7 +24,7 @@ export async function openReadThreads(config: ServerConfig, runtime: Runtime, lo
     ...{ launcher, program, count, network, tls, timers },
     frameLengthMax: config.juteMaxBuffer,
     // Both together are well within the third of the shortest session that a client keeps as its margin.
-    reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 20),
+    reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 16),
     leaseMs: config.minSessionTimeoutMs / 8,
   })
 }

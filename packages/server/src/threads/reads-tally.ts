@@ -1,6 +1,13 @@
-import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
+import { byteAreaOf } from '@tskeeper/core'
 import type { RequestCursor } from '../listener/request-cursor.ts'
 import type { ServedReads } from '../runtime/network.ts'
+
+const COUNT = 0
+const RECEIVED_BYTES = 4
+const OP = 12
+const XID = 16
+const ZXID = 20
+const REPORT = byteAreaOf(new Uint8Array(28))
 
 /** The reads that a thread has answered for a connection since its last report. */
 export class ReadsTally implements ServedReads {
@@ -19,28 +26,26 @@ export class ReadsTally implements ServedReads {
     this.zxid = zxid
   }
 
-  /** The report, after which counting begins anew. */
+  /** The report, after which counting begins anew. It is good until the next one. */
   take(): Uint8Array {
-    const out = new ByteWriter(28)
-    out.writeInt(this.count)
-    out.writeNumber(this.receivedBytes)
-    out.writeInt(this.op)
-    out.writeInt(this.xid)
-    out.writeNumber(this.zxid)
+    const { view, bytes } = REPORT
+    view.setInt32(COUNT, this.count)
+    view.setFloat64(RECEIVED_BYTES, this.receivedBytes)
+    view.setInt32(OP, this.op)
+    view.setInt32(XID, this.xid)
+    view.setFloat64(ZXID, this.zxid)
     this.count = 0
     this.receivedBytes = 0
-    return out.toBytes()
+    return bytes
   }
 
-  static read(records: Uint8Array, start: number): ReadsTally {
-    const input = new ByteReader(records)
-    input.position = start
-    const tally = new ReadsTally()
-    tally.count = input.readInt()
-    tally.receivedBytes = input.readNumber()
-    tally.op = input.readInt()
-    tally.xid = input.readInt()
-    tally.zxid = input.readNumber()
-    return tally
+  /** Becomes the report at `start`. The main thread gets one for each busy client, so it makes no object. */
+  read(view: DataView, start: number): this {
+    this.count = view.getInt32(start + COUNT)
+    this.receivedBytes = view.getFloat64(start + RECEIVED_BYTES)
+    this.op = view.getInt32(start + OP)
+    this.xid = view.getInt32(start + XID)
+    this.zxid = view.getFloat64(start + ZXID)
+    return this
   }
 }

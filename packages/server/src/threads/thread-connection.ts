@@ -10,6 +10,7 @@ import type { RecordWriter } from './thread-records.ts'
 const UNCONFIRMED_BYTES_MAX = 128 * 1024
 /** Handlers take input from the start of an array. To copy a short request here costs less than two views of it. */
 const SHORT_INPUT = byteAreaOf(new Uint8Array(256))
+const REPORTED = new ReadsTally()
 
 /** A client's connection whose socket is in another thread, as the main thread sees it. */
 export class ThreadConnection implements NetworkConnection {
@@ -51,7 +52,7 @@ export class ThreadConnection implements NetworkConnection {
   take(kind: number, batch: ByteArea, start: number, end: number): void {
     if (this.isOver) return
     if (kind === ToMain.INPUT) this.received(batch.bytes, start, end)
-    else if (kind === ToMain.READS) this.handler.onReads?.(ReadsTally.read(batch.bytes, start))
+    else if (kind === ToMain.READS) this.handler.onReads?.(REPORTED.read(batch.view, start))
     else if (kind === ToMain.TAKEN) this.confirmed()
     else if (kind === ToMain.ENDED) this.inputEnded()
     else if (kind === ToMain.CLOSED) this.closed()
