@@ -31,7 +31,7 @@ const { connect: connectTls, createSecureContext } = process.getBuiltinModule('n
 /** What a connection copies and takes at once; beyond, who writes has to wait. */
 const BUFFERED_BYTES_MAX = 64 * 1024
 
-/** Ends of input, for each port. Closing an encrypted connection takes several times as long as closing a plain one. */
+/** Ends of input and of output, and closings, for each port. Closing an encrypted connection takes several times as long as closing a plain one. */
 const ENDINGS_PER_TURN = 32
 
 type Accept = (connection: NetworkConnection) => void
@@ -174,7 +174,7 @@ class SecureAttempt implements ConnectionAttempt {
   private succeed(handler: ConnectionHandler, certificate: X509Certificate): void {
     if (this.isOver) return
     this.conclude()
-    const connection = new SecureConnection(this.socket, certificate, new Pace(1))
+    const connection = new SecureConnection(this.socket, certificate, new Pace(ENDINGS_PER_TURN))
     connection.handler = handler
     this.ready(null, connection)
   }
@@ -195,29 +195,37 @@ class SecureConnection implements NetworkConnection {
   readonly encryption: ConnectionEncryption
   handler: ConnectionHandler = idleHandler
   private socket: TLSSocket | null
+  private readonly endings: Pace
+  /** Since `destroy`, whose turn may come later. */
+  private isOver = false
   private error: Error | null = null
   private readonly written = (error?: Error | null): void => {
-    if (!error && this.socket?.destroyed === false) this.handler.onDrain()
+    if (!error && !this.isOver && this.socket?.destroyed === false) this.handler.onDrain()
   }
 
   constructor(socket: TLSSocket, certificate: X509Certificate | undefined, endings: Pace) {
     this.socket = socket
+    this.endings = endings
     this.remoteAddress = peerAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
     this.encryption = { peerCertificate: certificate?.raw ?? null }
     socket.on('data', (chunk: Buffer) =>
       this.handler.onData(chunk, new DataView(chunk.buffer, chunk.byteOffset, chunk.length), chunk.length),
     )
-    socket.on('end', () => endings.run(() => this.handler.onEnd()))
+    socket.on('end', () => endings.run(() => this.inputEnded()))
     socket.on('error', (error) => {
       this.error = error
     })
     socket.on('close', () => this.closed())
   }
 
+  private inputEnded(): void {
+    if (!this.isOver) this.handler.onEnd()
+  }
+
   write(bytes: Uint8Array, length: number): boolean {
     const { socket } = this
-    if (socket === null || socket.destroyed) return true
+    if (socket === null || socket.destroyed || this.isOver) return true
     const isTaken = socket.writableLength + length <= BUFFERED_BYTES_MAX
     if (isTaken) socket.write(bytes.slice(0, length))
     else socket.write(bytes.subarray(0, length), this.written)
@@ -229,15 +237,17 @@ class SecureConnection implements NetworkConnection {
   }
 
   resume(): void {
-    this.socket?.resume()
+    if (!this.isOver) this.socket?.resume()
   }
 
   end(): void {
-    this.socket?.end()
+    this.endings.run(() => this.socket?.end())
   }
 
   destroy(): void {
-    this.socket?.destroy()
+    this.isOver = true
+    this.socket?.pause()
+    this.endings.run(() => this.socket?.destroy())
   }
 
   private closed(): void {
