@@ -4,7 +4,7 @@
 
 import { type ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { type AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
-import { type ByteArea, byteAreaOf } from '../lib/byte-area.ts'
+import { type ByteArea, byteAreaOf, newByteArea } from '../lib/byte-area.ts'
 import { PageMemory } from '../lib/page-memory.ts'
 import { hashEnd, hashStep } from '../lib/path-hash.ts'
 import { PathIndex } from '../lib/path-index.ts'
@@ -62,11 +62,13 @@ export interface TreeCursor {
   /** The node was put in. */
   nodeAdded?(node: number): void
   /** The node's record is about to be taken out. */
-  nodeRemoved(node: number): void
+  nodeRemoved?(node: number): void
   /** The node is about to go, with all that is below it, to the front of its siblings. */
-  nodeMoved(node: number): void
+  nodeMoved?(node: number): void
   /** The node has got another number. */
-  nodeRenumbered(node: number, successor: number): void
+  nodeRenumbered?(node: number, successor: number): void
+  /** The node's data are about to get another length. */
+  nodeResizing?(node: number): void
 }
 
 const SLASH = 0x2f
@@ -94,6 +96,7 @@ export class DataTree {
   readonly root: number
   /** Nodes whose parent is ephemeral, which there are only while a log is replayed over a snapshot. */
   belowEphemeralCount = 0
+  private pathArea: ByteArea = newByteArea(0)
   private readonly cursors: Set<TreeCursor> = new Set()
   readonly readers: PathReaders = new PathReaders(this)
   readonly largeOwners: LargeOwners
@@ -215,8 +218,12 @@ export class DataTree {
   /** The node's path as text; the root's is "/". */
   path(node: number): string {
     if (node === this.root) return '/'
-    const bytes = this.nodes.pathBytes(node)
-    return utf8Read(bytes, 0, bytes.length)
+    const { nodes } = this
+    const length = nodes.pathLength(node)
+    // A new array for each path would take ten times as long as the text.
+    if (this.pathArea.bytes.length < length) this.pathArea = newByteArea(2 * length)
+    nodes.copyPath(node, this.pathArea, 0)
+    return utf8Read(this.pathArea.bytes, 0, length)
   }
 
   /** A copy of the node's data, null if it has none. */
@@ -368,6 +375,7 @@ export class DataTree {
   replaceData(place: number, source: ByteArea, start: number, length: number): number {
     const { nodes } = this
     const growth = (length < 0 ? 0 : length) - nodes.getInt(place, DATA_LENGTH)
+    if (growth !== 0 && this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeResizing?.(place)
     this.dataBytes += growth
     this.largeOwners.resized(place, growth)
     const node = this.expand(place, false)
@@ -415,7 +423,7 @@ export class DataTree {
     const { nodes } = this
     replaceChild(nodes, node, full)
     this.index.replace(nodes.getInt(node, PATH_HASH), node, full)
-    for (const cursor of this.cursors) cursor.nodeRenumbered(node, full)
+    for (const cursor of this.cursors) cursor.nodeRenumbered?.(node, full)
   }
 
   private setOwner(node: number, kind: number, owner: bigint): void {
@@ -472,7 +480,7 @@ export class DataTree {
 
   private release(node: number): void {
     const { nodes } = this
-    if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeRemoved(node)
+    if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeRemoved?.(node)
     unlinkChild(nodes, node, nodes.getInt(node, PARENT))
     this.acls.release(nodes.getInt(node, ACL_ID))
     this.index.remove(nodes.getInt(node, PATH_HASH), node)
@@ -484,7 +492,7 @@ export class DataTree {
     const { nodes } = this
     const parent = nodes.getInt(node, PARENT)
     if (nodes.getInt(parent, FIRST_CHILD) === node) return
-    for (const cursor of this.cursors) cursor.nodeMoved(node)
+    for (const cursor of this.cursors) cursor.nodeMoved?.(node)
     unlinkChild(nodes, node, parent)
     nodes.setInt(node, PREVIOUS_SIBLING, 0)
     linkChild(nodes, node, parent)

@@ -55,6 +55,8 @@ export const CONFIG_NODE_VERSION = -1
 
 const DIGEST_HISTORY_INTERVAL = 128
 const DIGEST_HISTORY_COUNT_MAX = 1024
+/** To count a node for a quota takes this part of the time of clearing one away. */
+const COUNTED_PER_THING = 4
 const TWO_TO_32 = 4294967296
 
 export class Database {
@@ -356,15 +358,16 @@ export class Database {
     return ErrorCode.OK
   }
 
-  /** Clears away what clients have left behind, so many things at most; false when nothing is left. */
+  /** Clears away what clients have left behind, and counts for new quotas, so many things at most; false when nothing is left. */
   tidy(countMax: number): boolean {
     this.changes.largeEnds.step(countMax)
     this.watches.forgetSome(countMax)
+    this.tree.quotas.countSome(countMax * COUNTED_PER_THING)
     return this.isUntidy
   }
 
   get isUntidy(): boolean {
-    return this.changes.largeEnds.hasWork || this.watches.hasLeaving
+    return this.changes.largeEnds.hasWork || this.watches.hasLeaving || this.tree.quotas.isCounting
   }
 
   private applyMulti(zxid: number, timeMs: number): number {

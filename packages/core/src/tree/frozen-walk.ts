@@ -43,6 +43,11 @@ export class FrozenWalk implements TreeCursor {
     return node !== 0
   }
 
+  /** The node has its turn now, if it is one of the walk and has not had it. */
+  meetNow(node: number): void {
+    if (this.range.has(node) && this.isDue(node)) this.meet(node)
+  }
+
   close(): void {
     this.tree.removeCursor(this)
   }

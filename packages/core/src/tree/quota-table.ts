@@ -3,10 +3,11 @@
 // ordinary nodes that clients create; the server keeps the usage up to date, without transactions.
 
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import type { DataTree } from './data-tree.ts'
 import type { Families } from './families.ts'
-import { DATA_LENGTH, OWNER, PARENT } from './node-fields.ts'
+import { DATA_LENGTH, MZXID, OWNER, PARENT } from './node-fields.ts'
 import { nextInPreorder } from './node-links.ts'
-import type { NodeTable } from './node-table.ts'
+import { QuotaCount } from './quota-count.ts'
 import { QUOTA_PATH } from './reserved-paths.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
@@ -48,25 +49,22 @@ export interface QuotaCheck {
   readonly excess: QuotaExcess | null
 }
 
-/** What quotas need of the tree that they are in. */
-export interface QuotaTree {
-  readonly nodes: NodeTable
-  readonly gone: { has(node: number): boolean }
-  findPath(path: string): number
-  path(node: number): string
-  data(node: number): Uint8Array | null
-  overwriteData(node: number, data: Uint8Array): void
-}
-
 const WITHIN_QUOTA: QuotaCheck = { code: ErrorCode.OK, excess: null }
 
 export class QuotaTable {
-  private readonly tree: QuotaTree
+  private readonly tree: DataTree
   /** Paths with a limits node; never "/". */
   private readonly prefixes: Set<string> = new Set()
   private readonly top = new QuotaPlace()
+  /** By path: the first counts that go on. Until one is done, its stats node keeps the text that it was created with, and no limit holds. */
+  private readonly counts: Map<string, QuotaCount> = new Map()
+  private readonly countWaiters: (() => void)[] = []
+  /** Of the last transaction that began a count. */
+  private countedZxid = 0
+  /** A count has begun since the last call of `afterCounts`. */
+  hasNewCount = false
 
-  constructor(tree: QuotaTree) {
+  constructor(tree: DataTree) {
     this.tree = tree
   }
 
@@ -102,7 +100,7 @@ export class QuotaTable {
     if (path.endsWith(LIMITS_NAME)) {
       const prefix = path.slice(QUOTA_PATH.length, -LIMITS_NAME.length)
       if (prefix !== '') this.add(prefix)
-    } else if (path.endsWith(STATS_NAME)) this.recount(path.slice(QUOTA_PATH.length, -STATS_NAME.length))
+    } else if (path.endsWith(STATS_NAME)) this.beginCount(path.slice(QUOTA_PATH.length, -STATS_NAME.length), node)
   }
 
   /** A node below /zookeeper/ is about to be deleted. */
@@ -162,6 +160,12 @@ export class QuotaTable {
   private addUsage(prefix: string, addedBytes: number, addedNodes: number): void {
     const stats = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
     if (stats === 0) return
+    const count = this.counts.get(prefix)
+    if (count?.isFor(stats) === true) {
+      count.count += addedNodes
+      count.bytes += addedBytes
+      return
+    }
     const usage = parseUsage(this.text(stats))
     this.writeUsage(stats, { count: usage.count + addedNodes, bytes: usage.bytes + addedBytes })
   }
@@ -198,7 +202,7 @@ export class QuotaTable {
     const limits = parseLimits(this.text(limitsNode))
     if (limits === null) return { code: ErrorCode.MARSHALLING_ERROR, excess: null }
     const statsNode = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
-    if (statsNode === 0) return WITHIN_QUOTA
+    if (statsNode === 0 || this.counts.has(prefix)) return WITHIN_QUOTA
     const usage = parseUsage(this.text(statsNode))
     const count =
       addedNodes === 0 ? null : excessOf(prefix, 'count', limits.count, limits.countHardLimit, usage.count + addedNodes)
@@ -223,6 +227,54 @@ export class QuotaTable {
       this.add(prefix)
       this.recount(prefix)
     }
+  }
+
+  private beginCount(prefix: string, stats: number): void {
+    const { tree, counts } = this
+    counts.get(prefix)?.close()
+    counts.delete(prefix)
+    const top = tree.findPath(prefix)
+    // A multi may set thousands of quotas.
+    const zxid = tree.nodes.getNumber(stats, MZXID)
+    const stepsMax = zxid === this.countedZxid ? 0 : tree.sliceNodes()
+    this.countedZxid = zxid
+    const isLong = top !== 0 && tree.countDescendants(top, stepsMax) < 0
+    if (!isLong) {
+      this.recount(prefix)
+      return
+    }
+    counts.set(prefix, new QuotaCount(tree, top, stats))
+    this.hasNewCount = true
+  }
+
+  get isCounting(): boolean {
+    return this.counts.size > 0 || this.countWaiters.length > 0
+  }
+
+  /** Calls `done` from `countSome`, when no count goes on any more. */
+  afterCounts(done: () => void): void {
+    this.hasNewCount = false
+    this.countWaiters.push(done)
+  }
+
+  /** Continues the oldest count by so many nodes. Not during a transaction or a request: clients that waited go on in here. */
+  countSome(nodeCount: number): void {
+    const [first] = this.counts
+    if (first?.[1].step(nodeCount) === true) this.endCount(...first)
+    if (this.counts.size === 0) for (const done of this.countWaiters.splice(0)) done()
+  }
+
+  /** After a replay, which has nobody to count in between. */
+  finishCounts(): void {
+    while (this.isCounting) this.countSome(Number.POSITIVE_INFINITY)
+    this.hasNewCount = false
+  }
+
+  private endCount(prefix: string, count: QuotaCount): void {
+    count.close()
+    this.counts.delete(prefix)
+    const stats = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
+    if (count.isFor(stats)) this.writeUsage(stats, count)
   }
 
   private recount(prefix: string): void {

@@ -6,10 +6,10 @@
 
 import { EventType } from '@tskeeper/protocol/server'
 import { OPEN_ACL_ID } from '../acl/acl-table.ts'
-import { type ByteArea, byteAreaOf, copyBytes } from '../lib/byte-area.ts'
+import { type ByteArea, copyBytes } from '../lib/byte-area.ts'
 import { CHANGE_PAGE_BYTES, ChangeField, ChangePage } from './change-page.ts'
 import type { DataTree } from './data-tree.ts'
-import { ACL_ID, DATA_LENGTH, PARENT, STAT_BYTES } from './node-fields.ts'
+import { ACL_ID, DATA_LENGTH, PARENT, PATH_REF, STAT_BYTES } from './node-fields.ts'
 
 /** Longer data are left out: a few such writes would push out everything else. */
 const DATA_BYTES_MAX = 16 * 1024
@@ -86,8 +86,8 @@ export class RecentChanges {
       return
     }
     for (const node of owned) {
-      const path = nodes.pathBytes(node)
-      this.record(EventType.nodeDeleted, node, byteAreaOf(path), 0, path.length, zxid)
+      const ref = nodes.getUint(node, PATH_REF)
+      this.append(EventType.nodeDeleted, node, nodes.slabs.chunk(ref), nodes.slabs.offset(ref), nodes.pathLength(node), zxid)
     }
   }
 

@@ -223,3 +223,33 @@ test('the end of a large session makes no pending record for its parents, and la
   expectSound(bench.database)
   expect([bench.database.digestMismatchCount, bench.stat('/p2').numChildren, bench.stat('/p3').cversion]).toEqual([0, 0, 4])
 })
+
+test('a quota that is counted in slices gets the usage of one that is counted at once, whatever happens meanwhile', () => {
+  const stats = '/zookeeper/quota/a/zookeeper_stats'
+  let countedCount = 0
+  for (let seed = 1; seed <= SEEDS; seed++) {
+    const sides = [new Side(seed), slicedSide(seed)] as const
+    const { database } = sides[1].bench
+    for (const { bench } of sides) bench.preparer.transactionBytesMax = 1000
+    const random = new SeededRandom(seed + 1e6)
+    for (let round = 0; round < 10; round++) {
+      for (const { bench, pending } of sides) pending.push(bench.delete(stats), bench.create(stats, 'count=0,bytes=0'))
+      for (let step = 0; step < 60; step++) {
+        const isWritten = random.below(100) === 0
+        for (const side of sides) {
+          side.act()
+          if (isWritten) side.pending.push(side.bench.setData(stats, 'count=77,bytes=77'))
+        }
+        if (database.tree.quotas.isCounting) countedCount++
+        if (random.below(6) === 0) database.tree.quotas.countSome(1)
+        if (random.below(6) === 0) database.changes.largeEnds.step(2)
+      }
+      const [plain, sliced] = sides.map(({ bench }) => {
+        tidyAll(bench)
+        return describeDatabase(bench.database)
+      })
+      expect(sliced, `seed ${seed}`).toEqual(plain)
+    }
+  }
+  expect(countedCount).toBeGreaterThan(1000)
+})

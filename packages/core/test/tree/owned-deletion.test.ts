@@ -119,6 +119,7 @@ test('quotas count the nodes that have gone, each where it belongs', () => {
     bench.apply(bench.create(`${place}/zookeeper_limits`, 'count=9'), bench.create(`${place}/zookeeper_stats`, ''))
   }
   bench.apply(bench.closeSession(1n))
+  bench.database.tree.quotas.finishCounts()
   const usage = (path: string): string | null => bench.data(`/zookeeper/quota${path}/zookeeper_stats`)
   const staying = (path: string): number => bench.children(path).length
   expect(usage('/a')).toBe(`count=${1 + staying('/a')},bytes=${staying('/a')}`)

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DATA_LENGTH } from '../../src/tree/node-fields.ts'
 import { nextInPreorder } from '../../src/tree/node-links.ts'
-import { parseLimits, QuotaTable } from '../../src/tree/quota-table.ts'
+import { parseLimits } from '../../src/tree/quota-table.ts'
 import { arbitrarySteps } from '../txn/arbitrary-writes.ts'
 import { Workbench } from '../txn/workbench.ts'
 
@@ -101,15 +101,8 @@ test('of the quotas above a node the nearest counts, also when others come and g
 
 test('a quota may lie as deep as a path can', () => {
   const { tree } = new Workbench().database
-  const path = (): string => `/zookeeper/quota${'/a'.repeat(20_000)}/zookeeper_limits`
-  const quotas = new QuotaTable({
-    gone: new Set<number>(),
-    nodes: tree.nodes,
-    path,
-    findPath: () => 0,
-    data: () => null,
-    overwriteData: () => {},
-  })
+  tree.path = () => `/zookeeper/quota${'/a'.repeat(20_000)}/zookeeper_limits`
+  const { quotas } = tree
   quotas.nodeCreated(1)
   expect(quotas.isEmpty()).toBe(false)
   quotas.nodeDeleted(1)

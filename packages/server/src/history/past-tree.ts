@@ -167,6 +167,7 @@ export class PastTree {
       viewed = bytes
       database.apply(bytes, view, start, end)
     })
+    database.tree.quotas.finishCounts()
     this.lastZxid = lastZxid
     this.replayedCount += entryCount
   }

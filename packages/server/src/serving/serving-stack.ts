@@ -73,6 +73,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const sessionJournal = parts.journal === null ? null : new SessionJournal(parts.journal, authentication.schemes, clock)
     this.local = parts.local
     this.tidying = new Tidying(database, timers, parts.threads)
+    database.tree.quotas.finishCounts()
     // The sessions that ended before have left something, too.
     this.tidying.wake()
     this.tracker = new SessionTracker<ClientConnection>(config.tickTimeMs)
@@ -80,6 +81,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       database,
       metrics,
       audit,
+      onUntidy: () => this.tidying.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
       onSessionClosed: (id, connection, reply) => {
         this.sessions.closed(id, connection, reply)

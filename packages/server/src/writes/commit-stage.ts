@@ -15,6 +15,8 @@ export interface CommitStageParts {
   readonly metrics: ServerMetrics
   /** Null if the server keeps no audit log. */
   readonly audit: AuditTrail | null
+  /** A transaction has left work for `Database.tidy`. */
+  readonly onUntidy: () => void
   /** A createSession is applied: its client, which asked at `arrivedMs`, can be answered. */
   readonly onSessionCreated: (connection: ClientConnection, arrivedMs: number) => void
   /** A closeSession is applied; `connection` belongs to the client that sent it, and is null if the server closed the session. */
@@ -85,11 +87,19 @@ export class CommitStage {
   finish(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
     const { audit, database } = this.parts
     if (audit !== null && connection !== null) audit.answered(connection, request.op, request.xid)
+    if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
     // The transaction is a learner's only sign that a session has ended, even if another server's client closed it.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (connection === null) return
     else if (request.op === Op.createSession) this.parts.onSessionCreated(connection, request.arrivedMs)
     else this.replies.reply(connection, request, nowMs)
+  }
+
+  /** Whoever has set a quota finds its usage counted: the reply waits for that. */
+  private awaitCount(connection: ClientConnection | null): void {
+    const place = connection?.keepPlace()
+    this.parts.database.tree.quotas.afterCounts(() => place?.close())
+    this.parts.onUntidy()
   }
 
   /** This is not a part of `finish`: a function that creates a closure over its arguments puts them on the heap at each call. */

@@ -70,7 +70,7 @@ test('an event for many reaches some of them in each turn', () => {
 })
 
 test('a client that waits for its event gets it in front of its next reply, and only then', () => {
-  const last = watchers[9] as VirtualClient
+  const [last] = watchers.slice(-1) as [VirtualClient]
   change(1)
   last.send(existsRequest(7, '/a'))
   expect(xidsOf(last)).toEqual([EVENT, 7])

@@ -29,7 +29,7 @@ function multiRequest(xid: number, partCount: number, data: Uint8Array | null = 
 
 /** From now on each read moves the server's clock by so much. */
 function readsTake(durationMs: number): void {
-  const { answer } = ReadAnswers.prototype
+  const answer = Reflect.get(ReadAnswers.prototype, 'answer')
   const nowMs = server.time.monotonicMs()
   let count = 0
   vi.spyOn(server.time, 'monotonicMs').mockImplementation(() => nowMs + count * durationMs)

@@ -41,7 +41,8 @@ class Writer {
   }
 
   pick<T>(choices: readonly T[]): T {
-    return choices[this.random.below(choices.length)] as T
+    const [chosen] = choices.slice(this.random.below(choices.length)) as [T]
+    return chosen
   }
 
   change(): void {

@@ -84,6 +84,17 @@ test('a long read between two writes shows the first and not the second, whose e
   expect(server.metric('outstanding_requests')).toBe(0)
 })
 
+test('others are served while a new quota is counted, and its reply waits for the usage', () => {
+  const stats = '/zookeeper/quota/p/zookeeper_stats'
+  client.send(createRequest(1, '/zookeeper/quota/p'), createRequest(2, stats), read(3, Op.getData, stats))
+  for (let turn = 0; turn < 3; turn++) server.turn()
+  owner.send(existsRequest(7, stats))
+  expect([xidsOf(client), owner.takeReplies()]).toMatchObject([[1], [{ xid: 7, err: ErrorCode.OK }]])
+  server.settle()
+  expect(client.takeText()).toContain(`count=${PATHS.length + 1},bytes=0`)
+  expect(server.metric('outstanding_requests')).toBe(0)
+})
+
 test('a list is given up with its last client, and begun again for the next', () => {
   const closed = vi.spyOn(FrozenWalk.prototype, 'close')
   client.send(read(1, Op.getChildren, '/p'))

@@ -69,6 +69,7 @@ class Workbench {
       database: this.database,
       preparer: this.preparer,
       commits: new CommitStage({
+        onUntidy: () => {},
         database: this.database,
         metrics,
         audit: null,

@@ -3,7 +3,7 @@
 import { bareHexText } from '@tskeeper/protocol/basics'
 import type { LongList, ServerView } from '../../server-view.ts'
 import { type Command, defineCommand } from '../command.ts'
-import { type JsonObject, type JsonValue, LongArray, LongObject } from '../json-text.ts'
+import { type JsonValue, LongArray, LongObject } from '../json-text.ts'
 
 /** The version of the algorithm that the digests are made with. */
 const DIGEST_VERSION = 2
@@ -16,10 +16,10 @@ export const dump: Command = defineCommand('dump', [], 'sessions with their expi
 }))
 
 /** Monotonic milliseconds, as everywhere in the outputs of Apache's server. A learner does not know when sessions expire. */
-function expiryTimes(view: ServerView): JsonObject {
+function expiryTimes(view: ServerView): LongObject {
   const expiry = view.sessionExpiry()
   const buckets = expiry.kind === 'tracker' ? expiry.global : []
-  return new Map(buckets.map(({ expiresAtMs, members }) => [String(Math.round(expiresAtMs)), members]))
+  return new LongObject(buckets.map(({ expiresAtMs, members }) => [String(Math.round(expiresAtMs)), new LongArray(members)]))
 }
 
 export const watchSummary: Command = defineCommand(

@@ -1,0 +1,51 @@
+// The first count of a new quota over very many nodes, in slices. It counts the nodes as they were when it began, and adds what transactions
+// have changed since, so it ends with the same usage as a count in one step.
+
+import type { DataTree, TreeCursor } from './data-tree.ts'
+import { FrozenWalk, nodesBelow } from './frozen-walk.ts'
+import { DATA_LENGTH, MZXID, VERSION } from './node-fields.ts'
+
+export class QuotaCount implements TreeCursor {
+  count = 0
+  bytes = 0
+  private readonly tree: DataTree
+  private readonly walk: FrozenWalk
+  /** Of the node that gets the usage. */
+  private readonly statsZxid: number
+  private readonly statsVersion: number
+
+  constructor(tree: DataTree, top: number, stats: number) {
+    this.tree = tree
+    this.statsZxid = tree.nodes.getNumber(stats, MZXID)
+    this.statsVersion = tree.nodes.getInt(stats, VERSION)
+    this.add(top)
+    this.walk = new FrozenWalk(tree, nodesBelow(tree, top, true), (node) => this.add(node))
+    tree.addCursor(this)
+  }
+
+  /** False if a client has written the usage, or deleted its node, since the count began. */
+  isFor(stats: number): boolean {
+    const { nodes } = this.tree
+    return stats !== 0 && nodes.getNumber(stats, MZXID) === this.statsZxid && nodes.getInt(stats, VERSION) === this.statsVersion
+  }
+
+  /** Looks at so many nodes at most; true after the last. */
+  step(countMax: number): boolean {
+    for (let left = countMax; left > 0; left--) if (!this.walk.advance()) return true
+    return false
+  }
+
+  close(): void {
+    this.walk.close()
+    this.tree.removeCursor(this)
+  }
+
+  nodeResizing(node: number): void {
+    this.walk.meetNow(node)
+  }
+
+  private add(node: number): void {
+    this.count++
+    this.bytes += this.tree.nodes.getInt(node, DATA_LENGTH)
+  }
+}
