@@ -1,5 +1,6 @@
-// Finds the entries of one transaction log that name a path, without reading the others: it goes from entry to entry by their lengths, and
-// looks for the bytes of the path in a megabyte at a time. Entries that it finds are only candidates: the bytes may stand in a node's data.
+// Finds the entries of one transaction log that name a path, without reading the others: it goes from entry to entry by their lengths.
+// Most have their path at a fixed place. In the others it looks for the bytes of the path, which may also stand in a node's data: so the entries
+// that it finds are only candidates.
 //
 // A server may be writing to the file. What is not whole yet is where the search ends.
 
@@ -7,19 +8,20 @@ import { numberAt, ZXID_MAX } from '@tskeeper/protocol/basics'
 import { DIGEST_VERSION, LOG_ENTRY_TRAILER, LOG_MAGIC, Op } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from '../runtime/disk.ts'
 import { CorruptLogError } from '../storage/corrupt-log-error.ts'
+import { beginsWithPath, TYPE_AT } from '../storage/transaction-fields.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from '../storage/txn-log-entry.ts'
 import { LOG_HEADER_SIZE, TXN_HEADER_SIZE, ZXID_OFFSET } from '../storage/txn-log-file.ts'
-import type { PathBytes } from './path-bytes.ts'
+import type { PathBytes, PathEnding } from './path-bytes.ts'
 
 const CXID_OFFSET = 8
 const TIME_OFFSET = 20
-const TYPE_OFFSET = 28
 /** Behind the header: the time-out of a createSession. */
 const TIMEOUT_OFFSET = 32
 /** Int version, long digest, at the end of an entry. */
 const TXN_DIGEST_SIZE = 12
 const CHUNK_BYTES = 1 << 20
-const NOWHERE = Number.POSITIVE_INFINITY
+/** No path has it. */
+const NO_ENDING: PathEnding = { at: 0, mask: 0, bits: 1 }
 
 /** A createSession or a closeSession. */
 export interface SessionEvent {
@@ -85,6 +87,8 @@ class LogFileSearch {
   /** File position of the buffer's first byte, and how many are filled. */
   private bufferOffset = 0
   private filled = 0
+  /** Where the last search for multis has found the path's bytes in the buffer. */
+  private hit = -1
 
   constructor(file: DiskFile, wanted: PathBytes | null, buffer: SearchBuffer) {
     this.file = file
@@ -148,20 +152,19 @@ class LogFileSearch {
   private searchBuffer(from: number): number {
     const { view } = this.buffer
     const { filled } = this
-    let hit = this.findNext(from)
+    this.hit = -1
+    const ending = this.wanted?.ending ?? NO_ENDING
     for (let at = from; ; ) {
+      if (this.firstZxid >= 0) at = lastOfOthers(view, at, filled, ending.at, ending.mask, ending.bits)
       if (filled - at < ENTRY_PREFIX_SIZE) return at
       const length = view.getInt32(at + 8)
       if (length < TXN_HEADER_SIZE) return -1
       const end = at + ENTRY_OVERHEAD + length
       if (end > filled) return this.bufferOffset + end > this.fileSize ? -1 : at
       if (view.getUint8(end - 1) !== LOG_ENTRY_TRAILER) return -1
-      const type = view.getInt32(at + ENTRY_PREFIX_SIZE + TYPE_OFFSET)
+      const type = view.getInt32(at + ENTRY_PREFIX_SIZE + TYPE_AT)
       if (type === Op.createSession || type === Op.closeSession) this.addSessionEvent(at + ENTRY_PREFIX_SIZE, length, type)
-      if (hit < end) {
-        this.offsets.push(this.bufferOffset + at)
-        hit = this.findNext(end)
-      }
+      if (this.mayName(type, at + ENTRY_PREFIX_SIZE + TXN_HEADER_SIZE, end)) this.offsets.push(this.bufferOffset + at)
       this.lastAt = this.bufferOffset + at
       if (this.firstZxid < 0 && !this.beginAt(at + ENTRY_PREFIX_SIZE)) return -1
       at = end
@@ -175,8 +178,15 @@ class LogFileSearch {
     return this.firstZxid >= 0 && this.firstZxid <= ZXID_MAX
   }
 
-  private findNext(from: number): number {
-    return this.wanted === null ? NOWHERE : this.wanted.findIn(this.buffer, from, this.filled)
+  /** May the record in `buffer[start, end)` be about the path? */
+  private mayName(type: number, start: number, end: number): boolean {
+    const { wanted, buffer } = this
+    if (wanted === null || type === Op.createSession || type === Op.error) return false
+    if (beginsWithPath(type)) return wanted.mayBeAt(buffer.view, start, end)
+    if (type !== Op.multi) return wanted.findIn(buffer, start, end) < end
+    // Where there is one multi, most entries are: one search serves many of them.
+    if (this.hit < start) this.hit = wanted.findIn(buffer, start, this.filled)
+    return this.hit < end
   }
 
   private addSessionEvent(start: number, length: number, type: number): void {
@@ -194,6 +204,25 @@ class LogFileSearch {
       hasPaths: rest !== 0 && (rest !== TXN_DIGEST_SIZE || view.getInt32(start + TXN_HEADER_SIZE) !== DIGEST_VERSION),
     })
   }
+}
+
+/**
+ * Passes over whole entries that change one path with another ending, and returns where the last of them begins; `from` if there is none. Nearly
+ * all entries end here. The function is small, so that the engine has compiled it within the first file.
+ */
+function lastOfOthers(view: DataView, from: number, filled: number, endingAt: number, mask: number, bits: number): number {
+  let last = from
+  for (let at = from; at + ENTRY_PREFIX_SIZE <= filled; ) {
+    const start = at + ENTRY_PREFIX_SIZE
+    const length = view.getInt32(at + 8)
+    if (length < TXN_HEADER_SIZE || length > filled - at - ENTRY_OVERHEAD) break
+    if (view.getUint8(start + length) !== LOG_ENTRY_TRAILER || !beginsWithPath(view.getInt32(start + TYPE_AT))) break
+    const wordAt = TXN_HEADER_SIZE + endingAt
+    if (wordAt + 4 <= length && (view.getInt32(start + wordAt) & mask) === bits) break
+    last = at
+    at += ENTRY_OVERHEAD + length
+  }
+  return last
 }
 
 function viewOf(bytes: Buffer): DataView {

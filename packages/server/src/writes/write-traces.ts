@@ -5,9 +5,9 @@
 //   learner      queue | leader | quorum | apply
 
 import type { ClientConnection } from '../listener/client-connection.ts'
+import { codeOf, pathOf } from '../storage/transaction-fields.ts'
 import type { SlowRequest, SlowRequests, StageEnd } from '../tracing/slow-requests.ts'
 import type { ReceivedBatch } from './received-batch.ts'
-import { codeOf, pathOf } from './transaction-fields.ts'
 import type { WriteBatch } from './write-batch.ts'
 import type { AnsweredRequest } from './write-replies.ts'
 
