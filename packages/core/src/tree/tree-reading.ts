@@ -6,7 +6,7 @@ import type { GoneNodes } from './gone-nodes.ts'
 import { CHILD_COUNT, FIRST_CHILD, NEXT_SIBLING } from './node-fields.ts'
 import type { NodeTable } from './node-table.ts'
 
-/** About a millisecond's work for who looks at each. */
+/** Looking at so many nodes takes about a millisecond. */
 export const SLICE_NODES = 8192
 /** What a name is taken to have at most before it is looked at. */
 const GUESSED_NAME_BYTES_MAX = 64
