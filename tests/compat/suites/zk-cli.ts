@@ -195,7 +195,15 @@ class TranscriptPlayer {
     const living = [...this.#sessions.values()].filter((session) => !session.hasExited && session.isAlive)
     await this.#server.stop()
     for (const session of living) session.sessionEvents.length = 0
-    this.#server = await startCompatServer(this.#context, { directory, port })
+    // Apache's server neither answers nor closes a connection that comes between the opening of its port and the loading of its data
+    // (ZOOKEEPER-5051). Its client then waits for a whole session time-out.
+    const held = this.#context.target === 'apache' ? living : []
+    for (const { pid } of held) process.kill(pid, 'SIGSTOP')
+    try {
+      this.#server = await startCompatServer(this.#context, { directory, port })
+    } finally {
+      for (const { pid } of held) process.kill(pid, 'SIGCONT')
+    }
     const areBack = Promise.all(living.map((session) => session.waitForSessionEvent('state:SyncConnected')))
     await areBack.catch((error: unknown) => {
       throw new CheckError(`${String(error)}\n${this.#server.logTail()}`)
