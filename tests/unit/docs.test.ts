@@ -40,7 +40,9 @@ test.each(Object.entries(USES))('A20: %s has an example that is explained, and r
 
 test('the figures of the page on benchmarks are those of the results', () => {
   const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
-  const [single = '', ensemble = ''] = read('docs/benchmarks.md').split('\nAn ensemble of three:\n')
+  // The later chapters have figures of other programs than the comparison.
+  const [compared = ''] = read('docs/benchmarks.md').split('\n## At size\n')
+  const [single = '', ensemble = ''] = compared.split('\nAn ensemble of three:\n')
   const rows = (text: string): string[][] =>
     [...text.matchAll(/^\| (.+) \| ([\d.,]+) \| ([\d.,]+) \| ([\d.]+) \|$/gm)].map((row) => row.slice(1))
   for (const [text, results] of [
