@@ -108,7 +108,7 @@ export async function openTree(
   return { ...tree, node: (each) => nodes.get(each) ?? null }
 }
 
-/** Loading HTTP takes a fifth of the time until a directory's first answer, so only this way does it. */
+/** Only this function loads HTTP, which would delay the first answer from a directory. */
 async function* askServer(
   admin: string,
   question: Question,

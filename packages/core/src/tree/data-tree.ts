@@ -220,7 +220,7 @@ export class DataTree {
     if (node === this.root) return '/'
     const { nodes } = this
     const length = nodes.pathLength(node)
-    // A new array for each path would take ten times as long as the text.
+    // All calls share one area, so a long list of paths makes no array for each.
     if (this.pathArea.bytes.length < length) this.pathArea = newByteArea(2 * length)
     nodes.copyPath(node, this.pathArea, 0)
     return utf8Read(this.pathArea.bytes, 0, length)

@@ -59,7 +59,7 @@ export class EndAnnouncement {
     this.waiting = watches.keepPlaces()
     this.unseen = this.waiting.keys()
     this.parentStates = new Uint8Array(session.totals.families.size)
-    // Mostly these are all. Their events come behind the places, and so behind those of the children.
+    // Most sessions have no more parents than one slice. Their events follow the kept places, so they follow those of the children.
     this.tellOfParents(tree.sliceNodes() / NODES_PER_EVENT, null)
   }
 

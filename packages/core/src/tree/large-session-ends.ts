@@ -46,7 +46,7 @@ export class LargeSessionEnds implements DueEvents {
     return true
   }
 
-  /** There may be as many parents as nodes, so this takes some tens of nanoseconds for each. */
+  /** There may be as many parents as nodes, and all change in one step. So the work for each must stay small. */
   private changeParents({ parents, counts }: Families, zxid: number): void {
     const { nodes, digest, checksums } = this.tree
     const pzxid = zxidBytes(zxid)

@@ -1,5 +1,5 @@
-// Who watches which path in which modes. There is a record for each pair of a path and a watcher, outside the JavaScript heap: as objects, a
-// million of them took 300 MB, and each collection stopped the server for tens of milliseconds.
+// Who watches which path in which modes. There is a record for each pair of a path and a watcher, outside the JavaScript heap, so that
+// garbage collections do not grow longer with the number of watches.
 //
 // A path has three lists of such records, so that an event goes through no watch that it does not fire:
 //
