@@ -20,11 +20,16 @@ Fills a server, and prints for each operation the longest turn of its event loop
   --ephemerals N   of one session (500000)
   --watches N      of one connection (1000000)
   --parents N      of the nodes of a second session (1000)
-  --sessions N     that are connected in the end; needs as many files, see ulimit -n (20000)
+  --sessions N     that are connected in the end; at most ulimit -n less 1000 (20000, or that limit)
   --threads N      for clients (0)
   --target TARGET  ours, or cmd:PROGRAM ARGUMENTS {cfg} for another build (ours)`
 
 const QUIET_MS = 100
+/** Each session takes a file descriptor here and in the server. These are left for everything else. */
+const SPARE_FILES = 1000
+
+const { userLimits } = process.report.getReport() as { userLimits: { open_files: { soft: number } } }
+const sessionsMax = Math.max(1, userLimits.open_files.soft - SPARE_FILES)
 
 interface Member {
   readonly server: MeasuredServer
@@ -52,7 +57,7 @@ const settings = readCommandLine(
     ephemerals: numberOption(values, 'ephemerals', 500_000, wholeFrom(1)),
     watches: numberOption(values, 'watches', 1_000_000, wholeFrom(1)),
     parents: numberOption(values, 'parents', 1000, wholeFrom(1)),
-    sessions: numberOption(values, 'sessions', 20_000, wholeFrom(1)),
+    sessions: numberOption(values, 'sessions', Math.min(20_000, sessionsMax), { ...wholeFrom(1), max: sessionsMax }),
     threads: numberOption(values, 'threads', 0, wholeFrom(0)),
     target: parseTarget(values.target ?? 'ours'),
   }),
