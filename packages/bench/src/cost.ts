@@ -1,13 +1,12 @@
 /** `npm run bench:cost`: compares the processor time that two builds or configurations take for an operation. See docs/benchmarks.md. */
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { numberOption, parsePattern, readCommandLine, realFrom, UsageError, wholeFrom } from './command-line.ts'
+import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { measureLoad } from './compare/measured-load.ts'
 import { type ExtraConfig, MeasuredServer } from './compare/measured-server.ts'
-import { killAllGroups } from './compare/process-group.ts'
-import { type LoadRow, loadRows } from './compare/rows.ts'
+import { ensembleRows, type LoadRow, loadRows } from './compare/rows.ts'
+import { scratchDirectory } from './compare/scratch-directory.ts'
 import { ratioOf, spreadOf, spreadText } from './compare/statistics.ts'
 import { parseTarget, type Target } from './compare/target.ts'
 
@@ -18,6 +17,7 @@ differences of a few percent show, which runs in turns hide. The times are highe
 
   --a, --b TARGET            ours, or 'cmd:PROGRAM ARGUMENTS {cfg}' for another build (ours)
   --a-set, --b-set KEY=VALUE a line for that server's configuration
+  --ensemble N               two ensembles of so many servers instead, and the sum of their times
   --only REGEX               the rows of bench:compare whose name matches (those of gets and sets with 64x32)
   --repeat N                 pairs per row, each with new servers (5)
   --duration S               of each measured interval (5), after --warmup S (10), in which the engine compiles`
@@ -40,9 +40,9 @@ function sideOf(target = 'ours', line?: string): Side {
   }
 }
 
-function rowsOf(pattern = '^[gs]et 64x32'): LoadRow[] {
+function rowsOf(isEnsemble: boolean, pattern = '^[gs]et 64x32'): LoadRow[] {
   const only = parsePattern('--only', pattern)
-  const rows = loadRows(false).filter(({ name, isCounted }) => !isCounted && only.test(name))
+  const rows = (isEnsemble ? ensembleRows() : loadRows(false)).filter(({ name, isCounted }) => !isCounted && only.test(name))
   if (rows.length === 0) throw new UsageError(`--only ${pattern} matches no row: bench:compare --list prints their names`)
   return rows
 }
@@ -56,6 +56,7 @@ const settings = readCommandLine(
       b: text,
       'a-set': text,
       'b-set': text,
+      ensemble: text,
       only: text,
       repeat: text,
       duration: text,
@@ -65,7 +66,8 @@ const settings = readCommandLine(
   },
   ({ values }) => ({
     sides: [sideOf(values.a, values['a-set']), sideOf(values.b, values['b-set'])],
-    rows: rowsOf(values.only),
+    ensembleSize: numberOption(values, 'ensemble', 0, wholeFrom(2)),
+    rows: rowsOf(values.ensemble !== undefined, values.only),
     repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
     durationS: numberOption(values, 'duration', 5, realFrom(1)),
     warmupS: numberOption(values, 'warmup', 10, realFrom(0)),
@@ -74,13 +76,9 @@ const settings = readCommandLine(
 
 /** Microseconds for an operation, in the order of the sides. */
 async function measurePair(sides: readonly Side[], row: LoadRow, top: string): Promise<number[]> {
-  const servers: MeasuredServer[] = []
+  const servers: (MeasuredServer | MeasuredEnsemble)[] = []
   try {
-    for (const [index, { target, config }] of sides.entries()) {
-      const server = await MeasuredServer.create(target, join(top, String(index)))
-      servers.push(server)
-      await server.start(config)
-    }
+    for (const [index, side] of sides.entries()) servers.push(await start(side, join(top, String(index))))
     const argv = [...row.argv, '--duration', String(settings.durationS), '--warmup', String(settings.warmupS)]
     return (await Promise.all(servers.map((server) => measureLoad(server, argv)))).map((result) => {
       if ('failed' in result) throw new Error(`${row.name}: ${result.failed}`)
@@ -94,12 +92,19 @@ async function measurePair(sides: readonly Side[], row: LoadRow, top: string): P
   }
 }
 
-const top = mkdtempSync(join(tmpdir(), 'bench-cost-'))
-process.once('exit', () => {
-  killAllGroups()
-  rmSync(top, { recursive: true, force: true, maxRetries: 3 })
-})
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
+async function start({ target, config }: Side, directory: string): Promise<MeasuredServer | MeasuredEnsemble> {
+  const { ensembleSize } = settings
+  if (ensembleSize === 0) {
+    const server = await MeasuredServer.create(target, directory)
+    await server.start(config)
+    return server
+  }
+  const ensemble = await MeasuredEnsemble.create(target, directory, ensembleSize)
+  await ensemble.startEmpty(ensemble.members.map(() => config))
+  return ensemble
+}
+
+const top = scratchDirectory('bench-cost')
 // The load generators inherit this.
 execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', LOAD_PROCESSOR, String(process.pid)])
 

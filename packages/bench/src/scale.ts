@@ -1,9 +1,6 @@
 /** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/benchmarks.md. */
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { numberOption, parseCommandLine, realFrom, UsageError, wholeFrom } from './command-line.ts'
-import { killAllGroups } from './compare/process-group.ts'
+import { scratchDirectory } from './compare/scratch-directory.ts'
 import { checkTarget, parseTarget } from './compare/target.ts'
 import { type HandshakesRow, measureHandshakes } from './scale/measure-handshakes.ts'
 import { measureScale, type ScaleRow } from './scale/measure-scale.ts'
@@ -44,31 +41,27 @@ async function main(): Promise<void> {
     cores: numberOption(values, 'cores', 0.1, { min: 0.02, max: 1, isInteger: false }),
     durationS: numberOption(values, 'duration', 5, realFrom(0.5)),
   }
-  const directory = mkdtempSync(join(tmpdir(), 'bench-scale-'))
-  try {
-    if (values.tls !== undefined) {
-      const options = {
-        target,
-        directory,
-        clientCount: numberOption(values, 'tls', 1, wholeFrom(1)),
-        serverCount: numberOption(values, 'servers', 3, wholeFrom(1)),
-        cores: values.cores === undefined ? null : common.cores,
-      }
-      const rows: HandshakesRow[] = []
-      for (const threads of counts('threads', '0,2')) rows.push(await measureHandshakes(threads, options))
-      console.log(values.json === true ? JSON.stringify(rows) : handshakesTable(rows))
-      return
+  const directory = scratchDirectory('bench-scale')
+  if (values.tls !== undefined) {
+    const options = {
+      target,
+      directory,
+      clientCount: numberOption(values, 'tls', 1, wholeFrom(1)),
+      serverCount: numberOption(values, 'servers', 3, wholeFrom(1)),
+      cores: values.cores === undefined ? null : common.cores,
     }
-    if (values.threads !== undefined) {
-      const rows = await measureThreads({ ...common, counts: counts('threads', '1'), directory })
-      console.log(values.json === true ? JSON.stringify(rows) : threadsTable(rows))
-      return
-    }
-    const rows = await measureScale({ ...common, sizes: counts('servers', '1,3,5'), directory })
-    console.log(values.json === true ? JSON.stringify(rows) : table(rows))
-  } finally {
-    rmSync(directory, { recursive: true, force: true })
+    const rows: HandshakesRow[] = []
+    for (const threads of counts('threads', '0,2')) rows.push(await measureHandshakes(threads, options))
+    console.log(values.json === true ? JSON.stringify(rows) : handshakesTable(rows))
+    return
   }
+  if (values.threads !== undefined) {
+    const rows = await measureThreads({ ...common, counts: counts('threads', '1'), directory })
+    console.log(values.json === true ? JSON.stringify(rows) : threadsTable(rows))
+    return
+  }
+  const rows = await measureScale({ ...common, sizes: counts('servers', '1,3,5'), directory })
+  console.log(values.json === true ? JSON.stringify(rows) : table(rows))
 }
 
 function table(rows: readonly ScaleRow[]): string {
@@ -117,8 +110,6 @@ function markdownTable(head: string, lines: readonly string[]): string {
   return [head, rule, ...lines].map((line) => `| ${line} |`).join('\n')
 }
 
-process.once('exit', killAllGroups)
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130))
 try {
   await main()
 } catch (error) {

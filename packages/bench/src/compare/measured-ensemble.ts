@@ -56,6 +56,10 @@ export class MeasuredEnsemble implements LoadedServer {
     for (const member of this.members) await member.stop()
   }
 
+  async kill(): Promise<void> {
+    for (const member of this.members) await member.kill()
+  }
+
   /** Removes what the members have written. */
   clear(): void {
     for (const member of this.members) member.clear()

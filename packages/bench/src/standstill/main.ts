@@ -1,13 +1,12 @@
 /** `npm run bench:standstill`: how long each operation holds up the main thread of a large server. See docs/sizing.md. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { choiceOption, numberOption, readCommandLine, wholeFrom } from '../command-line.ts'
 import { fourLetterAnswer, freePort, HOST, sleep } from '../compare/loopback.ts'
 import { MeasuredServer } from '../compare/measured-server.ts'
-import { killAllGroups } from '../compare/process-group.ts'
+import { scratchDirectory } from '../compare/scratch-directory.ts'
 import { parseTarget } from '../compare/target.ts'
 import { SESSION_TIMEOUT_MS } from './bulk-client.ts'
 import { runOperations } from './operations.ts'
@@ -119,12 +118,7 @@ async function measure(members: readonly Member[], name: string, operation: () =
 }
 
 process.env['NODE_FLAGS'] = `${process.env['NODE_FLAGS'] ?? ''} --import=${new URL('turn-meter.js', import.meta.url).href}`
-const top = mkdtempSync(join(tmpdir(), 'bench-standstill-'))
-process.once('exit', () => {
-  killAllGroups()
-  rmSync(top, { recursive: true, force: true, maxRetries: 3 })
-})
-for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1))
+const top = scratchDirectory('bench-standstill')
 
 const members = await startMembers(top, settings.at === 'standalone' ? 1 : 3)
 const modes = await Promise.all(
