@@ -7,6 +7,7 @@ import {
   type ByteWriter,
   CreateMode,
   ErrorCode,
+  type MultiPart,
   OPEN_ACL,
   Op,
   writeCreateRequest,
@@ -33,6 +34,7 @@ const WORDS = 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst 
 const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask)/
 /** Nearly a megabyte, the most that a request may have. */
 const PATHS_PER_REQUEST = 25_000
+const CREATES_PER_REQUEST = 18_000
 /** Just so few that the server goes through them in one step. */
 const GROUP_COUNT = 8000
 const OPENED_AT_ONCE = 100
@@ -49,6 +51,7 @@ export async function runOperations(stage: Stage): Promise<void> {
   await measure(`set ${watches} watches`, () => watcher.ask(Op.exists, read(missing, true), watches, ErrorCode.NO_NODE))
   await runReads(stage, owner)
   await runFloods(stage, owner)
+  await runLongMultis(stage, owner)
   await runListings(stage)
   await measure('set a quota', async () => {
     for (const name of ['', '/zookeeper_limits', '/zookeeper_stats'])
@@ -65,7 +68,7 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
     const count = await owner.ask(op, write)
     if (count !== ephemerals) throw new Error(`${count} nodes where ${ephemerals} are`)
   }
-  const multi = (op: typeof Op.getData | typeof Op.getChildren, paths: readonly string[]): Promise<number> =>
+  const multiRead = (op: typeof Op.getData | typeof Op.getChildren, paths: readonly string[]): Promise<number> =>
     owner.ask(Op.multiRead, (out) =>
       writeMultiRequest(
         out,
@@ -82,9 +85,9 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
   await measure('getEphemerals', () => counted(Op.getEphemerals, (out) => out.writeString('/services')))
   await measure('getAllChildrenNumber', () => counted(Op.getAllChildrenNumber, (out) => out.writeString('/services')))
   await create(owner, () => '/services/other')
-  await measure('multiRead of the children, twice', () => multi(Op.getChildren, ['/services', '/services']))
+  await measure('multiRead of the children, twice', () => multiRead(Op.getChildren, ['/services', '/services']))
   await measure(`multiRead of ${PATHS_PER_REQUEST} nodes`, () =>
-    multi(
+    multiRead(
       Op.getData,
       Array.from({ length: PATHS_PER_REQUEST }, (_, index) => member(index)),
     ),
@@ -92,7 +95,7 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
   await owner.ask(Op.create, (out) =>
     writeCreateRequest(out, { path: '/big', data: new Uint8Array(1_000_000), acl: OPEN_ACL, flags: CreateMode.persistent }),
   )
-  await measure('multiRead of 60 MB', () => multi(Op.getData, Array<string>(60).fill('/big')))
+  await measure('multiRead of 60 MB', () => multiRead(Op.getData, Array<string>(60).fill('/big')))
 }
 
 /** Requests that are quick one by one, and come by the thousand without a pause. */
@@ -109,21 +112,45 @@ async function runFloods({ measure }: Stage, client: BulkClient): Promise<void> 
       500,
     ),
   )
-  const multi = (count: number): Promise<number> =>
-    client.ask(
-      Op.multi,
-      (out) =>
-        writeMultiRequest(
-          out,
-          Array.from({ length: count }, (_, index) => ({
-            op: Op.setData,
-            request: { path: `/group/${index % GROUP_COUNT}`, data: null, version: -1 },
-          })),
-        ),
-      count < PATHS_PER_REQUEST ? 500 : 1,
-    )
-  await measure('500 times a multi of 1000 changes', () => multi(1000))
-  await measure(`multi of ${PATHS_PER_REQUEST} changes`, () => multi(PATHS_PER_REQUEST))
+  const sets = (count: number): MultiPart[] =>
+    Array.from({ length: count }, (_, index) => ({
+      op: Op.setData,
+      request: { path: `/group/${index % GROUP_COUNT}`, data: null, version: -1 },
+    }))
+  const thousand = sets(1000)
+  await measure('500 times a multi of 1000 changes', () => multi(client, thousand, 500))
+  await measure(`multi of ${PATHS_PER_REQUEST} changes`, () => multi(client, sets(PATHS_PER_REQUEST)))
+}
+
+/** The longest multis that `jute.maxbuffer` allows by default. */
+async function runLongMultis({ measure }: Stage, client: BulkClient): Promise<void> {
+  const creates = (from: number): MultiPart[] =>
+    Array.from({ length: CREATES_PER_REQUEST }, (_, index) => ({
+      op: Op.create,
+      request: { path: `/m/${from + index}`, data: null, acl: OPEN_ACL, flags: CreateMode.persistent },
+    }))
+  const deletes = Array.from(
+    { length: 2 * CREATES_PER_REQUEST },
+    (_, index): MultiPart => ({ op: Op.delete, request: { path: `/m/${index}`, version: -1 } }),
+  )
+  await create(client, () => '/m')
+  for (const from of [0, CREATES_PER_REQUEST])
+    await measure(`multi of ${CREATES_PER_REQUEST} creates`, () => multi(client, creates(from)))
+  await measure(`multi of ${deletes.length} deletes whose last part fails`, () =>
+    multi(client, [...deletes, { op: Op.check, request: { path: '/m', version: 7 } }], 1, Op.error),
+  )
+  await measure(`multi of ${deletes.length} deletes`, () => multi(client, deletes))
+}
+
+/** A multi that fails has no error code in the header of its reply: the type of its first result tells. */
+async function multi(
+  client: BulkClient,
+  parts: readonly MultiPart[],
+  count = 1,
+  firstType = parts[0]?.op as number,
+): Promise<void> {
+  const type = await client.ask(Op.multi, (out) => writeMultiRequest(out, parts), count)
+  if (type !== firstType) throw new Error(`the first result has the type ${type}, not ${firstType}`)
 }
 
 async function runListings({ port, adminPort, measure }: Stage): Promise<void> {
