@@ -2,28 +2,17 @@
 // are applied here, live and in replay alike.
 
 import { assert } from '@tskeeper/protocol/basics'
-import {
-  ByteReader,
-  type ByteWriter,
-  CONTAINER_OWNER,
-  DecodeError,
-  DIGEST_VERSION,
-  ErrorCode,
-  Op,
-  TXN_DIGEST_SIZE,
-  ttlOwner,
-  utf8Bytes,
-} from '@tskeeper/protocol/server'
-import { readAclId } from '../acl/acl-bytes.ts'
+import { ByteReader, type ByteWriter, DIGEST_VERSION, ErrorCode, Op, TXN_DIGEST_SIZE, utf8Bytes } from '@tskeeper/protocol/server'
 import { AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
-import { writeSlice } from '../lib/record-slice.ts'
 import { WatchTable } from '../watch/watch-table.ts'
+import { ChangeApplier } from './change-applier.ts'
 import type { ChangeHints } from './change-hints.ts'
 import { DataTree } from './data-tree.ts'
+import { MultiApplier } from './multi-applier.ts'
 import { NewNode } from './new-node.ts'
 import { type Crc32, portableCrc32 } from './node-digest.ts'
-import { AVERSION, KIND_CONTAINER, KIND_EPHEMERAL, KIND_PERSISTENT, KIND_TTL, MTIME, MZXID, PZXID } from './node-fields.ts'
+import { AVERSION, MTIME, MZXID, PZXID } from './node-fields.ts'
 import { RecentChanges } from './recent-changes.ts'
 import { CONFIG_PATH, QUOTA_PATH } from './reserved-paths.ts'
 import { applySessionEnd } from './session-end.ts'
@@ -90,25 +79,13 @@ export class Database {
   appliedZxid = 0
   /** Error code for the client. */
   code = 0
-  /** Node that was created or changed, 0 if none. */
-  node = 0
-  /** Path of a create, in the transaction's bytes. */
-  private pathStart = 0
-  private pathLength = 0
   /** Transaction type of the header. */
   type = 0
-  /** Where the header's session id is, in the transaction's bytes. */
-  private sessionAt = 0
-  /** Where the results of a multi go, in the form of the reply's body; null while nobody wants them. */
-  multiResults: ByteWriter | null = null
-  /**
-   * Those parts of the multi that its client asked for as create2, ascending, the first part is 0; null if there are none. Transactions have
-   * them as create, the answers carry a Stat.
-   */
-  create2Parts: readonly number[] | null = null
+  /** Has the results of a multi. */
+  readonly multi: MultiApplier
 
   private readonly reader = new ByteReader(new Uint8Array(0))
-  private readonly newNode = new NewNode()
+  private readonly applier: ChangeApplier
 
   constructor(options: DatabaseOptions) {
     this.options = options
@@ -122,6 +99,8 @@ export class Database {
     })
     this.recent = new RecentChanges(this.tree, options.recentBytesMax ?? 0)
     this.changes = new TreeChanges(this.tree, this.watches, this.recent)
+    this.applier = new ChangeApplier(this.reader, this.changes, this.acls, options.areExtendedTypesEnabled)
+    this.multi = new MultiApplier(this.applier, this.tree.nodes)
   }
 
   /** Makes the nodes that every tree has, as far as they are missing: a fresh one has none, one of a release before 3.5 lacks the last. */
@@ -227,135 +206,66 @@ export class Database {
   ): void {
     if (hints === null) this.tree.hint.drop()
     else this.tree.hint.use(hints, firstHint, hintEnd)
-    const { reader } = this
+    const timeMs = this.readHeader(bytes, view, start, end)
+    this.code = this.applyRecord(this.appliedZxid, timeMs)
+    this.conclude()
+  }
+
+  /** Returns the transaction's time. */
+  private readHeader(bytes: Uint8Array, view: DataView, start: number, end: number): number {
+    const { reader, applier } = this
     reader.reset(bytes, view, start, end)
-    this.sessionAt = start
+    applier.transactionStart = start
+    applier.node = 0
     reader.readNumber()
     reader.readInt()
-    const zxid = reader.readNumber()
-    this.appliedZxid = zxid
+    this.appliedZxid = reader.readNumber()
     const timeMs = reader.readNumber()
     this.type = reader.readInt()
-    this.node = 0
-    this.code = this.applyRecord(this.type, zxid, timeMs, end)
+    return timeMs
+  }
+
+  /** The tree has all of the transaction. */
+  private conclude(): void {
+    const { reader, appliedZxid: zxid } = this
     this.tree.hint.drop()
     if (zxid > this.lastZxid) {
       this.lastZxid = zxid
       this.lastTransactionZxid = zxid
     }
-    this.checkDigest(zxid, reader, end)
+    this.checkDigest(zxid, reader, reader.end)
   }
 
   /** Session of the last transaction's header. Read when somebody asks: most changes do not depend on it, and it is a big integer. */
   get sessionId(): bigint {
-    return this.reader.view.getBigInt64(this.sessionAt)
+    return this.reader.view.getBigInt64(this.applier.transactionStart)
   }
 
-  private applyRecord(type: number, zxid: number, timeMs: number, end: number): number {
+  /** Node that the last transaction created or changed, 0 if none. */
+  get node(): number {
+    return this.applier.node
+  }
+
+  private applyRecord(zxid: number, timeMs: number): number {
+    const { reader, multi, type } = this
     switch (type) {
       case Op.createSession:
-        this.sessions.set(this.sessionId, this.reader.readInt())
+        this.sessions.set(this.sessionId, reader.readInt())
         this.recent.sessionBegan(this.sessionId, zxid)
         return ErrorCode.OK
       case Op.closeSession:
-        return this.applyCloseSession(zxid)
-      case Op.multi:
-        return this.applyMulti(zxid, timeMs)
-      case Op.error:
-        return this.reader.readInt()
-      default:
-        return this.applyPart(type, zxid, timeMs, end)
-    }
-  }
-
-  /** One change of the tree: a transaction of its own or a part of a multi, whose record ends at `end`. */
-  private applyPart(type: number, zxid: number, timeMs: number, end: number): number {
-    switch (type) {
-      case Op.create:
-      case Op.create2:
-        return this.applyCreate(zxid, timeMs, end, KIND_PERSISTENT)
-      case Op.createContainer:
-        return this.applyCreate(zxid, timeMs, end, KIND_CONTAINER)
-      case Op.createTTL:
-        return this.applyCreate(zxid, timeMs, end, KIND_TTL)
-      case Op.delete:
-      case Op.deleteContainer:
-        return this.applyDelete(zxid)
-      case Op.setData:
-      case Op.reconfig:
-        return this.applySetData(zxid, timeMs)
-      case Op.setACL:
-        return this.applySetAcl()
-      case Op.check:
+        applySessionEnd(this.tree, this.changes, reader, this.sessionId, zxid)
+        this.sessions.delete(this.sessionId)
         return ErrorCode.OK
+      case Op.multi:
+        // Whoever prepared it here has hints for none that failed.
+        multi.advance(multi.begin(!this.tree.hint.hasNext), zxid, timeMs)
+        return multi.code
+      case Op.error:
+        return reader.readInt()
       default:
-        throw new DecodeError(`a transaction of the unknown type ${type}`, this.reader.position)
+        return this.applier.apply(type, zxid, timeMs, reader.end)
     }
-  }
-
-  private applyCreate(zxid: number, timeMs: number, end: number, kind: number): number {
-    const { reader, newNode, changes } = this
-    newNode.source = reader
-    newNode.pathLength = Math.max(reader.readSlice(), 0)
-    newNode.pathStart = reader.sliceStart
-    newNode.dataLength = reader.readSlice()
-    newNode.dataStart = reader.sliceStart
-    newNode.aclId = readAclId(reader, this.acls)
-    newNode.zxid = zxid
-    newNode.timeMs = timeMs
-    newNode.kind = kind
-    newNode.owner = 0n
-    if (kind === KIND_PERSISTENT && reader.readBoolean()) {
-      newNode.kind = KIND_EPHEMERAL
-      newNode.owner = this.sessionId
-    }
-    // Logs of the oldest releases end here: the parent's version then goes up by one.
-    newNode.parentCversion = end - reader.position >= 4 ? reader.readInt() : -1
-    if (kind === KIND_CONTAINER) newNode.owner = CONTAINER_OWNER
-    else if (kind === KIND_TTL) this.setTtlOwner(newNode, reader.readNumber())
-    this.pathStart = newNode.pathStart
-    this.pathLength = newNode.pathLength
-    const code = changes.create(newNode)
-    this.node = changes.changed
-    return code
-  }
-
-  private setTtlOwner(node: NewNode, ttlMs: number): void {
-    node.owner = ttlOwner(ttlMs)
-    if (!this.options.areExtendedTypesEnabled) node.kind = KIND_EPHEMERAL
-  }
-
-  private applyDelete(zxid: number): number {
-    const length = Math.max(this.reader.readSlice(), 0)
-    return this.changes.delete(this.reader, this.reader.sliceStart, length, zxid)
-  }
-
-  private applySetData(zxid: number, timeMs: number): number {
-    const { reader, changes } = this
-    const pathLength = Math.max(reader.readSlice(), 0)
-    const pathStart = reader.sliceStart
-    const dataLength = reader.readSlice()
-    const dataStart = reader.sliceStart
-    const version = reader.readInt()
-    const code = changes.setData(reader, pathStart, pathLength, dataStart, dataLength, version, zxid, timeMs)
-    this.node = changes.changed
-    return code
-  }
-
-  private applySetAcl(): number {
-    const { reader, changes } = this
-    const length = Math.max(reader.readSlice(), 0)
-    const start = reader.sliceStart
-    const aclId = readAclId(reader, this.acls)
-    const code = changes.setAcl(reader, start, length, aclId, reader.readInt())
-    this.node = changes.changed
-    return code
-  }
-
-  private applyCloseSession(zxid: number): number {
-    applySessionEnd(this.tree, this.changes, this.reader, this.sessionId, zxid)
-    this.sessions.delete(this.sessionId)
-    return ErrorCode.OK
   }
 
   /** Clears away what clients have left behind, and counts for new quotas, so many things at most; false when nothing is left. */
@@ -370,85 +280,9 @@ export class Database {
     return this.changes.largeEnds.hasWork || this.watches.hasLeaving || this.tree.quotas.isCounting
   }
 
-  private applyMulti(zxid: number, timeMs: number): number {
-    const { reader } = this
-    const count = Math.max(reader.readCount(8), 0)
-    const begin = reader.position
-    // Whoever prepared it here has hints for none that failed.
-    const failedPart = this.tree.hint.hasNext ? -1 : this.findFailedPart(count)
-    reader.position = begin
-    return failedPart < 0 ? this.applyParts(count, zxid, timeMs) : this.skipParts(count, failedPart)
-  }
-
-  /** Index of the first part that is an error, -1 if all are good. */
-  private findFailedPart(count: number): number {
-    for (let i = 0; i < count; i++) {
-      const type = this.reader.readInt()
-      this.reader.readSlice()
-      if (type === Op.error) return i
-    }
-    return -1
-  }
-
-  private applyParts(count: number, zxid: number, timeMs: number): number {
-    const { reader } = this
-    const outerEnd = reader.end
-    let firstCode: number = ErrorCode.OK
-    let create2Count = 0
-    for (let i = 0; i < count; i++) {
-      const type = reader.readInt()
-      reader.readSlice()
-      const partEnd = reader.sliceStart + Math.max(reader.sliceLength, 0)
-      reader.position = reader.sliceStart
-      reader.end = partEnd
-      this.node = 0
-      const code = this.applyPart(type, zxid, timeMs, partEnd)
-      if (firstCode === ErrorCode.OK) firstCode = code
-      reader.position = partEnd
-      reader.end = outerEnd
-      const isCreate2 = this.create2Parts !== null && this.create2Parts[create2Count] === i
-      if (isCreate2) create2Count++
-      if (this.multiResults !== null) this.writeResult(this.multiResults, isCreate2 ? Op.create2 : type, code)
-    }
-    return firstCode
-  }
-
-  private skipParts(count: number, failedPart: number): number {
-    const { reader } = this
-    let code: number = ErrorCode.OK
-    for (let i = 0; i < count; i++) {
-      reader.readInt()
-      reader.readSlice()
-      let partCode: number = ErrorCode.OK
-      if (i >= failedPart) {
-        if (reader.sliceLength < 4) throw new DecodeError('a failed part of a multi without its code', reader.sliceStart)
-        partCode = reader.view.getInt32(reader.sliceStart)
-      }
-      // The parts before the one that failed may stand there as errors, too, with the code 0.
-      if (code === ErrorCode.OK) code = partCode
-      if (this.multiResults !== null) writeFailure(this.multiResults, partCode)
-    }
-    return code
-  }
-
-  // MultiHeader (int type, boolean done, int err), then the part's own reply.
-  private writeResult(out: ByteWriter, type: number, code: number): void {
-    if (code !== ErrorCode.OK) {
-      writeFailure(out, code)
-      return
-    }
-    const isCreate2 = type === Op.create2 || type === Op.createContainer || type === Op.createTTL
-    out.writeInt(isCreate2 ? Op.create2 : type)
-    out.writeBoolean(false)
-    out.writeInt(0)
-    if (type === Op.create || isCreate2) this.writeCreatedPath(out)
-    if (isCreate2 || type === Op.setData) this.tree.nodes.writeStat(this.node, out)
-  }
-
   /** Appends the path of the last create: while the transaction's bytes are as they were. */
   writeCreatedPath(out: ByteWriter): void {
-    out.writeInt(this.pathLength)
-    writeSlice(out, this.reader, this.pathStart, this.pathLength)
+    this.applier.writeCreatedPath(out)
   }
 
   // --- digests ---------------------------------------------------------------------------------
@@ -493,11 +327,4 @@ export class Database {
     this.digestHistory.push({ zxid, digest: this.tree.digest.toBigInt() })
     if (this.digestHistory.length > DIGEST_HISTORY_COUNT_MAX) this.digestHistory.shift()
   }
-}
-
-function writeFailure(out: ByteWriter, code: number): void {
-  out.writeInt(Op.error)
-  out.writeBoolean(false)
-  out.writeInt(code)
-  out.writeInt(code)
 }

@@ -132,7 +132,7 @@ test('a list of ACLs that is null is the open one, an empty one restricts nothin
 test('a multi with an error among its parts changes nothing, and says of each part what became of it', () => {
   const database = freshDatabase()
   const out = new ByteWriter()
-  database.multiResults = out
+  database.multi.results = out
   const parts = [
     createOf('/a', 1),
     { type: Op.error, txn: { err: ErrorCode.BAD_VERSION } },
@@ -147,7 +147,7 @@ test('a multi with an error among its parts changes nothing, and says of each pa
 test('the first part of a multi that fails while it is applied gives the code, and the others are applied', () => {
   const database = after(entry(1, createOf('/a', 1)))
   const out = new ByteWriter()
-  database.multiResults = out
+  database.multi.results = out
   const parts = [deleteOf('/gone'), createOf('/a', 1), createOf('/b', 2)]
   applyEntry(database, entry(2, { type: Op.multi, parts }))
   expect([database.code, paths(database)]).toEqual([ErrorCode.NO_NODE, ['/a', '/b']])

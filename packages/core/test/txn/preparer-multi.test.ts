@@ -36,10 +36,10 @@ function resultsOf(
   create2Parts: readonly number[] | null = null,
 ): ReturnType<typeof readMultiResponse> {
   const out = new ByteWriter()
-  bench.database.multiResults = out
-  bench.database.create2Parts = create2Parts
+  bench.database.multi.results = out
+  bench.database.multi.create2Parts = create2Parts
   bench.apply(prepared)
-  bench.database.multiResults = null
+  bench.database.multi.results = null
   writeMultiHeader(out, { type: -1, done: true, err: -1 })
   return readMultiResponse(new ByteReader(out.toBytes()))
 }

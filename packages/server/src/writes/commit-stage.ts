@@ -61,8 +61,8 @@ export class CommitStage {
     const { database } = this.parts
     const { multiResults } = this.replies
     if (isAnswered) multiResults.reset()
-    database.multiResults = isAnswered ? multiResults : null
-    database.create2Parts = create2Parts
+    database.multi.results = isAnswered ? multiResults : null
+    database.multi.create2Parts = create2Parts
   }
 
   private applyHinted(
