@@ -92,15 +92,19 @@ export function writeMultiRequest(out: ByteWriter, parts: readonly MultiPart[]):
  * malformed, as in the reference: then a `DecodeError` is thrown.
  */
 export function readMultiRequest(input: ByteReader, op: typeof Op.multi | typeof Op.multiRead): MultiPart[] {
-  const parts: MultiPart[] = []
+  return [...multiParts(input, op)]
+}
+
+/** The same, one part at a time. */
+export function* multiParts(input: ByteReader, op: typeof Op.multi | typeof Op.multiRead): Generator<MultiPart> {
   for (;;) {
     const at = input.position
     const header = readMultiHeader(input)
-    if (header.done) return parts
+    if (header.done) return
     if (isReadOp(header.type) !== (op === Op.multiRead)) throw new DecodeError(`a part of type ${header.type} in this multi`, at)
     const part = readPart(input, header.type, at)
     checkPart(part, at)
-    parts.push(part)
+    yield part
   }
 }
 

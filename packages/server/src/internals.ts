@@ -1,6 +1,7 @@
 // The server's own parts, for what looks inside of a running server or breaks it on purpose: the simulator. Nothing here is an
 // interface to build on.
 
+export { Slices } from './lib/slices.ts'
 export { ClientConnection } from './listener/client-connection.ts'
 export { LeaderRole } from './quorum/leader-role.ts'
 export { LeadingPort } from './quorum/leading-port.ts'
@@ -15,6 +16,7 @@ export { TouchedSessions } from './quorum/touched-sessions.ts'
 export { FairShare } from './requests/fair-share.ts'
 export { ReadAnswers } from './requests/read-answers.ts'
 export { SessionService } from './requests/session-service.ts'
+export { TransactionGate } from './requests/transaction-gate.ts'
 export { Replica } from './serving/replica.ts'
 export { writeSnapshotNow } from './storage/snapshot-writer.ts'
 export { TxnLog } from './storage/txn-log.ts'
@@ -35,3 +37,4 @@ export { LeaderPipeline } from './writes/leader-pipeline.ts'
 export { LearnerPipeline } from './writes/learner-pipeline.ts'
 export { StandalonePipeline } from './writes/standalone-pipeline.ts'
 export type { WriteBatch } from './writes/write-batch.ts'
+export { WriteLine } from './writes/write-line.ts'

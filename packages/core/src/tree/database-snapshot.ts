@@ -47,6 +47,9 @@ export function beginSnapshot(
     zxid: database.lastZxid,
     sessions,
     aclLists: database.acls.copy(),
+    get isHalted(): boolean {
+      return database.unfinished !== null
+    },
     writeNodes: (out: ByteWriter, byteCount: number) => cursor.writeNodes(out, byteCount),
     digestNow: () => ({
       // At the beginning of an epoch this tells with which transaction the epochs before ended, as in snapshots of Apache's server.

@@ -5,10 +5,12 @@ import { assert } from '@tskeeper/protocol/basics'
 import { ByteReader, type ByteWriter, DIGEST_VERSION, ErrorCode, Op, TXN_DIGEST_SIZE, utf8Bytes } from '@tskeeper/protocol/server'
 import { AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
+import type { Steps } from '../lib/steps.ts'
 import { WatchTable } from '../watch/watch-table.ts'
 import { ChangeApplier } from './change-applier.ts'
 import type { ChangeHints } from './change-hints.ts'
 import { DataTree } from './data-tree.ts'
+import { LongTransaction } from './long-transaction.ts'
 import { MultiApplier } from './multi-applier.ts'
 import { NewNode } from './new-node.ts'
 import { type Crc32, portableCrc32 } from './node-digest.ts'
@@ -73,6 +75,9 @@ export class Database {
   private comparableFrom = 0
   /** The snapshot's own digest, due when `comparableFrom` has been applied; 0 is none. */
   private snapshotDigest = 0n
+
+  /** The transaction that is being applied in steps; nearly always null. */
+  unfinished: LongTransaction | null = null
 
   // What the last `apply` came to, for the reply.
   /** Its zxid. */
@@ -211,9 +216,30 @@ export class Database {
     this.conclude()
   }
 
+  /**
+   * The same for a multi or the end of a session, in steps: see long-transaction.ts. Those of `before` come first, and see the tree as it
+   * was. The bytes must stay as they are until the end.
+   */
+  applyInSteps(bytes: Uint8Array, view: DataView, start: number, end: number, before: Steps | null = null): Steps {
+    const timeMs = this.readHeader(bytes, view, start, end)
+    this.unfinished = new LongTransaction(this, this.reader, timeMs, (changing) => this.concludeAfter(before, changing))
+    return this.unfinished.steps
+  }
+
+  private *concludeAfter(before: Steps | null, changing: Steps<number>): Steps {
+    try {
+      if (before !== null) yield* before
+      this.code = yield* changing
+    } finally {
+      this.unfinished = null
+    }
+    this.conclude()
+  }
+
   /** Returns the transaction's time. */
   private readHeader(bytes: Uint8Array, view: DataView, start: number, end: number): number {
     const { reader, applier } = this
+    assert(this.unfinished === null, 'transactions are applied one after the other')
     reader.reset(bytes, view, start, end)
     applier.transactionStart = start
     applier.node = 0
@@ -254,9 +280,7 @@ export class Database {
         this.recent.sessionBegan(this.sessionId, zxid)
         return ErrorCode.OK
       case Op.closeSession:
-        applySessionEnd(this.tree, this.changes, reader, this.sessionId, zxid)
-        this.sessions.delete(this.sessionId)
-        return ErrorCode.OK
+        return this.applyCloseSession(zxid)
       case Op.multi:
         // Whoever prepared it here has hints for none that failed.
         multi.advance(multi.begin(!this.tree.hint.hasNext), zxid, timeMs)
@@ -268,12 +292,23 @@ export class Database {
     }
   }
 
+  private applyCloseSession(zxid: number): number {
+    applySessionEnd(this.tree, this.changes, this.reader, this.sessionId, zxid)
+    this.sessions.delete(this.sessionId)
+    return ErrorCode.OK
+  }
+
   /** Clears away what clients have left behind, and counts for new quotas, so many things at most; false when nothing is left. */
   tidy(countMax: number): boolean {
     this.changes.largeEnds.step(countMax)
     this.watches.forgetSome(countMax)
     this.tree.quotas.countSome(countMax * COUNTED_PER_THING)
     return this.isUntidy
+  }
+
+  /** May the tree be read without a word to the database? */
+  get isSettled(): boolean {
+    return this.unfinished === null
   }
 
   get isUntidy(): boolean {

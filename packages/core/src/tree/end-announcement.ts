@@ -13,11 +13,10 @@ import type { EndedSession } from './gone-nodes.ts'
 import { ACL_ID, FLAG_GONE, OWNER, PARENT, PATH_HASH, PATH_REF } from './node-fields.ts'
 import { areChildrenWatched } from './owned-deletion.ts'
 import { ROOT_PATH } from './reserved-paths.ts'
+import { NODES_PER_CHANGE } from './tree-reading.ts'
 
 /** Passing a node that nobody watches takes about this part of the time of an event. */
 const UNWATCHED_COST = 0.125
-/** An event takes as long as looking at so many nodes. */
-const NODES_PER_EVENT = 8
 
 const ParentState = {
   UNTOLD: 0,
@@ -60,7 +59,7 @@ export class EndAnnouncement {
     this.unseen = this.waiting.keys()
     this.parentStates = new Uint8Array(session.totals.families.size)
     // Most sessions have no more parents than one slice. Their events follow the kept places, so they follow those of the children.
-    this.tellOfParents(tree.sliceNodes() / NODES_PER_EVENT, null)
+    this.tellOfParents(tree.sliceNodes() / NODES_PER_CHANGE, null)
   }
 
   private tellOfParents(costMax: number, places: EventPlaces | null): void {

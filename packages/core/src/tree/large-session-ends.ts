@@ -9,6 +9,7 @@ import { EndAnnouncement } from './end-announcement.ts'
 import type { Families } from './families.ts'
 import { digestWithPzxid, replaceRecordDigest, zxidBytes } from './node-digest.ts'
 import { FLAG_IN_DIGEST } from './node-fields.ts'
+import type { OwnedTotals } from './owned-totals.ts'
 
 /** Records of earlier ends that may wait. A log that is replayed may have one end after the other, and nobody who clears away in between. */
 const WAITING_MAX = 2_000_000
@@ -26,31 +27,29 @@ export class LargeSessionEnds implements DueEvents {
 
   /** Deletes the nodes of the session, none of which may have children. False, with nothing done, if they have to go one by one. */
   tryEnd(owner: bigint, zxid: number): boolean {
-    const { tree, watches } = this
-    const totals = tree.largeOwners.get(owner)
-    if (totals === undefined || !this.isWorthIt(totals.count)) return false
-    if (totals.reservedCount > 0 || tree.quotas.hasOwnedBy(owner)) return false
-    tree.gone.clearAway(tree.gone.count - WAITING_MAX)
-    tree.largeOwners.delete(owner)
-    const session = { owner, owned: tree.ephemerals.take(owner), totals, isKept: false }
-    tree.gone.addSession(session)
-    tree.digest.subtract(totals.digest)
-    tree.nodeCount -= totals.count
-    tree.dataBytes -= totals.pathBytes + totals.dataBytes
-    tree.quotas.familiesGone(totals.families)
-    this.changeParents(totals.families, zxid)
-    if (!watches.isEmpty()) {
-      this.announcements.push(new EndAnnouncement(tree, watches, session, zxid, this.announcements))
-      watches.due = this
-    }
+    const totals = this.totalsToEnd(owner)
+    if (totals === null) return false
+    this.changeParents(totals.families, zxid, 0, totals.families.size)
+    this.removeNodes(owner, totals, zxid)
     return true
   }
 
-  /** There may be as many parents as nodes, and all change in one step. So the work for each must stay small. */
-  private changeParents({ parents, counts }: Families, zxid: number): void {
-    const { nodes, digest, checksums } = this.tree
+  /** Null if the nodes have to go one by one. */
+  totalsToEnd(owner: bigint): OwnedTotals | null {
+    const { largeOwners, quotas } = this.tree
+    const totals = largeOwners.get(owner)
+    if (totals === undefined || !this.isWorthIt(totals.count)) return null
+    return totals.reservedCount > 0 || quotas.hasOwnedBy(owner) ? null : totals
+  }
+
+  /** The first half, for the families in [from, to). There may be as many as nodes, so the work for each must stay small. */
+  changeParents(families: Families, zxid: number, from: number, to: number): void {
+    const { nodes, digest, checksums, quotas } = this.tree
+    const { parents, counts } = families
+    const end = Math.min(to, parents.length)
     const pzxid = zxidBytes(zxid)
-    for (let place = 0; place < parents.length; place++) {
+    quotas.familiesGone(families, from, end)
+    for (let place = from; place < end; place++) {
       const parent = parents[place] as number
       const page = nodes.page(parent)
       const at = nodes.offset(parent)
@@ -58,6 +57,21 @@ export class LargeSessionEnds implements DueEvents {
         replaceRecordDigest(page, at, digestWithPzxid(page, at, pzxid), digest)
       nodes.loseChildren(parent, counts[place] as number, zxid)
     }
+  }
+
+  /** The second half. */
+  removeNodes(owner: bigint, totals: OwnedTotals, zxid: number): void {
+    const { tree, watches } = this
+    tree.gone.clearAway(tree.gone.count - WAITING_MAX)
+    tree.largeOwners.delete(owner)
+    const session = { owner, owned: tree.ephemerals.take(owner), totals, isKept: false }
+    tree.gone.addSession(session)
+    tree.digest.subtract(totals.digest)
+    tree.nodeCount -= totals.count
+    tree.dataBytes -= totals.pathBytes + totals.dataBytes
+    if (watches.isEmpty()) return
+    this.announcements.push(new EndAnnouncement(tree, watches, session, zxid, this.announcements))
+    watches.due = this
   }
 
   /** An announcement begins with a step for each watcher. */

@@ -133,8 +133,8 @@ export class QuotaTable {
     if (prefix !== null) this.addUsage(prefix, addedBytes, addedNodes)
   }
 
-  /** The same for all nodes of a session, none of which has a quota of its own. Each quota is written once, and no path is looked at. */
-  familiesGone({ parents, counts, dataBytes }: Families): void {
+  /** The same for the nodes of a session's families in [from, to), none of which has a quota of its own. Each quota is written once, and no path is looked at. */
+  familiesGone({ parents, counts, dataBytes }: Families, from: number, to: number): void {
     if (this.prefixes.size === 0) return
     const { nodes } = this.tree
     const sums = new Map([...this.prefixes].map((prefix) => [this.tree.findPath(prefix), { prefix, count: 0, bytes: 0 }]))
@@ -142,7 +142,7 @@ export class QuotaTable {
     // Neighbours mostly have the same ancestors.
     let lastAbove = 0
     let lastTop = 0
-    for (let place = 0; place < parents.length; place++) {
+    for (let place = from; place < to; place++) {
       const parent = parents[place] as number
       const above = nodes.getInt(parent, PARENT)
       if (above !== lastAbove) {

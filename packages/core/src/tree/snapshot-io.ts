@@ -11,6 +11,8 @@ export interface SnapshotSource {
   /** Global sessions and ACL lists, copied when the snapshot was begun. */
   readonly sessions: readonly SnapshotSession[]
   readonly aclLists: readonly SnapshotAclList[]
+  /** A transaction is half applied: `writeNodes` must wait. */
+  readonly isHalted?: boolean
   /**
    * Appends nodes (path, data, ACL id, StatPersisted; parents before children, the root as the empty path)
    * until `out` has grown by about `byteCount`, and returns true when there are no more. The end marker is not the tree's.

@@ -8,6 +8,8 @@ import type { NodeTable } from './node-table.ts'
 
 /** Looking at so many nodes takes about a millisecond. */
 export const SLICE_NODES = 8192
+/** To make a change, answer a read, set a watch, send an event or clear a thing away takes as long as looking at so many nodes. */
+export const NODES_PER_CHANGE = 8
 /** What a name is taken to have at most before it is looked at. */
 const GUESSED_NAME_BYTES_MAX = 64
 

@@ -1,4 +1,4 @@
-import { type ByteReader, DecodeError, isCreateMode, isTtlMode, Op } from '@tskeeper/protocol/server'
+import { type ByteReader, DecodeError, isCreateMode, isEphemeralMode, isTtlMode, Op } from '@tskeeper/protocol/server'
 import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
 
 /** Short multis are not walked over for an estimate. */
@@ -34,6 +34,26 @@ export function estimateMultiParts(input: ByteReader): number {
  */
 export function create2PartsOf(input: ByteReader): readonly number[] | null {
   return peek(input, findCreate2Parts)
+}
+
+/** The first part that makes an ephemeral node; -1 if none does, or if the multi cannot be read. Leaves `input` where it was. */
+export function firstEphemeralPartOf(input: ByteReader): number {
+  return peek(input, findEphemeralPart) ?? -1
+}
+
+function findEphemeralPart(input: ByteReader): number {
+  let found = -1
+  for (let index = 0; ; index++) {
+    const type = input.readInt()
+    const isDone = input.readBoolean()
+    input.readInt()
+    if (isDone) return found
+    if (!skipPart(type, input)) return -1
+    if (found >= 0 || (type !== Op.create && type !== Op.create2)) continue
+    // The record of a create ends with its flags.
+    const flags = input.view.getInt32(input.position - 4)
+    if (isCreateMode(flags) && isEphemeralMode(flags)) found = index
+  }
 }
 
 /** Null if the bytes run out. */

@@ -3,6 +3,7 @@
 
 import { type ByteReader, type ByteWriter, CreateMode, ErrorCode, isCreateMode, isTtlMode, Op } from '@tskeeper/protocol/server'
 import { readAclList, skipOpenAcl } from '../acl/acl-bytes.ts'
+import type { Steps } from '../lib/steps.ts'
 import type { ChangePreparer } from './change-preparer.ts'
 import { countMultiParts } from './multi-layout.ts'
 
@@ -12,34 +13,73 @@ export class MultiPreparer {
   /** Which parts of the last multi were create2, null if none was: they are logged as create, and their answers carry a Stat. */
   create2Parts: number[] | null = null
 
+  // The multi in hand.
+  private partCount = 0
+  private partsStart = 0
+  private goodCount = 0
+  /** Of the part behind the good ones. */
+  private code: number = ErrorCode.OK
+
   constructor(changes: ChangePreparer) {
     this.changes = changes
   }
 
   /** Reads a multi's request record and writes that of its transaction, in which a part that fails is an error, and those behind it are, too. */
   write(input: ByteReader, out: ByteWriter): number {
-    const { changes } = this
+    if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
+    this.advance(this.partCount, input, out)
+    if (this.code !== ErrorCode.OK) this.changes.view.undoMulti()
+    return this.end(out)
+  }
+
+  /** The same with so many parts in each step. No other transaction may be pending, since its records could go meanwhile. */
+  *writeInSteps(input: ByteReader, out: ByteWriter, step: number): Steps<number> {
+    if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
+    do {
+      // They would cost more memory than they save time.
+      this.changes.hints.clear()
+      yield
+    } while (this.advance(step, input, out))
+    this.changes.hints.clear()
+    if (this.code !== ErrorCode.OK) while (this.changes.view.undoMulti(step)) yield
+    return this.end(out)
+  }
+
+  /** False if the multi cannot be understood. */
+  private begin(input: ByteReader, out: ByteWriter): boolean {
     const begin = input.position
-    const partCount = countMultiParts(input)
-    if (partCount < 0) return ErrorCode.MARSHALLING_ERROR
+    this.partCount = countMultiParts(input)
+    if (this.partCount < 0) return false
     input.position = begin
     this.create2Parts = null
-    out.writeInt(partCount)
-    const partsStart = out.position
-    changes.view.beginMulti()
-    for (let i = 0; i < partCount; i++) {
-      const code = this.preparePart(i, input, out)
-      if (code === ErrorCode.OK) continue
-      changes.view.undoMulti()
-      changes.hints.clear()
-      return this.writeFailure(partsStart, i, code, partCount, out)
+    this.goodCount = 0
+    this.code = ErrorCode.OK
+    out.writeInt(this.partCount)
+    this.partsStart = out.position
+    this.changes.view.beginMulti()
+    return true
+  }
+
+  /** Prepares so many parts at most. False after the last one, or one that fails. */
+  private advance(countMax: number, input: ByteReader, out: ByteWriter): boolean {
+    const to = Math.min(this.goodCount + countMax, this.partCount)
+    for (; this.goodCount < to; this.goodCount++) {
+      this.code = this.preparePart(this.goodCount, input, out)
+      if (this.code !== ErrorCode.OK) return false
     }
-    changes.view.endMulti()
+    return to < this.partCount
+  }
+
+  private end(out: ByteWriter): number {
+    if (this.code !== ErrorCode.OK) return this.writeFailure(out)
+    this.changes.view.endMulti()
     return ErrorCode.OK
   }
 
-  /** Behind the parts that were good: the part that failed with `code`, and those that were not tried. */
-  private writeFailure(partsStart: number, failedPart: number, code: number, partCount: number, out: ByteWriter): number {
+  /** Behind the parts that were good: the part that failed, and those that were not tried. */
+  private writeFailure(out: ByteWriter): number {
+    const { partsStart, goodCount: failedPart, code, partCount } = this
+    this.changes.hints.clear()
     if (!this.changes.hasRoom(out, ERROR_PART_BYTES * (partCount - failedPart))) {
       // The good parts are there for people who read the log. Without them the client gets the same results.
       out.position = partsStart

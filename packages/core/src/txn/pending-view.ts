@@ -322,11 +322,12 @@ export class PendingView {
     return this.queueSize
   }
 
-  /** The transaction `zxid` was applied: records that nothing later touches go. */
-  applied(zxid: number): void {
+  /** The transaction `zxid` was applied: records that nothing later touches go. True if `countMax` of them were not all. */
+  applied(zxid: number, countMax: number = this.queueSize): boolean {
     const { nodes } = this.tree
     if (this.ends.size > 0) this.ends.applied(zxid)
-    while (this.queueSize > 0 && (this.queueZxids[this.queueHead] as number) <= zxid) {
+    for (let left = countMax; this.queueSize > 0 && (this.queueZxids[this.queueHead] as number) <= zxid; left--) {
+      if (left === 0) return true
       const node = this.queueNodes[this.queueHead] as number
       const touchedAt = this.queueZxids[this.queueHead] as number
       this.queueHead = (this.queueHead + 1) & (this.queueNodes.length - 1)
@@ -335,6 +336,7 @@ export class PendingView {
       // A later transaction touches it, too; but now the tree has the node and lists it under its owner.
       else if (nodes.getNumber(node, CZXID) === touchedAt) this.forgetEphemeral(node)
     }
+    return false
   }
 
   /** A multi begins: from here on changes can be put back. */
@@ -360,13 +362,18 @@ export class PendingView {
     }
   }
 
-  /** The multi failed: everything is as before `beginMulti`. */
-  undoMulti(): void {
+  /** The multi failed: everything becomes as before `beginMulti`. True if that takes more than `countMax` records, and another call. */
+  undoMulti(countMax: number = this.savedCount): boolean {
     assert(this.isInMulti, 'only a multi can be undone')
     this.queueSize = this.savedQueueSize
-    for (let i = this.savedCount - 1; i >= 0; i--) this.putBack(this.savedNodes[i] as number, this.savedAt[i] as number)
+    for (let left = countMax; this.savedCount > 0; left--) {
+      if (left === 0) return true
+      const last = --this.savedCount
+      this.putBack(this.savedNodes[last] as number, this.savedAt[last] as number)
+    }
     this.digest.copyFrom(this.savedDigest)
     this.forgetSaved()
+    return false
   }
 
   private forgetSaved(): void {

@@ -19,10 +19,12 @@ import {
   utf8Bytes,
 } from '@tskeeper/protocol/server'
 import { byteAreaOf } from '../lib/byte-area.ts'
+import { finishSteps, type Steps } from '../lib/steps.ts'
 import { formatMembership } from '../membership/membership.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { ChangeHints } from '../tree/change-hints.ts'
 import { CONFIG_NODE_VERSION, type Database } from '../tree/database.ts'
+import { changesPerStep } from '../tree/long-transaction.ts'
 import { DATA_LENGTH, MTIME, MZXID, VERSION } from '../tree/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import { ChangePreparer, type PreparerOptions, type Requester, SERVER } from './change-preparer.ts'
@@ -81,9 +83,27 @@ export class Preparer {
     try {
       code = this.writeTransaction(op, cxid, input, out)
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error
-      code = ErrorCode.MARSHALLING_ERROR
+      code = codeOfUnreadable(error)
     }
+    return this.conclude(op, cxid, code, start, out)
+  }
+
+  /** The same for a multi, in steps. No other transaction may be pending or prepared before the last one. */
+  *prepareMultiInSteps(requester: Requester, cxid: number, timeMs: number, input: ByteReader, out: ByteWriter): Steps<number> {
+    this.begin(requester, timeMs, out)
+    const start = out.position
+    this.writeHeader(Op.multi, cxid, out)
+    let code: number
+    try {
+      code = yield* this.multis.writeInSteps(input, out, changesPerStep(this.database.tree))
+    } catch (error) {
+      code = codeOfUnreadable(error)
+    }
+    return this.conclude(Op.multi, cxid, code, start, out)
+  }
+
+  /** The entry that begins at `start` gets its digest, or becomes an error transaction. */
+  private conclude(op: number, cxid: number, code: number, start: number, out: ByteWriter): number {
     if (code !== ErrorCode.OK) {
       this.hints.clear()
       out.position = start
@@ -115,10 +135,15 @@ export class Preparer {
 
   /** The end of a session: asked for by its client, or (cxid 0) by the server whose tracker saw it expire. */
   prepareCloseSession(sessionId: bigint, cxid: number, timeMs: number, out: ByteWriter): void {
+    finishSteps(this.prepareCloseSessionInSteps(sessionId, cxid, timeMs, out))
+  }
+
+  /** If anything happens between the steps, no other transaction may be pending or prepared before the last one. */
+  *prepareCloseSessionInSteps(sessionId: bigint, cxid: number, timeMs: number, out: ByteWriter): Steps {
     this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
     this.writeHeader(Op.closeSession, cxid, out)
     const listBytesMax = this.transactionBytesMax - TXN_HEADER_BYTES - TXN_DIGEST_SIZE
-    const isComplete = this.sessionEnds.write(sessionId, this.lastZxid, listBytesMax, out)
+    const isComplete = yield* this.sessionEnds.write(sessionId, this.lastZxid, listBytesMax, out)
     // Whoever expects a list takes what follows for one. Where nothing follows, all servers delete what the session owns there.
     if (isComplete) this.writeDigest(out)
   }
@@ -220,6 +245,11 @@ export class Preparer {
     out.writeInt(this.view.digest.high)
     out.writeInt(this.view.digest.low | 0)
   }
+}
+
+function codeOfUnreadable(error: unknown): number {
+  if (!(error instanceof DecodeError)) throw error
+  return ErrorCode.MARSHALLING_ERROR
 }
 
 const CONFIG_PATH_AREA = byteAreaOf(utf8Bytes(CONFIG_PATH))

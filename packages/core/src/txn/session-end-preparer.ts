@@ -2,6 +2,8 @@
 
 import { setNumberAt } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
+import type { Steps } from '../lib/steps.ts'
+import { nodesPerStep } from '../tree/long-transaction.ts'
 import { digestWithPzxid, zxidBytes } from '../tree/node-digest.ts'
 import {
   DIGEST,
@@ -27,28 +29,33 @@ export class SessionEndPreparer {
   }
 
   /** Appends the transaction's record. False if that lacks its list, which would have had more than `listBytesMax`. */
-  write(owner: bigint, zxid: number, listBytesMax: number, out: ByteWriter): boolean {
+  *write(owner: bigint, zxid: number, listBytesMax: number, out: ByteWriter): Steps<boolean> {
     const { view } = this
     const totals = view.ends.has(owner) ? undefined : view.tree.largeOwners.get(owner)
     if (totals === undefined) {
       const owned = view.ephemeralsOf(owner)
-      const isComplete = !this.isListed || this.writeList(owned, listBytesMax, out)
+      const isComplete = !this.isListed || (yield* this.writeList(owned, listBytesMax, out))
       this.removeOwned(owner, owned, zxid)
       return isComplete
     }
     const replaced = this.replacedOf(owner)
     const listBytesMin = 4 * (totals.count - replaced.count) + totals.pathBytes - replaced.pathBytes
     const isComplete =
-      !this.isListed || (listBytesMin <= listBytesMax && this.writeList(view.ephemeralsOf(owner), listBytesMax, out))
-    this.removeByTotals(owner, totals, replaced, zxid)
+      !this.isListed || (listBytesMin <= listBytesMax && (yield* this.writeList(view.ephemeralsOf(owner), listBytesMax, out)))
+    yield* this.removeByTotals(owner, totals, replaced, zxid)
     return isComplete
   }
 
   /** False, with nothing written, if the list is too long. */
-  private writeList(owned: readonly number[], listBytesMax: number, out: ByteWriter): boolean {
+  private *writeList(owned: readonly number[], listBytesMax: number, out: ByteWriter): Steps<boolean> {
     if (this.listBytes(owned) > listBytesMax) return false
     out.writeInt(owned.length)
-    for (const node of owned) this.view.tree.nodes.writePath(node, out)
+    const { tree } = this.view
+    const step = nodesPerStep(tree)
+    for (let place = 0; place < owned.length; ) {
+      tree.nodes.writePath(owned[place++] as number, out)
+      if (place % step === 0) yield
+    }
     return true
   }
 
@@ -63,11 +70,16 @@ export class SessionEndPreparer {
   }
 
   /** Takes the nodes of a large session out without a look at each, and without a record for each parent. */
-  private removeByTotals(owner: bigint, { families, digest }: OwnedTotals, replaced: OwnedTotals, zxid: number): void {
+  private *removeByTotals(owner: bigint, { families, digest }: OwnedTotals, replaced: OwnedTotals, zxid: number): Steps {
     const { view } = this
     for (const record of view.records()) if (this.isOwned(record, owner)) view.removeChild(record, this.parentOf(record), zxid)
     // First as if no parent had a record. Then that is taken back for those that have one.
-    const leaving = this.parentsDifference(families.parents, zxid)
+    const leaving = new TreeDigest()
+    const step = nodesPerStep(view.tree)
+    for (let from = 0; from < families.size; from += step) {
+      this.addParentsDifference(families.parents.slice(from, from + step), zxid, leaving)
+      yield
+    }
     const recorded: number[] = []
     for (const record of view.records()) {
       const parent = this.nodeAt(record)
@@ -76,19 +88,18 @@ export class SessionEndPreparer {
       const left = count - replaced.families.countBelow(parent)
       if (left > 0) view.childrenGone(record, left, zxid)
     }
-    leaving.subtract(this.parentsDifference(recorded, zxid))
+    leaving.subtract(this.addParentsDifference(recorded, zxid, new TreeDigest()))
     leaving.subtract(replaced.digest)
     view.digest.subtract(leaving)
     view.digest.subtract(digest)
     view.ends.addLarge(owner, zxid)
   }
 
-  /** By how much the digests of these nodes of the tree get lower when they lose children. */
-  private parentsDifference(parents: readonly number[], zxid: number): TreeDigest {
+  /** Adds by how much the digests of these nodes of the tree get lower when they lose children. */
+  private addParentsDifference(parents: readonly number[], zxid: number, difference: TreeDigest): TreeDigest {
     const { view } = this
     const { ends } = view
     const { nodes } = view.tree
-    const difference = new TreeDigest()
     const pzxid = zxidBytes(zxid)
     const earlier = zxidBytes(0)
     for (let place = 0; place < parents.length; place++) {

@@ -62,6 +62,11 @@ export class WatchTable {
     return this.paths.size === 0
   }
 
+  /** That of the last event: see `Watcher.lastEventSerial`. */
+  get eventSerial(): number {
+    return this.serial
+  }
+
   /** Registrations in the data table, one for each path and watcher. */
   get dataCount(): number {
     return this.watches.dataCount

@@ -1,7 +1,16 @@
 // Follows the writes of clients from the request to its outcome. A transaction does not tell what was asked for, least of all one
 // that says that the request has failed: so that is kept until the answer, which comes in the order of the requests.
 
-import { type AclSchemes, canonicalIpText, type Database, type Identity, whoAmI } from '@tskeeper/core'
+import {
+  type AclSchemes,
+  canonicalIpText,
+  changesPerStep,
+  type Database,
+  finishSteps,
+  type Identity,
+  type Steps,
+  whoAmI,
+} from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ErrorCode, Op, utf8Read } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../listener/client-connection.ts'
@@ -24,7 +33,7 @@ interface AuditedRequest {
   readonly op: number
   readonly xid: number
   readonly client: AuditedClient
-  readonly changes: readonly (AuditedChange | null)[]
+  readonly changes: Iterable<AuditedChange | null>
 }
 
 /** What is known of a connection. */
@@ -83,32 +92,51 @@ export class AuditTrail {
 
   /** The transaction `bytes[start, end)` is about to be applied. */
   applying(bytes: Uint8Array, view: DataView, start: number, end: number): void {
-    this.transaction.reset(bytes, view, start, end)
-    this.start = start
-    if (view.getInt32(start + TYPE_AT) === Op.closeSession) this.sessionEnds(view.getBigInt64(start))
+    const steps = this.applyingInSteps(bytes, view, start, end)
+    if (steps !== null) finishSteps(steps)
   }
 
-  private sessionEnds(sessionId: bigint): void {
+  /** Null if no lines are due. */
+  applyingInSteps(bytes: Uint8Array, view: DataView, start: number, end: number): Steps | null {
+    this.transaction.reset(bytes, view, start, end)
+    this.start = start
+    return view.getInt32(start + TYPE_AT) === Op.closeSession ? this.sessionEnds(view.getBigInt64(start)) : null
+  }
+
+  private *sessionEnds(sessionId: bigint): Steps {
     const { log, database } = this
     const server = { session: hexText(sessionId), user: log.serverUser, ip: null }
-    for (const node of database.tree.ephemerals.get(sessionId) ?? [])
+    const step = changesPerStep(database.tree)
+    let count = 0
+    for (const node of database.tree.ephemerals.get(sessionId) ?? []) {
       log.write(server, EPHEMERAL_DELETION, database.tree.path(node), 'success')
+      if (++count % step === 0) yield
+    }
   }
 
   /** This request is answered: by the transaction that was applied last, or without one, with an error code. */
   answered(connection: ClientConnection, op: number, xid: number, code: number = this.database.code): void {
+    finishSteps(this.answeredInSteps(connection, op, xid, code))
+  }
+
+  *answeredInSteps(connection: ClientConnection, op: number, xid: number, code: number = this.database.code): Steps {
     const requests = this.trails.get(connection)?.requests ?? []
     const index = requests.findIndex((asked) => asked.op === op && asked.xid === xid)
     const request = requests.splice(0, index + 1)[index]
     if (request === undefined) return
-    if (code === ErrorCode.OK) this.succeeded(request)
+    if (code === ErrorCode.OK) yield* this.succeeded(request)
     else this.failed(request)
   }
 
-  private succeeded({ op, client, changes }: AuditedRequest): void {
-    const paths = op === Op.multi ? this.pathsOfParts() : [this.pathAt(this.start + RECORD_AT)]
-    for (const [index, change] of changes.entries())
-      if (change !== null) this.log.write(client, change, paths[index] ?? change.znode, 'success')
+  private *succeeded({ op, client, changes }: AuditedRequest): Steps {
+    const paths = op === Op.multi ? this.pathsOfParts() : [this.pathAt(this.start + RECORD_AT)].values()
+    const step = changesPerStep(this.database.tree)
+    let count = 0
+    for (const change of changes) {
+      const { value: path = change?.znode ?? null } = paths.next()
+      if (change !== null) this.log.write(client, change, path, 'success')
+      if (++count % step === 0) yield
+    }
   }
 
   private failed({ op, client, changes }: AuditedRequest): void {
@@ -117,14 +145,14 @@ export class AuditTrail {
   }
 
   /** The records of all changes begin with their path. */
-  private pathsOfParts(): string[] {
+  private *pathsOfParts(): Generator<string, undefined> {
     const { transaction } = this
     transaction.position = this.start + RECORD_AT
-    return Array.from({ length: transaction.readCount(8) }, () => {
+    for (let left = transaction.readCount(8); left > 0; left--) {
       transaction.readInt()
       transaction.readSlice()
-      return this.pathAt(transaction.sliceStart)
-    })
+      yield this.pathAt(transaction.sliceStart)
+    }
   }
 
   private pathAt(position: number): string {

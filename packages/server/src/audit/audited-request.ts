@@ -1,12 +1,12 @@
 import {
   type Acl,
-  type ByteReader,
+  ByteReader,
   DecodeError,
   formatAcl,
+  multiParts,
   Op,
   readCreateRequest,
   readCreateTtlRequest,
-  readMultiRequest,
   readSetAclRequest,
 } from '@tskeeper/protocol/server'
 import type { AuditedDeed } from './audit-log.ts'
@@ -49,13 +49,22 @@ export function isAudited(op: number): boolean {
  * The changes that a request asks for, at whose record `input` is: one, or one for each part of a multi, null for a part that changes
  * nothing. A request that cannot be read asks for something all the same.
  */
-export function changesOf(op: number, input: ByteReader): readonly (AuditedChange | null)[] {
+export function changesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
+  if (op === Op.multi) return partsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
   try {
-    if (op === Op.multi) return readMultiRequest(input, Op.multi).map((part) => partOf(part.op, part.request))
     return [changeOf(op, input)]
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return op === Op.multi ? [] : [partOf(op, { path: null })]
+    return [partOf(op, { path: null })]
+  }
+}
+
+/** There may be tens of thousands, so each is read when its line is due. */
+function* partsOf(input: ByteReader): Generator<AuditedChange | null> {
+  try {
+    for (const { op, request } of multiParts(input, Op.multi)) yield partOf(op, request)
+  } catch (error) {
+    if (!(error instanceof DecodeError)) throw error
   }
 }
 

@@ -31,6 +31,9 @@ interface Batch {
   readonly position: number
 }
 
+/** So many characters are written without a wait. To encode more at once would hold up the server. */
+const GATHERED_LENGTH_MAX = 256 * 1024
+
 export class RollingFile {
   private readonly options: RollingFileOptions
   private file: DiskFile | null = null
@@ -60,7 +63,14 @@ export class RollingFile {
   }
 
   private scheduleFlush(): void {
-    if (this.writing !== null || this.flushTimer !== null || this.waiting.length === 0) return
+    if (this.writing !== null || this.waiting.length === 0) return
+    if (this.waitingLength >= GATHERED_LENGTH_MAX) {
+      this.flushTimer?.cancel()
+      this.flushTimer = null
+      this.flush()
+      return
+    }
+    if (this.flushTimer !== null) return
     this.flushTimer = this.options.timers.after(this.options.gatheringMs, () => {
       this.flushTimer = null
       this.flush()

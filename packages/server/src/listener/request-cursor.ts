@@ -48,6 +48,14 @@ export class RequestCursor implements Requester {
     return true
   }
 
+  /** The write, with the rest of its record, for who has to keep it. */
+  copy(): RequestCursor {
+    const { op, xid, sessionId, identities, arrivedMs, timeMs } = this
+    const { bytes, position, end } = this.record
+    const record = new ByteReader(new Uint8Array(bytes.subarray(position, end)))
+    return Object.assign(new RequestCursor(), { op, xid, sessionId, identities, arrivedMs, timeMs, record })
+  }
+
   /** Goes back to the beginning of the record. */
   rewind(): void {
     this.record.position = this.frameStart + HEADER_BYTES

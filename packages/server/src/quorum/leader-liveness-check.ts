@@ -7,6 +7,8 @@ export interface LeaderLivenessParts {
   /** Silence after which this server misses the leader, in milliseconds. */
   readonly limitMs: number
   readonly verifier: () => QuorumVerifier
+  /** False while this server leaves the leader's packets in the link. */
+  readonly isListening: () => boolean
   /** Tells the other voters that this server misses the leader. */
   readonly report: () => void
   /** A quorum misses the leader. */
@@ -46,6 +48,7 @@ export class LeaderLivenessCheck {
   private schedule(): void {
     this.timer = this.parts.timers.after(LIFE_SIGN_INTERVAL_MS, () => {
       this.schedule()
+      if (!this.parts.isListening()) return
       this.liveness.intervalPassed()
       if (!this.liveness.isMissed) return
       this.parts.report()

@@ -44,7 +44,7 @@ export class LeaderServing {
       tracker: stack.tracker,
       clock: runtime.clock,
       metrics,
-      lastPrepared: () => preparer.lastZxid,
+      lastPrepared: () => stack.writes.lastZxid,
       onTouched: () => stack.sessions.reschedule(),
     })
     this.reaper = this.makeReaper()

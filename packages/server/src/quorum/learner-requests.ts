@@ -21,7 +21,7 @@ export interface LearnerRequestsParts {
   readonly tracker: SessionTracker<ClientConnection>
   readonly clock: Clock
   readonly metrics: ServerMetrics
-  /** Zxid of the last prepared write, whether it is proposed or not. */
+  /** Zxid of the last write that the leader has taken, however far it has come. */
   readonly lastPrepared: () => number
   /** A session has moved to another server: the time of the next expiry may have changed. */
   readonly onTouched: () => void

@@ -28,6 +28,7 @@ import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type LearnerServing, type UpstreamLearner } from './leader-upstream.ts'
 import { LearnerIntroduction } from './learner-introduction.ts'
 import { writeLearnerInfo } from './learner-packets.ts'
+import { LinkFlow } from './link-flow.ts'
 import { LinkQueue } from './link-queue.ts'
 import { isLifeSign } from './master-packets.ts'
 import { MasterSearch, type MasterSearchParts } from './master-search.ts'
@@ -49,6 +50,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private readonly search: MasterSearch
   /** The link to the leader, or to the server that feeds this one; null before the connection. */
   link: QuorumLink | null = null
+  private flow: LinkFlow | null = null
   private heartbeatTimer: TimerHandle | null = null
   private receiver: SnapshotReceiver | null = null
   /** The kind of the present synchronisation. */
@@ -95,6 +97,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       serverId: parts.serverId,
       limitMs: parts.isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
       verifier: () => parts.membership.committed,
+      isListening: () => this.flow?.isPaused !== true,
       report: () => parts.reportLeaderMissed(),
       // After this turn, because the election calls this and the end of the role looks for another leader.
       onGivenUp: () => parts.runtime.timers.soon(() => this.giveLeaderUp()),
@@ -171,7 +174,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.heartbeatTimer = timers.after(this.learner.heartbeatMs, () => {
       this.parts.journal?.noteDelay(clock.monotonicMs() - dueMs)
       this.scheduleHeartbeat()
-      this.learner.heartbeat()
+      if (this.flow?.isPaused !== true) this.learner.heartbeat()
       this.observers?.heartbeat()
     })
   }
@@ -226,6 +229,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private closeAll(): void {
     const { front } = this.parts
     this.isOver = true
+    this.serving?.stack.commits.slices.finish()
     this.parts.onEnding()
     this.search.cancel()
     this.heartbeatTimer?.cancel()
@@ -306,8 +310,12 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   private out(): ByteWriter {
-    if (this.link === null) throw new Error('a learner sends over its link')
-    return this.link.out
+    return this.openedLink().out
+  }
+
+  private openedLink(): QuorumLink {
+    if (this.link === null) throw new Error('a learner has a link from its start on')
+    return this.link
   }
 
   persistAcceptedEpoch(epoch: number): void {
@@ -450,6 +458,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       outstandingLimit: outstandingLimitOf(this.parts),
       makeWrites: (commits) => new ForwardedRequests(this.upstream, commits, runtime.clock, this.parts.metrics.slowRequests),
     })
+    this.flow = new LinkFlow(this.openedLink(), runtime.timers)
     const pipeline = new LearnerPipeline({
       database,
       commits: stack.commits,
@@ -458,6 +467,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       window: replica.window,
       metrics,
       times: this.times,
+      flow: this.flow,
       isAcknowledging: !this.parts.isObserver,
       isLogging: !this.parts.isObserver || config.quorum.isObserverLogging,
       onSynced: (zxid) => this.learner.logged(zxid),
@@ -512,6 +522,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   apply(zxid: number): void {
     // This commit arrived together with a refused transaction.
     if (this.isOver) return
+    // After UPTODATE the machine applies several transactions in a row, without a packet between them.
+    this.serving?.stack.commits.slices.finish()
     const nowMs = this.times.commitMs()
     this.parts.metrics.quorum.learnerCommitsReceived++
     this.serving?.stack.clients.committing(nowMs)
@@ -533,8 +545,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   serve(): void {
     const { front, logger, replica, runtime, metrics, isObserver } = this.parts
-    if (this.serving === null) return
+    if (this.serving === null || this.flow === null) return
     this.isServing = true
+    this.flow.mayPause = true
     this.times.begin()
     const syncTimeMs = isObserver ? metrics.quorum.observerSyncTimeMs : metrics.quorum.followerSyncTimeMs
     syncTimeMs.record(runtime.clock.monotonicMs() - this.connectedMs)

@@ -16,7 +16,7 @@ export function snapshotPump(source: SnapshotSource, onPiece: () => void, onEnd:
   return (out) => {
     if (!isBegun) writeStart(out, source)
     isBegun = true
-    const isLast = source.writeNodes(out, PIECE_BYTES)
+    const isLast = source.isHalted !== true && source.writeNodes(out, PIECE_BYTES)
     onPiece()
     if (!isLast) return false
     out.writeString('/')

@@ -113,6 +113,7 @@ export class SyncSender implements SyncSink {
 
   start(): void {
     const { replica, snapshotSizeFactor, isSnapshotForced } = this.parts
+    this.catchUp()
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica.database
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0 }
     if (this.sync.start(options) === 'planned') {
@@ -122,6 +123,11 @@ export class SyncSender implements SyncSink {
     this.log = this.openLog()
     if (this.log === null) this.logEnded(false)
     else this.readLog(this.log)
+  }
+
+  /** The plan needs a tree that has all committed transactions. */
+  private catchUp(): void {
+    this.parts.replica.database.unfinished?.finish()
   }
 
   // --- SyncSink --------------------------------------------------------------------------------
@@ -181,6 +187,7 @@ export class SyncSender implements SyncSink {
   }
 
   private logEnded(isUsable: boolean): void {
+    this.catchUp()
     this.sync.endOfLog(isUsable, this.parts.replica.database.lastTransactionZxid)
     this.finish()
   }

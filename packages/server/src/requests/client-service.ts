@@ -65,7 +65,7 @@ export class ClientService implements ConnectionService {
     this.router.stop()
   }
 
-  /** A batch of writes is about to be applied. */
+  /** A batch of writes is about to be applied, or a slice of a long one. */
   committing(nowMs: number): void {
     this.times.nowMs = nowMs
     this.parts.threads?.beginChange()
@@ -75,6 +75,7 @@ export class ClientService implements ConnectionService {
   committed(): void {
     this.flusher.flushAll()
     this.parts.threads?.endChange()
+    this.parts.gate.open()
     this.reader.continueAll()
   }
 

@@ -1,5 +1,6 @@
 // Requests that would make ephemeral nodes, for sessions that cannot own any.
 
+import { countMultiParts, firstEphemeralPartOf } from '@tskeeper/core'
 import {
   type ByteReader,
   type ByteWriter,
@@ -10,7 +11,6 @@ import {
   type MultiResult,
   Op,
   readCreateRequest,
-  readMultiRequest,
   writeMultiResponse,
 } from '@tskeeper/protocol/server'
 
@@ -18,7 +18,7 @@ import {
 export function makesEphemeral(op: number, input: ByteReader): boolean {
   if (op !== Op.create && op !== Op.create2 && op !== Op.multi) return false
   try {
-    if (op === Op.multi) return firstEphemeralPart(input) >= 0
+    if (op === Op.multi) return firstEphemeralPartOf(input) >= 0
     return isEphemeral(readCreateRequest(input).flags)
   } catch (error) {
     if (error instanceof DecodeError) return false
@@ -29,10 +29,8 @@ export function makesEphemeral(op: number, input: ByteReader): boolean {
 /** Writes the body of the refusal of such a request, and returns the code of its header. */
 export function refuseEphemeral(op: number, input: ByteReader, out: ByteWriter): number {
   if (op !== Op.multi) return ErrorCode.EPHEMERAL_ON_LOCAL_SESSION
-  const start = input.position
-  const refused = firstEphemeralPart(input)
-  input.position = start
-  const results = readMultiRequest(input, Op.multi).map((_, index): MultiResult => {
+  const refused = firstEphemeralPartOf(input)
+  const results = Array.from({ length: countMultiParts(input) }, (_, index): MultiResult => {
     if (index < refused) return { op: Op.error, response: { err: ErrorCode.OK } }
     return {
       op: Op.error,
@@ -41,12 +39,6 @@ export function refuseEphemeral(op: number, input: ByteReader, out: ByteWriter):
   })
   writeMultiResponse(out, results)
   return ErrorCode.OK
-}
-
-function firstEphemeralPart(input: ByteReader): number {
-  return readMultiRequest(input, Op.multi).findIndex(
-    (part) => (part.op === Op.create || part.op === Op.create2) && isEphemeral(part.request.flags),
-  )
 }
 
 function isEphemeral(flags: number): boolean {

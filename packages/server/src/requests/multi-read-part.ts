@@ -1,10 +1,8 @@
 // The layout of a multiRead. Request and reply are parts of a MultiHeader (int type, boolean done, int err) and a record each.
 
-import type { DataTree } from '@tskeeper/core'
+import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, Op } from '@tskeeper/protocol/server'
 
-/** A part takes as long as looking at so many nodes. */
-const NODES_PER_PART = 8
 const NO_BYTES = new DataView(new ArrayBuffer(0))
 
 /** The part of a request that was read last, in place. */
@@ -40,7 +38,7 @@ export function isMultiReadGood(input: ByteReader, part: MultiReadPart): boolean
 }
 
 export function partsPerSlice(tree: DataTree): number {
-  return Math.ceil(tree.sliceNodes() / NODES_PER_PART)
+  return Math.ceil(tree.sliceNodes() / NODES_PER_CHANGE)
 }
 
 export function writeMultiHeader(out: ByteWriter, type: number, isDone: boolean, code: number): void {

@@ -10,6 +10,7 @@ import {
   type Identity,
   isAllowed,
   maskAcl,
+  NODES_PER_CHANGE,
   NodeField,
   nodesBelow,
   nodesOwnedBy,
@@ -340,7 +341,7 @@ export class ReadAnswers {
     const count = countWatchedPaths(input, hasPersistent)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
     if (hasPersistent) this.keepChangesFor(connection)
-    const sliceCount = Math.ceil(database.tree.sliceNodes() / NODES_PER_WATCH)
+    const sliceCount = Math.ceil(database.tree.sliceNodes() / NODES_PER_CHANGE)
     // A write behind this request must find all watches set.
     if (count <= sliceCount || connection.queue.size > 1) new WatchRenewal(database, connection, input, count).step(count)
     else {
@@ -374,8 +375,6 @@ const CHILD_MODES = [0, WATCH_STANDARD, 0, ANY_MODE, WATCH_PERSISTENT, 0]
 
 /** Longest reply to a multiRead, unless `jute.maxbuffer` is more. A request of 100 KB can ask for gigabytes. */
 const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024
-/** Setting a watch takes as long as looking at so many nodes. */
-const NODES_PER_WATCH = 8
 /** Of a string's or a buffer's length. */
 const LENGTH_BYTES = 4
 const STAT_BYTES = 68

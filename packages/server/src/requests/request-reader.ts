@@ -4,6 +4,7 @@
 //   - too many requests of all clients are in process,
 //   - the client does not read: its replies fill the socket and one buffer,
 //   - the connection has had its share of this turn of the event loop,
+//   - a long transaction is half applied, and the next request could see that,
 //   - or the next request is a write, and many reads or parts of multis in front of it are unanswered.
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
@@ -22,6 +23,7 @@ import type { RequestLimits } from './request-limits.ts'
 import type { RequestRouter } from './request-router.ts'
 import type { RequestTimes } from './request-times.ts'
 import type { StaleRequests } from './stale-requests.ts'
+import type { TransactionGate } from './transaction-gate.ts'
 
 /** Replies beyond this are handed to the socket before more are made. */
 const OUTPUT_FLUSH_BYTES = 256 * 1024
@@ -41,6 +43,7 @@ export interface RequestReaderParts {
   readonly metrics: ServerMetrics
   readonly words: WordService
   readonly share: FairShare
+  readonly gate: TransactionGate
   readonly tracker: SessionTracker<ClientConnection>
   /** Sessions that only this server knows; null where there are none. */
   readonly local: LocalSessions | null
@@ -196,7 +199,7 @@ export class RequestReader {
   /** Handles the frames in `bytes[start, end)`. Returns where the first frame begins that has to wait. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
     const { request, limits, router } = this
-    const { frameLengthMax, share } = this.parts
+    const { frameLengthMax, gate, share } = this.parts
     const { pause, queue } = connection
     pause.remove(PauseReason.WRITE_WAITS)
     let at = start
@@ -224,6 +227,7 @@ export class RequestReader {
         break
       }
       if (share.givesWay(connection)) break
+      if (gate.isClosed && gate.holds(connection, { bytes, view }, frameStart, length)) break
       at = frameStart + length
       count++
       request.moveTo(bytes, view, frameStart, at)
@@ -299,11 +303,11 @@ export class RequestReader {
   private answerDeferred(connection: ClientConnection): void {
     const { queue } = connection
     const { deferredRead } = this
-    const { share } = this.parts
+    const { gate, share } = this.parts
     share.begin(connection, this.times.nowMs, 0)
     while (connection.isOpen && queue.isFrameNext()) {
       const mayHandle = this.mayHandle(connection)
-      if (queue.readsBeforeWrite === 0 && (!mayHandle || share.givesWay(connection))) return
+      if (queue.readsBeforeWrite === 0 && (!mayHandle || share.givesWay(connection) || gate.holdsAll(connection))) return
       queue.takeFrame(deferredRead)
       this.router.answerDeferred(connection, deferredRead)
       share.handled(deferredRead.op, deferredRead.frameLength)

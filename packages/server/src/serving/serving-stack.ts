@@ -7,6 +7,7 @@ import type { AuditLog } from '../audit/audit-log.ts'
 import type { Authentication } from '../auth/authentication.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Journal } from '../history/journal.ts'
+import { Slices } from '../lib/slices.ts'
 import { Turns } from '../lib/turns.ts'
 import type { ClientConnection } from '../listener/client-connection.ts'
 import type { WordService } from '../listener/word-service.ts'
@@ -19,6 +20,7 @@ import { LongReplies } from '../requests/long-replies.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
 import { type SessionAuthority, SessionService } from '../requests/session-service.ts'
+import { TransactionGate } from '../requests/transaction-gate.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { ReadThreads } from '../threads/read-threads.ts'
@@ -79,8 +81,13 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     this.tracker = new SessionTracker<ClientConnection>(config.tickTimeMs)
     this.commits = new CommitStage({
       database,
+      clock,
       metrics,
       audit,
+      slices: new Slices(clock, timers, {
+        before: (nowMs) => this.clients.committing(nowMs),
+        after: () => this.clients.committed(),
+      }),
       onUntidy: () => this.tidying.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
       onSessionClosed: (id, connection, reply) => {
@@ -136,6 +143,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
       words: parts.words,
       share: new FairShare(clock, turns),
+      gate: new TransactionGate(database, timers),
       lastZxid: () => database.lastZxid,
       removeWatcher: (connection) => {
         database.watches.removeWatcher(connection)

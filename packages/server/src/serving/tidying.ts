@@ -1,9 +1,6 @@
-import type { Database } from '@tskeeper/core'
+import { type Database, NODES_PER_CHANGE } from '@tskeeper/core'
 import type { TreeSharing } from '../requests/client-service.ts'
 import type { Timers } from '../runtime/runtime.ts'
-
-/** Clearing one thing away takes as long as looking at so many nodes. */
-const NODES_PER_THING = 8
 
 /**
  * Clears away what clients have left behind, some of it in each turn of the event loop: a client may have had a million watches and ephemeral nodes,
@@ -18,7 +15,7 @@ export class Tidying {
   private readonly step = (): void => {
     this.isScheduled = false
     this.threads?.beginChange()
-    this.database.tidy(Math.ceil(this.database.tree.sliceNodes() / NODES_PER_THING))
+    this.database.tidy(Math.ceil(this.database.tree.sliceNodes() / NODES_PER_CHANGE))
     this.threads?.endChange()
     this.wake()
   }

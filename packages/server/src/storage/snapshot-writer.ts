@@ -98,9 +98,10 @@ export class SnapshotWriter {
     options.logger.info(`Snapshotting: ${hexText(options.source.zxid)} to ${this.path}`)
   }
 
-  /** True while `step` would do nothing because the disk has to catch up: ask again in some milliseconds. */
+  /** True while `step` would do nothing because the disk or the tree has to catch up: ask again in some milliseconds. */
   get isWaiting(): boolean {
-    return this.state === 'writing' && this.isSyncing && this.position - this.syncedTo >= UNSYNCED_MAX_BYTES
+    if (this.state !== 'writing') return false
+    return this.options.source.isHalted === true || (this.isSyncing && this.position - this.syncedTo >= UNSYNCED_MAX_BYTES)
   }
 
   /** Writes the next slice. False when there is none left; `done` follows when the file is durable. */

@@ -141,11 +141,11 @@ export class ReadThreads implements Network {
     this.version.begin()
   }
 
-  /** The tree is as it is after a transaction, and all events of the change were written. */
+  /** The change is over for now. The threads read again if the tree is as it is after a transaction, and all its events were written. */
   endChange(): void {
     if (this.database === null) return
     this.postAll()
-    this.version.end(this.database.lastZxid)
+    if (this.database.isSettled) this.version.end(this.database.lastZxid)
   }
 
   // --- connections -----------------------------------------------------------------------------

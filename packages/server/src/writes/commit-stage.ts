@@ -1,20 +1,25 @@
 // The third step of a write, in every role: a committed transaction is applied to the database. Then the client that asked for it, if it is
 // connected to this server, gets its reply.
 
-import type { ChangeHints, Database } from '@tskeeper/core'
+import { byteAreaOf, type ChangeHints, changesPerStep, type Database, type Steps } from '@tskeeper/core'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { AuditTrail } from '../audit/audit-trail.ts'
+import type { Slices } from '../lib/slices.ts'
 import type { ClientConnection } from '../listener/client-connection.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
+import type { Clock } from '../runtime/runtime.ts'
 import type { WriteBatch } from './write-batch.ts'
 import { type AnsweredRequest, WriteReplies } from './write-replies.ts'
-import { recordWriteTraffic } from './write-traffic.ts'
+import { recordMultiTraffic, recordWriteTraffic } from './write-traffic.ts'
 
 export interface CommitStageParts {
   readonly database: Database
+  readonly clock: Clock
   readonly metrics: ServerMetrics
   /** Null if the server keeps no audit log. */
   readonly audit: AuditTrail | null
+  /** For the steps of long transactions. */
+  readonly slices: Slices
   /** A transaction has left work for `Database.tidy`. */
   readonly onUntidy: () => void
   /** A createSession is applied: its client, which asked at `arrivedMs`, can be answered. */
@@ -24,11 +29,13 @@ export interface CommitStageParts {
 }
 
 export class CommitStage {
+  readonly slices: Slices
   private readonly parts: CommitStageParts
   private readonly replies: WriteReplies
 
   constructor(parts: CommitStageParts) {
     this.parts = parts
+    this.slices = parts.slices
     this.replies = new WriteReplies(parts.database, parts.metrics)
   }
 
@@ -55,6 +62,32 @@ export class CommitStage {
   ): void {
     this.expectResults(isAnswered, create2Parts)
     this.applyHinted(bytes, view, start, end, null, 0, 0)
+  }
+
+  /**
+   * `apply` and `finish` for a long multi or the end of a large session. From this call on the database is `unfinished`. The caller runs
+   * the steps in `slices`, and applies nothing else before the last one.
+   */
+  applyInSteps(
+    transaction: Uint8Array,
+    connection: ClientConnection | null,
+    request: AnsweredRequest,
+    create2Parts: readonly number[] | null,
+  ): Steps {
+    const { audit, database } = this.parts
+    const { view } = byteAreaOf(transaction)
+    this.expectResults(connection !== null, create2Parts)
+    const before = audit?.applyingInSteps(transaction, view, 0, transaction.length) ?? null
+    return this.finishAfter(database.applyInSteps(transaction, view, 0, transaction.length, before), view, connection, request)
+  }
+
+  private *finishAfter(applying: Steps, view: DataView, connection: ClientConnection | null, request: AnsweredRequest): Steps {
+    const { audit, clock, database, metrics } = this.parts
+    yield* applying
+    if (database.type === Op.multi && database.code === ErrorCode.OK)
+      yield* recordMultiTraffic(metrics.requests.writeTraffic, view, changesPerStep(database.tree))
+    if (audit !== null && connection !== null) yield* audit.answeredInSteps(connection, request.op, request.xid)
+    this.finishAudited(connection, request, clock.monotonicMs())
   }
 
   private expectResults(isAnswered: boolean, create2Parts: readonly number[] | null): void {
@@ -85,8 +118,13 @@ export class CommitStage {
    * it, and is null if that client is not connected to this server.
    */
   finish(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
-    const { audit, database } = this.parts
+    const { audit } = this.parts
     if (audit !== null && connection !== null) audit.answered(connection, request.op, request.xid)
+    this.finishAudited(connection, request, nowMs)
+  }
+
+  private finishAudited(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
+    const { database } = this.parts
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
     // The transaction is a learner's only sign that a session has ended, even if another server's client closed it.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)

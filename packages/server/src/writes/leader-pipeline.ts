@@ -91,13 +91,13 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
   }
 
   get inProcess(): number {
-    let count = this.prepare.gathering.count + this.proposedCount
+    let count = this.prepare.count + this.proposedCount
     for (const batch of this.sealed) count += batch.count
     return count
   }
 
   get largeRequestBytes(): number {
-    let bytes = this.prepare.gathering.largeRequestBytes
+    let bytes = this.prepare.largeRequestBytes
     for (const batch of this.proposed) bytes += batch.largeRequestBytes
     for (const batch of this.sealed) bytes += batch.largeRequestBytes
     return bytes
@@ -114,7 +114,7 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     if (!this.mayPrepare()) return
     const { session } = connection
     const check = session === null ? SessionCheck.UNKNOWN : this.parts.tracker().check(session, localOwner)
-    if (check === SessionCheck.OK || session?.isLocal === true) this.request(connection, request)
+    if (check === SessionCheck.OK || session?.isLocal === true) this.prepare.request(connection, request)
     else this.prepare.refusal(connection, request, codeOfCheck(check))
   }
 
@@ -138,19 +138,11 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     }
     const check = tracker.checkId(sessionId, owner)
     const isElsewhereLocal = check === SessionCheck.UNKNOWN && this.parts.mayBeLocalElsewhere(sessionId)
-    if (check === SessionCheck.OK || isElsewhereLocal) this.request(null, request)
+    if (check === SessionCheck.OK || isElsewhereLocal) this.prepare.request(null, request)
     else this.prepare.refusal(null, request, codeOfCheck(check))
   }
 
-  private request(connection: ClientConnection | null, request: RequestCursor): void {
-    if (request.op === Op.reconfig) this.seal()
-    this.prepare.request(connection, request)
-    if (request.op !== Op.reconfig) return
-    this.prepare.gathering.config = this.parts.preparer.proposedConfig
-    this.seal()
-  }
-
-  private seal(): void {
+  protected override seal(): void {
     if (this.prepare.gathering.count === 0) return
     this.sealed.push(this.prepare.gathering)
     this.prepare.gathering = this.spares.pop() ?? new WriteBatch()
@@ -159,7 +151,7 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
   /** Is there a zxid for one more write? After the role's end there is none; the server closes the clients' connections. */
   protected override mayPrepare(): boolean {
     if (this.isStopped || this.isExhausted) return false
-    if (!this.isBeyondEpoch(this.parts.preparer.lastZxid + 1)) return true
+    if (!this.isBeyondEpoch(this.lastZxid + 1)) return true
     this.isExhausted = true
     this.parts.timers.soon(() => this.parts.onExhausted())
     return false
@@ -233,12 +225,27 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     const nowMs = this.parts.clock.monotonicMs()
     this.parts.onCommitting(nowMs)
     this.parts.window.commit(zxid)
+    const first = this.proposed[0]
+    if (first?.isLong === true) this.commitInSlices(first, zxid, nowMs)
+    else this.commitUpTo(zxid, nowMs)
+  }
+
+  private commitInSlices(batch: WriteBatch, zxid: number, nowMs: number): void {
+    this.commitLong(batch, () => {
+      batch.doneCount++
+      this.proposedCount--
+      this.commitUpTo(zxid, nowMs)
+    })
+  }
+
+  private commitUpTo(zxid: number, nowMs: number): void {
     let beganMs = nowMs
     for (let batch = this.proposed[0]; batch !== undefined; batch = this.proposed[0]) {
       this.commitOf(batch, zxid, nowMs)
       if (batch.doneCount < batch.count) break
       beganMs = this.recordBatch(batch, nowMs, beganMs)
       this.proposed.shift()
+      this.prepare.line.applied(batch.load)
       batch.clear()
       if (this.spares.length < SPARES_MAX) this.spares.push(batch)
     }
@@ -279,7 +286,7 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     // The leader refused the last writes and will not apply them.
     if (this.isStopped || this.isExhausted) return
     if (this.inProcess === 0) done()
-    else this.appliedWaiters.add(this.parts.preparer.lastZxid, done)
+    else this.appliedWaiters.add(this.lastZxid, done)
   }
 
   *outstanding(): Generator<OutstandingRequestView> {
@@ -287,6 +294,7 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     for (const batch of this.proposed) yield* outstandingOf(batch, nowMs)
     for (const batch of this.sealed) yield* outstandingOf(batch, nowMs)
     yield* outstandingOf(this.prepare.gathering, nowMs)
+    yield* this.prepare.line.outstanding(nowMs)
   }
 
   // --- the end ---------------------------------------------------------------------------------
@@ -299,6 +307,7 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
     if (this.isStopped) return
     this.isStopped = true
     this.appliedWaiters.clear()
+    this.finishLongWork()
     this.onQuiet = done
     if (!this.syncs.isBusy || this.hasFailed) this.becomeQuiet()
   }
@@ -307,6 +316,12 @@ export class LeaderPipeline extends PreparingPipeline implements WritePath {
   abandon(): void {
     this.isStopped = true
     this.hasFailed = true
+    this.finishLongWork()
+  }
+
+  private finishLongWork(): void {
+    this.prepare.line.stop()
+    this.parts.commits.slices.finish()
   }
 
   private becomeQuiet(): void {

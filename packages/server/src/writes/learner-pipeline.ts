@@ -4,16 +4,17 @@
 //   log       all proposals of a chunk go into the log with one write and one sync; then the learner acknowledges each of them
 //   apply     after the leader's commit, the commit stage applies the transaction; if it answers a forwarded request, the client gets its reply
 
-import type { CommittedWindow, Database } from '@tskeeper/core'
+import { type CommittedWindow, changeCountOf, type Database, isLong, type Steps } from '@tskeeper/core'
 import { DecodeError, Op } from '@tskeeper/protocol/server'
 import { StartupError } from '../lib/startup-error.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
 import type { TxnLog } from '../storage/txn-log.ts'
 import type { CommitStage } from './commit-stage.ts'
-import type { ForwardedRequests } from './forwarded-requests.ts'
+import type { ForwardedRequest, ForwardedRequests } from './forwarded-requests.ts'
 import { createdMsOf, type LearnerTimes } from './learner-times.ts'
 import { LogSyncs } from './log-syncs.ts'
 import { ReceivedBatch } from './received-batch.ts'
+import { LOAD_MAX, loadOf } from './write-load.ts'
 import type { AnsweredRequest } from './write-replies.ts'
 import { traceForwarded } from './write-traces.ts'
 
@@ -27,6 +28,16 @@ const SPARE_BYTES_MAX = 256 * 1024
 /** The request of another server's client. */
 const NOT_OURS: AnsweredRequest = { op: Op.error, xid: 0, arrivedMs: 0 }
 
+/** The stream of the leader's packets. */
+export interface PacketFlow {
+  /** False during the synchronisation: no client waits then. */
+  readonly mayPause: boolean
+  /** No packet follows the present one. */
+  pause(): void
+  /** They go on in a later turn of the event loop. */
+  resumeSoon(): void
+}
+
 export interface LearnerPipelineParts {
   readonly database: Database
   readonly commits: CommitStage
@@ -36,6 +47,7 @@ export interface LearnerPipelineParts {
   readonly requests: ForwardedRequests
   readonly metrics: ServerMetrics
   readonly times: LearnerTimes
+  readonly flow: PacketFlow
   /** False for observers: the leader does not wait for their acknowledgements. */
   readonly isAcknowledging: boolean
   /** False for observers that keep no log. */
@@ -64,6 +76,8 @@ export class LearnerPipeline {
   private readonly unacknowledged: number[] = []
   private readonly unacknowledgedCreatedMs: number[] = []
   private unacknowledgedFrom = 0
+  /** Of what was applied since the last pause: see write-load.ts. */
+  private load = 0
   private isStopped = false
   private hasFailed = false
   private onFlushed: (() => void) | null = null
@@ -103,7 +117,8 @@ export class LearnerPipeline {
     this.append()
     this.dropDone()
     this.parts.times.chunkDone()
-    this.parts.requests.tellWaiters()
+    // The request of a long transaction has left the list before it is applied. Another chunk ends after that.
+    if (!this.parts.commits.slices.isBusy) this.parts.requests.tellWaiters()
   }
 
   private seal(): void {
@@ -222,16 +237,64 @@ export class LearnerPipeline {
     const i = this.applyIndex - 1
     const { view } = batch.entries
     const start = batch.starts[i] as number
-    const { requests, commits, window } = this.parts
+    const { requests, commits, database, window } = this.parts
     const waiting = requests.takeAnswered(view, start)
+    const changeCount = changeCountOf(database.tree, view, start)
+    if (changeCount > 0 && isLong(database.tree, changeCount) && this.parts.flow.mayPause) {
+      this.applyLong(batch, i, waiting, nowMs)
+      return
+    }
     if (!this.applyAt(batch, i, waiting?.op === Op.multi, waiting?.create2Parts ?? null)) return
     if (this.isLastSealed) window.commit(zxid)
     this.parts.times.applied(view, start, waiting?.arrivedMs ?? null)
     commits.finish(waiting?.connection ?? null, waiting ?? NOT_OURS, nowMs)
-    if (waiting === null) return
-    this.recordLatency(nowMs - waiting.arrivedMs)
+    if (waiting !== null) this.recordAnswered(waiting, batch, i, nowMs)
+    this.load += loadOf(database.type, changeCount)
+    if (this.load >= LOAD_MAX) this.giveWay()
+  }
+
+  /** A learner that is behind finds seconds of work in its link. */
+  private giveWay(): void {
+    const { flow } = this.parts
+    this.load = 0
+    if (!flow.mayPause) return
+    flow.pause()
+    flow.resumeSoon()
+  }
+
+  private applyLong(received: ReceivedBatch, index: number, waiting: ForwardedRequest | null, nowMs: number): void {
+    const { commits, flow, window } = this.parts
+    const zxid = received.zxids[index] as number
+    // The batch is used again after this chunk.
+    const batch = new ReceivedBatch()
+    batch.add(zxid, received.entries.bytes, received.starts[index] as number, received.ends[index] as number)
+    batch.receivedMs = received.receivedMs
+    // Observers that connect meanwhile have missed the transaction, and must find it in the window.
+    this.seal()
+    window.commit(zxid)
+    flow.pause()
+    const transaction = batch.entries.bytes.subarray(batch.starts[0], batch.ends[0])
+    const create2Parts = waiting?.create2Parts ?? null
+    const applying = commits.applyInSteps(transaction, waiting?.connection ?? null, waiting ?? NOT_OURS, create2Parts)
+    commits.slices.start(this.resumeAfter(applying, batch, waiting, nowMs))
+  }
+
+  private *resumeAfter(applying: Steps, batch: ReceivedBatch, waiting: ForwardedRequest | null, nowMs: number): Steps {
+    try {
+      yield* applying
+    } catch (error) {
+      this.failToApply(batch.zxids[0] as number, error)
+      return
+    }
+    this.parts.times.applied(batch.entries.view, batch.starts[0] as number, waiting?.arrivedMs ?? null)
+    if (waiting !== null) this.recordAnswered(waiting, batch, 0, nowMs)
+    this.parts.flow.resumeSoon()
+  }
+
+  private recordAnswered(request: ForwardedRequest, batch: ReceivedBatch, index: number, nowMs: number): void {
+    this.recordLatency(nowMs - request.arrivedMs)
     const { slowRequests } = this.parts.metrics
-    if (slowRequests !== null) traceForwarded(slowRequests, waiting, batch, i, nowMs)
+    if (slowRequests !== null) traceForwarded(slowRequests, request, batch, index, nowMs)
   }
 
   /** The time that a write of this server's client took to the leader and back. */
@@ -253,17 +316,20 @@ export class LearnerPipeline {
       this.parts.commits.apply(bytes, view, start, end, isAnswered, create2Parts)
       return true
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error
-      const zxid = batch.zxids[index] as number
-      this.fail(
-        new StartupError(
-          `the leader's transaction 0x${zxid.toString(16)} cannot be applied: ${error.message}. Is the leader of a newer release?`,
-          EXIT_CANNOT_APPLY,
-          { cause: error },
-        ),
-      )
+      this.failToApply(batch.zxids[index] as number, error)
       return false
     }
+  }
+
+  private failToApply(zxid: number, error: unknown): void {
+    if (!(error instanceof DecodeError)) throw error
+    this.fail(
+      new StartupError(
+        `the leader's transaction 0x${zxid.toString(16)} cannot be applied: ${error.message}. Is the leader of a newer release?`,
+        EXIT_CANNOT_APPLY,
+        { cause: error },
+      ),
+    )
   }
 
   /** Skips the oldest transaction that is not applied, because the tree already contains it. */

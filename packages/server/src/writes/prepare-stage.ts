@@ -1,42 +1,170 @@
 // The first step of a write, in a standalone server and in a leader: checks the request against the pending view, and encodes it as a log
-// entry into the current batch.
+// entry into the current batch. A write that cannot be prepared at once waits in the `WriteLine`.
 
-import type { Preparer } from '@tskeeper/core'
+import {
+  changeCountOf,
+  type DataTree,
+  estimateMultiParts,
+  finishSteps,
+  isLong,
+  ownedCountOf,
+  type Preparer,
+  type Steps,
+} from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../listener/client-connection.ts'
 import type { RequestCursor } from '../listener/request-cursor.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
-import type { Clock } from '../runtime/runtime.ts'
+import type { Clock, Timers } from '../runtime/runtime.ts'
 import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '../storage/txn-log-entry.ts'
 import { WriteBatch } from './write-batch.ts'
+import { type WaitingWrite, WriteLine } from './write-line.ts'
+import { loadOf } from './write-load.ts'
+
+/** Of a part of a multi: its header, a path of one byte and a version. */
+const PART_BYTES_MIN = 18
+
+export interface PrepareStageParts {
+  readonly preparer: Preparer
+  readonly clock: Clock
+  readonly timers: Timers
+  readonly metrics: ServerMetrics
+  /** The current batch has got another write. */
+  readonly onAdded: () => void
+  /** A reconfiguration has a batch of its own: the current one must end here. */
+  readonly seal: () => void
+}
+
+type WriteFacts = Pick<WaitingWrite, 'sessionId' | 'op' | 'xid' | 'arrivedMs'>
 
 export class PrepareStage {
-  readonly preparer: Preparer
   gathering: WriteBatch = new WriteBatch()
-  private readonly clock: Clock
-  private readonly metrics: ServerMetrics
-  /** The current batch has got another write. */
-  private readonly onAdded: () => void
+  readonly line: WriteLine
+  /** The next write that is submitted counts as large, with so many bytes. */
+  nextLargeBytes = 0
+  private readonly parts: PrepareStageParts
+  private readonly preparer: Preparer
+  private readonly tree: DataTree
 
-  constructor(preparer: Preparer, clock: Clock, metrics: ServerMetrics, onAdded: () => void) {
-    this.preparer = preparer
-    this.clock = clock
-    this.metrics = metrics
-    this.onAdded = onAdded
+  constructor(parts: PrepareStageParts) {
+    this.parts = parts
+    this.preparer = parts.preparer
+    this.tree = parts.preparer.view.tree
+    this.line = new WriteLine(parts.preparer, parts.clock, parts.timers)
   }
 
-  /** Prepares a client's request; `connection` is null if the client belongs to another server. */
+  /** Writes that are not in a complete batch yet. */
+  get count(): number {
+    return this.gathering.count + this.line.size
+  }
+
+  /** Bytes of the large requests among them. */
+  get largeRequestBytes(): number {
+    return this.gathering.largeRequestBytes + this.line.largeBytes
+  }
+
+  // --- at once, or in its turn -----------------------------------------------------------------
+
+  /** A client's request; `connection` is null if the client belongs to another server. */
   request(connection: ClientConnection | null, request: RequestCursor): void {
+    const isLongMulti = request.op === Op.multi && this.hasManyParts(request)
+    if (isLongMulti || !this.line.isOpen) this.requestLater(connection, request.copy(), isLongMulti)
+    else this.prepareRequest(connection, request)
+  }
+
+  private hasManyParts({ record }: RequestCursor): boolean {
+    return isLong(this.tree, record.remaining() / PART_BYTES_MIN) && isLong(this.tree, estimateMultiParts(record))
+  }
+
+  private requestLater(connection: ClientConnection | null, request: RequestCursor, isLongMulti: boolean): void {
+    if (isLongMulti) this.wait(request, true, () => this.prepareLongMulti(connection, request))
+    else this.wait(request, false, () => void this.prepareRequest(connection, request))
+  }
+
+  createSession(
+    connection: ClientConnection | null,
+    sessionId: bigint,
+    timeoutMs: number,
+    timeMs: number,
+    arrivedMs: number,
+  ): void {
+    this.inTurn({ sessionId, op: Op.createSession, xid: 0, arrivedMs }, connection, (entries) =>
+      this.preparer.prepareCreateSession(sessionId, timeoutMs, timeMs, entries),
+    )
+  }
+
+  closeSession(connection: ClientConnection | null, sessionId: bigint, xid: number, timeMs: number, arrivedMs: number): void {
+    const facts = { sessionId, op: Op.closeSession, xid, arrivedMs }
+    const isLongEnd = isLong(this.tree, ownedCountOf(this.tree, sessionId))
+    const steps = this.prepareSessionEnd(connection, facts, timeMs, isLongEnd)
+    if (isLongEnd) this.wait(facts, true, () => steps)
+    else if (this.line.isOpen) finishSteps(steps)
+    else this.wait(facts, false, () => void finishSteps(steps))
+  }
+
+  /** Refuses a request because of its session. */
+  refusal(connection: ClientConnection | null, { sessionId, op, xid, timeMs, arrivedMs }: RequestCursor, code: number): void {
+    this.inTurn({ sessionId, op, xid, arrivedMs }, connection, (entries) =>
+      this.preparer.prepareRefusal(sessionId, xid, code, timeMs, entries),
+    )
+  }
+
+  deleteContainer(path: Uint8Array, mzxid: number, timeMs: number, arrivedMs: number): void {
+    this.inTurn({ sessionId: 0n, op: Op.deleteContainer, xid: 0, arrivedMs }, null, (entries) =>
+      this.preparer.prepareDeleteContainer(path, mzxid, timeMs, entries),
+    )
+  }
+
+  private inTurn(facts: WriteFacts, connection: ClientConnection | null, write: (entries: WriteBatch['entries']) => void): void {
+    const prepare = (): undefined => {
+      const { entries } = this.gathering
+      const start = beginEntry(entries)
+      write(entries)
+      this.add(connection, facts, start, false)
+    }
+    if (this.line.isOpen) prepare()
+    else this.wait(facts, false, prepare)
+  }
+
+  private wait({ sessionId, op, xid, arrivedMs }: WriteFacts, isLongWrite: boolean, prepare: WaitingWrite['prepare']): void {
+    const largeBytes = this.nextLargeBytes
+    this.nextLargeBytes = 0
+    this.line.add({ sessionId, op, xid, arrivedMs, largeBytes, isLong: isLongWrite, prepare })
+  }
+
+  // --- preparing -------------------------------------------------------------------------------
+
+  private prepareRequest(connection: ClientConnection | null, request: RequestCursor): void {
     const { op, xid } = request
-    const { clock, metrics, preparer } = this
+    const { preparer } = this
+    const { clock, metrics } = this.parts
+    if (op === Op.reconfig) this.parts.seal()
     const { entries, count } = this.gathering
     // Measures only the first write of a batch, because reading the clock takes as long as preparing a write.
     const beganMs = count === 0 ? clock.monotonicMs() : 0
     const start = beginEntry(entries)
     preparer.prepare(op, request, xid, request.timeMs, request.record, entries)
     if (count === 0) metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
-    this.add(connection, op, xid, start, request.arrivedMs)
+    this.add(connection, request, start, false)
     if (op === Op.multi && connection !== null) this.noteCreate2Parts()
+    else if (op === Op.reconfig) this.sealReconfig()
+  }
+
+  private sealReconfig(): void {
+    this.gathering.config = this.preparer.proposedConfig
+    this.parts.seal()
+  }
+
+  /** The current batch is empty and stays the current one, since no other write is in process. */
+  private *prepareLongMulti(connection: ClientConnection | null, request: RequestCursor): Steps {
+    const { clock, metrics } = this.parts
+    const { entries } = this.gathering
+    const beganMs = clock.monotonicMs()
+    const start = beginEntry(entries)
+    yield* this.preparer.prepareMultiInSteps(request, request.xid, request.timeMs, request.record, entries)
+    metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
+    this.add(connection, request, start, true)
+    if (connection !== null) this.noteCreate2Parts()
   }
 
   private noteCreate2Parts(): void {
@@ -44,44 +172,36 @@ export class PrepareStage {
     if (parts !== null) this.gathering.noteCreate2Parts(parts)
   }
 
-  createSession(connection: ClientConnection | null, id: bigint, timeoutMs: number, timeMs: number, arrivedMs: number): void {
-    const { entries } = this.gathering
-    const start = beginEntry(entries)
-    this.preparer.prepareCreateSession(id, timeoutMs, timeMs, entries)
-    this.add(connection, Op.createSession, 0, start, arrivedMs)
-  }
-
-  closeSession(connection: ClientConnection | null, id: bigint, xid: number, timeMs: number, arrivedMs: number): void {
-    const { clock, metrics, preparer } = this
+  private *prepareSessionEnd(connection: ClientConnection | null, facts: WriteFacts, timeMs: number, isLongEnd: boolean): Steps {
+    const { clock, metrics } = this.parts
     const { entries } = this.gathering
     const beganMs = clock.monotonicMs()
     const start = beginEntry(entries)
-    preparer.prepareCloseSession(id, xid, timeMs, entries)
+    yield* this.preparer.prepareCloseSessionInSteps(facts.sessionId, facts.xid, timeMs, entries)
     metrics.prep.closeSessionTimeMs.record(clock.monotonicMs() - beganMs)
-    this.add(connection, Op.closeSession, xid, start, arrivedMs)
+    this.add(connection, facts, start, isLongEnd)
   }
 
-  /** Refuses a request because of its session. */
-  refusal(connection: ClientConnection | null, { sessionId, op, xid, timeMs, arrivedMs }: RequestCursor, code: number): void {
-    const { entries } = this.gathering
-    const start = beginEntry(entries)
-    this.preparer.prepareRefusal(sessionId, xid, code, timeMs, entries)
-    this.add(connection, op, xid, start, arrivedMs)
-  }
-
-  deleteContainer(path: Uint8Array, mzxid: number, timeMs: number, arrivedMs: number): void {
-    const { entries } = this.gathering
-    const start = beginEntry(entries)
-    this.preparer.prepareDeleteContainer(path, mzxid, timeMs, entries)
-    this.add(null, Op.deleteContainer, 0, start, arrivedMs)
-  }
-
-  private add(connection: ClientConnection | null, op: number, xid: number, start: number, arrivedMs: number): void {
-    const { gathering, preparer } = this
-    endEntry(gathering.entries, start)
+  private add(
+    connection: ClientConnection | null,
+    { op, xid, arrivedMs }: WriteFacts,
+    start: number,
+    isLongWrite: boolean,
+  ): void {
+    const { gathering, preparer, line } = this
+    const { entries } = gathering
+    endEntry(entries, start)
     const txnStart = start + ENTRY_PREFIX_SIZE
-    gathering.add(connection, op, xid, txnStart, gathering.entries.position - 1, preparer.lastZxid, arrivedMs, preparer.hints)
-    this.metrics.prep.requestsQueued++
-    this.onAdded()
+    gathering.add(connection, op, xid, txnStart, entries.position - 1, preparer.lastZxid, arrivedMs, preparer.hints)
+    const changeCount = changeCountOf(this.tree, entries.view, txnStart)
+    const load = isLongWrite ? line.loadMax() : loadOf(op, changeCount)
+    // A multi that cannot be read has become a short error.
+    gathering.isLong = isLongWrite && changeCount > 0
+    gathering.load += load
+    line.load += load
+    gathering.largeRequestBytes += this.nextLargeBytes + line.firstLargeBytes
+    this.nextLargeBytes = 0
+    this.parts.metrics.prep.requestsQueued++
+    this.parts.onAdded()
   }
 }

@@ -69,14 +69,14 @@ export class StandalonePipeline extends PreparingPipeline implements WritePath {
 
   /** Writes that were submitted and are not committed yet. */
   get inProcess(): number {
-    let count = this.prepare.gathering.count + (this.committing?.count ?? 0)
+    let count = this.prepare.count + (this.committing?.count ?? 0)
     for (const batch of this.syncing) count += batch.count
     return count
   }
 
   /** Bytes of the large requests that were submitted and are not committed yet. */
   get largeRequestBytes(): number {
-    let bytes = this.prepare.gathering.largeRequestBytes + (this.committing?.largeRequestBytes ?? 0)
+    let bytes = this.prepare.largeRequestBytes + (this.committing?.largeRequestBytes ?? 0)
     for (const batch of this.syncing) bytes += batch.largeRequestBytes
     return bytes
   }
@@ -144,7 +144,12 @@ export class StandalonePipeline extends PreparingPipeline implements WritePath {
     this.flush()
     if (this.hasFailed) return
     this.commit(done, syncedMs)
+  }
+
+  /** The batch is applied. */
+  private retire(done: WriteBatch, syncedMs: number): void {
     this.recordBatch(done, syncedMs)
+    this.prepare.line.applied(done.load)
     done.clear()
     this.committing = null
     this.spares.push(done)
@@ -166,6 +171,10 @@ export class StandalonePipeline extends PreparingPipeline implements WritePath {
   private commit(batch: WriteBatch, nowMs: number): void {
     const { database, preparer, commits } = this.parts
     this.parts.onCommitting(nowMs)
+    if (batch.isLong) {
+      this.commitInSlices(batch, nowMs)
+      return
+    }
     for (let i = 0; i < batch.count; i++) {
       const op = batch.ops[i] as number
       const connection = batch.connections[i] ?? null
@@ -173,10 +182,16 @@ export class StandalonePipeline extends PreparingPipeline implements WritePath {
       preparer.view.applied(database.appliedZxid)
       commits.finish(connection, batch.requestAt(i), nowMs)
     }
+    this.retire(batch, nowMs)
+  }
+
+  private commitInSlices(batch: WriteBatch, nowMs: number): void {
+    this.commitLong(batch, () => this.retire(batch, nowMs))
   }
 
   private fail(error: unknown): void {
     this.hasFailed = true
+    this.prepare.line.stop()
     this.parts.onFailure(error instanceof Error ? error : new Error(String(error)))
     // The other writes will never be committed, so a caller of `whenIdle` must not wait for them.
     this.onIdle?.()
@@ -184,13 +199,14 @@ export class StandalonePipeline extends PreparingPipeline implements WritePath {
 
   whenApplied(done: () => void): void {
     if (this.inProcess === 0) done()
-    else this.appliedWaiters.add(this.parts.preparer.lastZxid, done)
+    else this.appliedWaiters.add(this.lastZxid, done)
   }
 
   *outstanding(): Generator<OutstandingRequestView> {
     const nowMs = this.parts.clock.monotonicMs()
     for (const batch of this.syncing) yield* outstandingOf(batch, nowMs)
     yield* outstandingOf(this.prepare.gathering, nowMs)
+    yield* this.prepare.line.outstanding(nowMs)
   }
 
   /** Calls `done` when all submitted writes are committed: at once if they are, or if they never will be. */

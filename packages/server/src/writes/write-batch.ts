@@ -40,6 +40,10 @@ export class WriteBatch {
   syncedMs = -1
   /** Bytes of the large requests in the batch. */
   largeRequestBytes = 0
+  /** The work of applying the batch: see write-load.ts. */
+  load = 0
+  /** The batch is a single transaction that is applied in steps. No other batch is in process. */
+  isLong = false
   /** The configuration that the batch proposes; null unless the batch is a single reconfiguration. */
   config: QuorumVerifier | null = null
 
@@ -99,6 +103,8 @@ export class WriteBatch {
     // `clear` would allocate a new table even for an empty map.
     if (this.create2Parts.size > 0) this.create2Parts.clear()
     this.largeRequestBytes = 0
+    this.load = 0
+    this.isLong = false
     this.config = null
     if (this.entries.bytes.length > KEPT_BYTES_MAX) this.entries = new ByteWriter(64 * 1024)
     this.entries.reset()

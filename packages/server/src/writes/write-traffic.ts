@@ -1,3 +1,4 @@
+import type { Steps } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
 import type { NamespaceTraffic } from '../metrics/namespace-traffic.ts'
 
@@ -11,18 +12,27 @@ const TXN_HEADER_BYTES = 32
  */
 export function recordWriteTraffic(traffic: NamespaceTraffic, type: number, view: DataView, start: number): void {
   const at = start + TXN_HEADER_BYTES
-  if (type === Op.multi) recordMulti(traffic, view, at)
+  if (type === Op.multi) recordParts(traffic, view, at + 4, view.getInt32(at))
   else recordPart(traffic, type, view, at)
 }
 
-// int count, then for each part: int type, buffer with its record.
-function recordMulti(traffic: NamespaceTraffic, view: DataView, start: number): void {
-  const count = view.getInt32(start)
-  let at = start + 4
+/** The same for a long multi that begins with `view`, with so many parts in each step. */
+export function* recordMultiTraffic(traffic: NamespaceTraffic, view: DataView, step: number): Steps {
+  let at = TXN_HEADER_BYTES + 4
+  for (let left = view.getInt32(TXN_HEADER_BYTES); left > 0; left -= step) {
+    at = recordParts(traffic, view, at, Math.min(left, step))
+    yield
+  }
+}
+
+/** Each part is an int type and a buffer with its record. Returns where the next one begins. */
+function recordParts(traffic: NamespaceTraffic, view: DataView, start: number, count: number): number {
+  let at = start
   for (let i = 0; i < count; i++) {
     recordPart(traffic, view.getInt32(at), view, at + 8)
     at += 8 + Math.max(view.getInt32(at + 4), 0)
   }
+  return at
 }
 
 // ustring path, and for operations with data: buffer data.

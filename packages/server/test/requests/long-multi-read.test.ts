@@ -1,6 +1,6 @@
 // A multiRead is answered twice: once in one go, and once in slices between which the tree changes at random. Both replies must be the same.
 
-import { DataTree, SeededRandom } from '@tskeeper/core'
+import { DataTree, finishSteps, SeededRandom, type Steps } from '@tskeeper/core'
 import {
   ByteReader,
   ByteWriter,
@@ -12,6 +12,7 @@ import {
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
 import { afterEach, expect, test, vi } from 'vitest'
+import { Slices } from '../../src/lib/slices.ts'
 import { LongMultiRead } from '../../src/requests/long-multi-read.ts'
 import { bareRequest, createRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
 
@@ -76,6 +77,15 @@ function writeAcl(out: ByteWriter, perms: number): void {
   out.writeString('anyone')
 }
 
+interface Hurried {
+  takeSome(steps: Steps): boolean
+}
+
+function takeAll(steps: Steps): boolean {
+  finishSteps(steps)
+  return true
+}
+
 /** Header and results. The order of children means nothing. */
 function decoded(reply: Uint8Array): unknown[] {
   const input = new ByteReader(reply)
@@ -86,38 +96,46 @@ function decoded(reply: Uint8Array): unknown[] {
   return [header, ...results]
 }
 
-test('a multiRead in slices shows the tree as it was when the request came', async () => {
-  const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
-  const allEarly = vi.spyOn(LongMultiRead.prototype, 'beforeAnyChange')
-  const sliceNodes = vi.spyOn(DataTree.prototype, 'sliceNodes')
-  const server = await VirtualServer.start({})
-  const reader = server.connect()
-  const random = new SeededRandom(1)
-  const writer = new Writer(server, random)
-  writer.client.send(...['', '/zookeeper_limits', '/zookeeper_stats'].map((name) => createRequest(1, QUOTA + name)))
-  for (let round = 0; round < 150; round++) {
-    const parts = Array.from({ length: 40 }, () => ({
-      op: writer.pick([Op.getData, Op.getChildren]),
-      request: { path: writer.pick(PATHS), watch: false },
-    }))
-    const multiRead = request(Op.multiRead, (out) => writeMultiRequest(out, parts))
-    server.settle()
-    sliceNodes.mockReturnValue(8192)
-    reader.send(multiRead)
-    const whole = reader.takeBytes()
-    sliceNodes.mockReturnValue(3)
-    reader.send(multiRead)
-    expect(reader.takeBytes()).toHaveLength(0)
-    for (let turn = 0; turn < 20; turn++) {
-      writer.change()
-      server.turn()
+test.each([
+  ['waits for it', false],
+  ['cannot wait', true],
+])(
+  'a multiRead in slices shows the tree as it was when the request came, if the end of a large session %s',
+  async (_, isHurried) => {
+    if (isHurried) vi.spyOn(Slices.prototype as unknown as Hurried, 'takeSome').mockImplementation(takeAll)
+    const early = vi.spyOn(LongMultiRead.prototype, 'beforeChange')
+    const allEarly = vi.spyOn(LongMultiRead.prototype, 'beforeAnyChange')
+    const sliceNodes = vi.spyOn(DataTree.prototype, 'sliceNodes')
+    const server = await VirtualServer.start({})
+    const reader = server.connect()
+    const random = new SeededRandom(1)
+    const writer = new Writer(server, random)
+    writer.client.send(...['', '/zookeeper_limits', '/zookeeper_stats'].map((name) => createRequest(1, QUOTA + name)))
+    for (let round = 0; round < 150; round++) {
+      const parts = Array.from({ length: 40 }, () => ({
+        op: writer.pick([Op.getData, Op.getChildren]),
+        request: { path: writer.pick(PATHS), watch: false },
+      }))
+      const multiRead = request(Op.multiRead, (out) => writeMultiRequest(out, parts))
+      server.settle()
+      sliceNodes.mockReturnValue(8192)
+      reader.send(multiRead)
+      const whole = reader.takeBytes()
+      sliceNodes.mockReturnValue(3)
+      reader.send(multiRead)
+      expect(reader.takeBytes()).toHaveLength(0)
+      for (let turn = 0; turn < 20; turn++) {
+        writer.change()
+        server.turn()
+      }
+      server.settle()
+      expect(decoded(reader.takeBytes()), `round ${round}`).toEqual(decoded(whole))
     }
-    server.settle()
-    expect(decoded(reader.takeBytes()), `round ${round}`).toEqual(decoded(whole))
-  }
-  expect(Math.min(early.mock.calls.length / 100, allEarly.mock.calls.length)).toBeGreaterThan(5)
-  await server.stop()
-})
+    expect(early.mock.calls.length).toBeGreaterThan(500)
+    expect(allEarly.mock.calls.length > 0).toBe(isHurried)
+    await server.stop()
+  },
+)
 
 test('a multiRead whose client has gone costs later writes nothing', async () => {
   vi.spyOn(DataTree.prototype, 'sliceNodes').mockReturnValue(8)

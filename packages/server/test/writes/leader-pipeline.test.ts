@@ -2,6 +2,7 @@ import { AclSchemes, CommittedWindow, Database, Preparer, SessionTracker } from 
 import { bareHexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { Slices } from '../../src/lib/slices.ts'
 import type { ClientConnection } from '../../src/listener/client-connection.ts'
 import { RequestCursor } from '../../src/listener/request-cursor.ts'
 import { ServerMetrics } from '../../src/metrics/server-metrics.ts'
@@ -70,6 +71,8 @@ class Workbench {
       preparer: this.preparer,
       commits: new CommitStage({
         onUntidy: () => {},
+        clock,
+        slices: new Slices(clock, this.timers),
         database: this.database,
         metrics,
         audit: null,

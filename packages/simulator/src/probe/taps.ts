@@ -2,7 +2,7 @@
 // the calls to the probe of the current run.
 
 import { Database, type Leader, type Learner } from '@tskeeper/core'
-import { Op } from '@tskeeper/protocol/server'
+import { type ByteReader, Op } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '@tskeeper/server'
 import { LeaderRole, LearnerRole, Replica, StandalonePipeline, type WriteBatch } from '@tskeeper/server/internals'
 import type { World } from '../world/world.ts'
@@ -36,6 +36,11 @@ interface LearnerFields {
 interface ReplicaFields {
   readonly parts: { readonly config: ServerConfig }
   readonly database: Database
+}
+
+interface DatabaseFields {
+  readonly reader: ByteReader
+  readonly applier: { readonly transactionStart: number }
 }
 
 interface AloneFields {
@@ -137,12 +142,14 @@ function tapRestore(): void {
 function tapDatabase(): void {
   insteadOf(
     Database,
-    'apply',
+    'conclude',
     (original) =>
-      function (this: Database, ...args: Parameters<Database['apply']>): void {
+      function (this: Database): void {
         const before = this.lastZxid
-        original.apply(this, args)
-        const [bytes, view, start, end] = args
+        original.call(this)
+        const { reader, applier } = this as unknown as DatabaseFields
+        const { bytes, view, end } = reader
+        const start = applier.transactionStart
         const zxid = this.appliedZxid
         tell((probe, server) => {
           probe.applied(server, before, { zxid, bytes, view, start, end }, this.digestMismatchCount)

@@ -1,0 +1,13 @@
+// A server may have to apply all writes that are in process in one turn of the event loop. So their work is counted, in changes of a node.
+
+import { Op } from '@tskeeper/protocol/server'
+
+/** About five milliseconds. */
+export const LOAD_MAX = 4096
+/** A session has a connection to answer or close, and lines in the journal. */
+const SESSION_LOAD = 8
+
+/** Of a write with this operation, and so many parts or ephemeral nodes. */
+export function loadOf(op: number, changeCount: number): number {
+  return changeCount + (op === Op.createSession || op === Op.closeSession ? SESSION_LOAD : 1)
+}
