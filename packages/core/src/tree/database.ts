@@ -10,7 +10,7 @@ import { WatchTable } from '../watch/watch-table.ts'
 import { ChangeApplier } from './change-applier.ts'
 import type { ChangeHints } from './change-hints.ts'
 import { DataTree } from './data-tree.ts'
-import { LongTransaction } from './long-transaction.ts'
+import { isLong, LongTransaction } from './long-transaction.ts'
 import { MultiApplier } from './multi-applier.ts'
 import { NewNode } from './new-node.ts'
 import { type Crc32, portableCrc32 } from './node-digest.ts'
@@ -94,7 +94,7 @@ export class Database {
 
   constructor(options: DatabaseOptions) {
     this.options = options
-    this.watches = new WatchTable(options.hashSeed)
+    this.watches = new WatchTable(options.hashSeed, this.acls, (count) => isLong(this.tree, count))
     this.tree = new DataTree({
       hashSeed: options.hashSeed,
       acls: this.acls,
@@ -298,21 +298,23 @@ export class Database {
     return ErrorCode.OK
   }
 
-  /** Clears away what clients have left behind, and counts for new quotas, so many things at most; false when nothing is left. */
+  /** Sends events that wait, clears away what clients have left behind, and counts for new quotas: so many things at most; false when nothing is left. */
   tidy(countMax: number): boolean {
+    this.watches.crowd.tellSome(countMax)
     this.changes.largeEnds.step(countMax)
     this.watches.forgetSome(countMax)
     this.tree.quotas.countSome(countMax * COUNTED_PER_THING)
     return this.isUntidy
   }
 
-  /** May the tree be read without a word to the database? */
+  /** No transaction is half applied, and no event waits that a reply could pass. Only then may other threads read the tree. */
   get isSettled(): boolean {
-    return this.unfinished === null
+    return this.unfinished === null && this.watches.crowd.count === 0
   }
 
   get isUntidy(): boolean {
-    return this.changes.largeEnds.hasWork || this.watches.hasLeaving || this.tree.quotas.isCounting
+    const { watches } = this
+    return watches.crowd.count > 0 || this.changes.largeEnds.hasWork || watches.hasLeaving || this.tree.quotas.isCounting
   }
 
   /** Appends the path of the last create: while the transaction's bytes are as they were. */

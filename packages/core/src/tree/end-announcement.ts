@@ -48,14 +48,22 @@ export class EndAnnouncement {
   /** Work of the slice in hand, in events. */
   private cost = 0
 
-  constructor(tree: DataTree, watches: WatchTable, session: EndedSession, zxid: number, unfinished: readonly EndAnnouncement[]) {
+  /** `places` are those that watchers have kept already. */
+  constructor(
+    tree: DataTree,
+    watches: WatchTable,
+    session: EndedSession,
+    zxid: number,
+    unfinished: readonly EndAnnouncement[],
+    places: Map<Watcher, EventPlace>,
+  ) {
     this.tree = tree
     this.watches = watches
     this.session = session
     this.zxid = zxid
     this.unfinished = unfinished
     session.isKept = true
-    this.waiting = watches.keepPlaces()
+    this.waiting = watches.keepPlaces(places)
     this.unseen = this.waiting.keys()
     this.parentStates = new Uint8Array(session.totals.families.size)
     // Most sessions have no more parents than one slice. Their events follow the kept places, so they follow those of the children.

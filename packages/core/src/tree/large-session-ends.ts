@@ -3,7 +3,7 @@
 
 import type { ByteArea } from '../lib/byte-area.ts'
 import type { DueEvents, WatchTable } from '../watch/watch-table.ts'
-import type { Watcher } from '../watch/watcher.ts'
+import type { EventPlace, Watcher } from '../watch/watcher.ts'
 import type { DataTree } from './data-tree.ts'
 import { EndAnnouncement } from './end-announcement.ts'
 import type { Families } from './families.ts'
@@ -59,8 +59,8 @@ export class LargeSessionEnds implements DueEvents {
     }
   }
 
-  /** The second half. */
-  removeNodes(owner: bigint, totals: OwnedTotals, zxid: number): void {
+  /** The second half. `places` are those that watchers have kept for its events already. */
+  removeNodes(owner: bigint, totals: OwnedTotals, zxid: number, places: Map<Watcher, EventPlace> = new Map()): void {
     const { tree, watches } = this
     tree.gone.clearAway(tree.gone.count - WAITING_MAX)
     tree.largeOwners.delete(owner)
@@ -69,9 +69,9 @@ export class LargeSessionEnds implements DueEvents {
     tree.digest.subtract(totals.digest)
     tree.nodeCount -= totals.count
     tree.dataBytes -= totals.pathBytes + totals.dataBytes
-    if (watches.isEmpty()) return
-    this.announcements.push(new EndAnnouncement(tree, watches, session, zxid, this.announcements))
+    if (watches.isEmpty() && places.size === 0) return
     watches.due = this
+    this.announcements.push(new EndAnnouncement(tree, watches, session, zxid, this.announcements, places))
   }
 
   /** An announcement begins with a step for each watcher. */

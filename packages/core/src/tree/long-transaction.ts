@@ -75,6 +75,7 @@ export class LongTransaction {
 
   /** May the watcher have had an event of the transaction? A reply would then take it back to an earlier zxid. */
   hasTold(watcher: Watcher): boolean {
+    this.database.watches.catchUp(watcher)
     return watcher.lastEventSerial > this.eventSerial
   }
 
@@ -114,7 +115,7 @@ export class LongTransaction {
 
   private *endSession(): Steps<number> {
     const { tree } = this
-    const { changes, recent, sessionId, appliedZxid: zxid } = this.database
+    const { changes, recent, watches, sessionId, appliedZxid: zxid } = this.database
     // They would have to read all that they still need in one step. No new ones begin meanwhile.
     while (tree.readers.count > 0 && !(yield OTHERS_FIRST));
     const totals = tree.belowEphemeralCount === 0 ? changes.largeEnds.totalsToEnd(sessionId) : null
@@ -131,8 +132,9 @@ export class LongTransaction {
         yield
         changes.largeEnds.changeParents(totals.families, zxid, from, from + nodesPerStep(tree))
       }
+      const places = yield* watches.keepPlacesInSteps(changesPerStep(tree))
       recent.sessionEnds(sessionId, zxid)
-      changes.largeEnds.removeNodes(sessionId, totals, zxid)
+      changes.largeEnds.removeNodes(sessionId, totals, zxid, places)
     }
     this.database.sessions.delete(sessionId)
     return 0

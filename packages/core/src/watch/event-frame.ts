@@ -3,7 +3,7 @@ import { ByteWriter, KeeperState, Xid } from '@tskeeper/protocol/server'
 /** The frame of one watch event, encoded when the first watcher wants it and shared by all. */
 export class EventFrame {
   private readonly out: ByteWriter = new ByteWriter(128)
-  private type = 0
+  type = 0
   private path: Uint8Array = new Uint8Array(0)
   private start = 0
   private pathLength = 0

@@ -6,13 +6,15 @@
 // once and handed to all.
 
 import { EventType } from '@tskeeper/protocol/server'
-import { OPEN_ACL_ID } from '../acl/acl-table.ts'
+import { AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import type { ByteArea } from '../lib/byte-area.ts'
+import type { Steps } from '../lib/steps.ts'
+import { CrowdEvents } from './crowd-events.ts'
 import { EventFrame } from './event-frame.ts'
 import { WatchListing } from './watch-listing.ts'
 import type { WatchedPaths } from './watched-paths.ts'
 import { type EventPlace, WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from './watcher.ts'
-import { CHILD_SHIFT, DATA_MODES, type Holder, Watches, WatchList } from './watches.ts'
+import { CHILD_SHIFT, DATA_MODES, type Holder, ListWalk, Watches, WatchList } from './watches.ts'
 
 /** Events of earlier transactions that have not fired yet. They must do so before the watches that they concern change. */
 export interface DueEvents {
@@ -37,8 +39,11 @@ const FORGOTTEN_AT_ONCE_MAX = 1000
 
 export class WatchTable {
   readonly listing: WatchListing
+  readonly crowd: CrowdEvents
   private readonly watches: Watches
   private readonly paths: WatchedPaths
+  /** For the event in hand. */
+  private readonly walk: ListWalk
   /** Watchers that had very much: `forgetSome` has them forgotten. */
   private readonly leaving: Leaving[] = []
   private readonly frame = new EventFrame()
@@ -51,11 +56,20 @@ export class WatchTable {
   /** If the event in hand is a late one: who may get it, and where. */
   private places: EventPlaces | null = null
 
-  /** `seed` is the tree's path hash seed. */
-  constructor(seed: number) {
+  /** `seed` is the tree's path hash seed. For the rest see `CrowdEventsParts`. */
+  constructor(seed: number, acls: AclTable = new AclTable(), isCrowd: (count: number) => boolean = () => false) {
     this.watches = new Watches(seed)
     this.paths = this.watches.paths
     this.listing = new WatchListing(this.watches)
+    this.walk = new ListWalk(this.watches)
+    this.crowd = new CrowdEvents({
+      watches: this.watches,
+      acls,
+      isCrowd,
+      onFired: ({ type, toldCount }) => {
+        if (toldCount > 0) this.onFired?.(type, toldCount)
+      },
+    })
   }
 
   isEmpty(): boolean {
@@ -99,6 +113,7 @@ export class WatchTable {
     this.due?.fireAt(path, start, length)
     const { watches } = this
     const holder = watches.holderFor(watcher)
+    if (this.crowd.count > 0) this.crowd.catchUp(holder)
     const entry = this.paths.findOrAdd(path, start, length)
     const watch = watches.find(entry, holder) || watches.add(entry, holder)
     watches.setModes(watch, watches.modesOf(watch) | modes)
@@ -126,6 +141,7 @@ export class WatchTable {
 
   private watchAt(watcher: Watcher, path: ByteArea, start: number, length: number): number {
     this.due?.fireAt(path, start, length)
+    this.catchUp(watcher)
     const holder = this.watches.holders.get(watcher)
     const entry = this.paths.find(path, start, length)
     return holder === undefined || entry === 0 ? 0 : this.watches.find(entry, holder)
@@ -180,6 +196,13 @@ export class WatchTable {
   }
 
   // --- firing ----------------------------------------------------------------------------------
+
+  /** Gives the watcher the events that it is still owed. To be called before it gets a reply. */
+  catchUp(watcher: Watcher): void {
+    if (this.crowd.count === 0) return
+    const holder = this.watches.holders.get(watcher)
+    if (holder !== undefined) this.crowd.catchUp(holder)
+  }
 
   /** A node was created: data watches on it, then child watches on its parent. `parentLength` bytes of the path are the parent's. */
   nodeCreated(
@@ -261,6 +284,7 @@ export class WatchTable {
 
   /** Writes an event that was found while watches are set again: for one watcher, not registered, zxid -1. */
   notifyNow(watcher: Watcher, type: number, path: ByteArea, start: number, length: number): void {
+    this.catchUp(watcher)
     this.frame.begin(type, path.bytes, start, length, -1)
     watcher.notify(this.frame.encoded(), this.frame.length, 1)
   }
@@ -296,16 +320,32 @@ export class WatchTable {
   /** Tells all in a list of the path, if there is one, and takes the mode away that fires only once. */
   private fire(entry: number, list: WatchList, usedUp: number, aclId: number): void {
     if (entry === 0) return
-    const { watches } = this
+    const { watches, walk, crowd } = this
     const audience = watches.lengthOf(entry, list)
-    watches.beginWalk(entry, list)
-    for (let watch = watches.nextOfWalk(); watch !== 0; watch = watches.nextOfWalk()) {
-      const { watcher } = watches.holderOf(watch)
-      const modes = watches.modesOf(watch)
-      // First this: the watcher may go because of the event.
-      if ((modes & usedUp) !== 0) watches.setModes(watch, modes & ~usedUp)
-      this.tell(watcher, aclId, audience)
+    if (audience > 0 && this.due === null && crowd.takes(audience)) {
+      this.leaveToCrowd(entry, list, usedUp, aclId, audience)
+      return
     }
+    walk.begin(entry, list)
+    for (let watch = walk.next(); watch !== 0; watch = walk.next()) {
+      const holder = watches.holderOf(watch)
+      if (crowd.count > 0 && !this.outlastsCatchingUp(watch, list, holder)) continue
+      // First this: the watcher may go because of the event.
+      watches.useUp(watch, usedUp)
+      this.tell(holder.watcher, aclId, audience)
+    }
+  }
+
+  private leaveToCrowd(entry: number, list: WatchList, usedUp: number, aclId: number, audience: number): void {
+    const { frame, serial } = this
+    const bytes = frame.encoded().slice(0, frame.length)
+    this.crowd.add({ type: frame.type, serial, frame: bytes, aclId, entry, list, usedUp, audience, toldCount: 0 })
+  }
+
+  /** An earlier event may use the watch up. */
+  private outlastsCatchingUp(watch: number, list: WatchList, holder: Holder): boolean {
+    this.crowd.catchUp(holder)
+    return this.watches.isIn(watch, list)
   }
 
   private tell(watcher: Watcher, aclId: number, audience: number): void {
@@ -325,15 +365,20 @@ export class WatchTable {
     return this.watches.holders.size
   }
 
-  /** Has all who watch something keep a place for late events. */
-  keepPlaces(): Map<Watcher, EventPlace> {
-    const places = new Map<Watcher, EventPlace>()
+  /** Has all who watch something keep a place for late events, unless they have one in `places`. */
+  keepPlaces(places: Map<Watcher, EventPlace> = new Map()): Map<Watcher, EventPlace> {
+    this.crowd.tellSome(Number.POSITIVE_INFINITY)
     for (const { watcher, watches } of this.watches.holders.values())
-      if (watches.size > 0)
-        places.set(
-          watcher,
-          watcher.keepEventPlace?.() ?? { add: (frame, length) => watcher.notify(frame, length, 1), close() {} },
-        )
+      if (watches.size > 0 && !places.has(watcher)) places.set(watcher, placeOf(watcher))
+    return places
+  }
+
+  /** Most of that, for so many watchers in each step. No event may fire before `keepPlaces`: it would stand behind these places. */
+  *keepPlacesInSteps(step: number): Steps<Map<Watcher, EventPlace>> {
+    const places = new Map<Watcher, EventPlace>()
+    for (; this.crowd.count > 0; yield) this.crowd.tellSome(step)
+    for (const { watcher, watches } of this.watches.holders.values())
+      if (watches.size > 0 && places.set(watcher, placeOf(watcher)).size % step === 0) yield
     return places
   }
 
@@ -361,8 +406,8 @@ export class WatchTable {
     if (entry === 0) return 0
     const count = watches.lengthOf(entry, WatchList.CHILD)
     this.begin(EventType.nodeChildrenChanged, path, start, length, zxid, places)
-    watches.beginWalk(entry, WatchList.CHILD)
-    for (let watch = watches.nextOfWalk(); watch !== 0; watch = watches.nextOfWalk())
+    this.walk.begin(entry, WatchList.CHILD)
+    for (let watch = this.walk.next(); watch !== 0; watch = this.walk.next())
       if ((watches.modesOf(watch) & (WATCH_PERSISTENT << CHILD_SHIFT)) !== 0) this.tell(watches.holderOf(watch).watcher, aclId, 1)
     this.end(EventType.nodeChildrenChanged)
     return count
@@ -384,4 +429,8 @@ export class WatchTable {
     }
     return true
   }
+}
+
+function placeOf(watcher: Watcher): EventPlace {
+  return watcher.keepEventPlace?.() ?? { add: (frame, length) => watcher.notify(frame, length, 1), close() {} }
 }

@@ -23,6 +23,8 @@ const LIST_COUNT = 3
 export const CHILD_SHIFT = 3
 export const DATA_MODES = 7
 const CHILD_MODES = DATA_MODES << CHILD_SHIFT
+/** The modes that put a watch into each list. */
+const LIST_MODES = [DATA_MODES, CHILD_MODES, WATCH_RECURSIVE] as const
 
 // The fields of a watch.
 const ENTRY = 0
@@ -52,6 +54,8 @@ export class Holder {
   childCount = 0
   /** The watcher is gone for good. Its watches do not count any more, while they wait to be taken out. */
   hasLeft = false
+  /** How many of all `CrowdEvents` it has caught up on, at least. */
+  crowdEventCount = 0
 
   constructor(watcher: Watcher, id: number) {
     this.watcher = watcher
@@ -76,9 +80,8 @@ export class Watches {
   private readonly index = new PathIndex()
   private readonly holdersById: (Holder | null)[] = []
   private readonly freeIds: number[] = []
-  /** The list that `beginWalk` began, and its next watch. */
-  private walkedList: WatchList = WatchList.DATA
-  private walkedNext = 0
+  /** All walks through lists. */
+  readonly walks: ListWalk[] = []
 
   constructor(seed: number) {
     const memory = new PageMemory()
@@ -169,6 +172,12 @@ export class Watches {
     if (modes === 0) this.drop(entry, watch, holder)
   }
 
+  /** An event takes away the mode that fires only once. */
+  useUp(watch: number, mode: number): void {
+    const modes = this.modesOf(watch)
+    if ((modes & mode) !== 0) this.setModes(watch, modes & ~mode)
+  }
+
   private count(holder: Holder, data: number, child: number): void {
     if (holder.dataCount === 0 || holder.dataCount + data === 0) this.dataWatcherCount += data
     holder.dataCount += data
@@ -205,17 +214,17 @@ export class Watches {
     return watches
   }
 
-  /** One walk goes on at a time. Any watch may go meanwhile: an event can end connections. */
-  beginWalk(entry: number, list: WatchList): void {
-    this.walkedList = list
-    this.walkedNext = this.entries.get(entry, FIRST + list)
+  firstIn(entry: number, list: WatchList): number {
+    return this.entries.get(entry, FIRST + list)
   }
 
   /** 0 at the end. */
-  nextOfWalk(): number {
-    const watch = this.walkedNext
-    if (watch !== 0) this.walkedNext = this.records.get(watch, NEXT + this.walkedList)
-    return watch
+  nextIn(watch: number, list: WatchList): number {
+    return this.records.get(watch, NEXT + list)
+  }
+
+  isIn(watch: number, list: WatchList): boolean {
+    return (this.modesOf(watch) & LIST_MODES[list]) !== 0
   }
 
   /** Puts the watch into the list (1) or takes it out (-1). Returns the list's length. */
@@ -243,10 +252,34 @@ export class Watches {
     const first = entries.get(entry, FIRST + list)
     const next = records.get(watch, NEXT + list)
     const previous = records.get(watch, PREVIOUS + list)
-    if (watch === this.walkedNext && list === this.walkedList) this.walkedNext = next
+    for (const walk of this.walks) if (watch === walk.nextWatch && list === walk.list) walk.nextWatch = next
     if (watch === first) entries.set(entry, FIRST + list, next)
     else records.set(previous, NEXT + list, next)
     records.set(next === 0 ? first : next, PREVIOUS + list, previous)
+  }
+}
+
+/** The way through one list after the other. Any watch may go meanwhile: an event can end connections. */
+export class ListWalk {
+  list: WatchList = WatchList.DATA
+  nextWatch = 0
+  private readonly watches: Watches
+
+  constructor(watches: Watches) {
+    this.watches = watches
+    watches.walks.push(this)
+  }
+
+  begin(entry: number, list: WatchList): void {
+    this.list = list
+    this.nextWatch = this.watches.firstIn(entry, list)
+  }
+
+  /** 0 at the end. */
+  next(): number {
+    const watch = this.nextWatch
+    if (watch !== 0) this.nextWatch = this.watches.nextIn(watch, this.list)
+    return watch
   }
 }
 

@@ -26,6 +26,10 @@ export class RequestQueue {
   frameCount = 0
   /** Reads behind which there is a write: they must be answered before that is applied. */
   readsBeforeWrite = 0
+  /** Bytes of the reads. */
+  frameBytes = 0
+  /** Writes in the queue. */
+  writeCount = 0
   /** Parts of the multis among the writes. */
   partCount = 0
   /** Earlier identities of the client, and how many of the first reads came with them; nearly always empty. */
@@ -38,6 +42,7 @@ export class RequestQueue {
 
   /** Adds a write, or a multi of so many parts. */
   pushMark(partCount = 0): void {
+    this.writeCount++
     this.partCount += partCount
     this.readsBeforeWrite = this.frameCount
     this.reserve(4)
@@ -55,6 +60,7 @@ export class RequestQueue {
     this.tail += FRAME_PREFIX_BYTES + frameLength
     this.size++
     this.frameCount++
+    this.frameBytes += frameLength
   }
 
   isFrameNext(): boolean {
@@ -62,6 +68,7 @@ export class RequestQueue {
   }
 
   popMark(): void {
+    this.writeCount--
     this.partCount -= MARK - this.view.getInt32(this.head)
     this.advance(4)
   }
@@ -70,6 +77,7 @@ export class RequestQueue {
   takeFrame(request: RequestCursor): void {
     const start = this.head + FRAME_PREFIX_BYTES
     this.frameCount--
+    this.frameBytes -= this.view.getInt32(this.head)
     if (this.readsBeforeWrite > 0) this.readsBeforeWrite--
     request.moveTo(this.bytes, this.view, start, start + this.view.getInt32(this.head))
     request.arrivedMs = this.view.getFloat64(this.head + 4)
@@ -103,6 +111,8 @@ export class RequestQueue {
     this.tail = 0
     this.size = 0
     this.frameCount = 0
+    this.frameBytes = 0
+    this.writeCount = 0
     this.readsBeforeWrite = 0
     this.partCount = 0
   }

@@ -121,6 +121,11 @@ export class ReadAnswers {
     }
   }
 
+  /** They go before any reply, which could show their change. */
+  sendOwedEvents(connection: ClientConnection): void {
+    this.database.watches.catchUp(connection)
+  }
+
   // --- data ------------------------------------------------------------------------------------
 
   private getData(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
@@ -343,7 +348,7 @@ export class ReadAnswers {
     if (hasPersistent) this.keepChangesFor(connection)
     const sliceCount = Math.ceil(database.tree.sliceNodes() / NODES_PER_CHANGE)
     // A write behind this request must find all watches set.
-    if (count <= sliceCount || connection.queue.size > 1) new WatchRenewal(database, connection, input, count).step(count)
+    if (count <= sliceCount || connection.queue.writeCount > 0) new WatchRenewal(database, connection, input, count).step(count)
     else {
       const copy = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
       const renewal = new WatchRenewal(database, connection, copy, count)

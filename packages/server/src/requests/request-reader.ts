@@ -32,7 +32,9 @@ const OUTPUT_FLUSH_BYTES = 256 * 1024
  * the client does not read the replies. The limit bounds the memory for these replies.
  */
 const READS_BEFORE_WRITE_MAX = 16
-/** A write also waits behind so many parts of multis. All that is in process may be applied in one turn of the event loop. */
+/** Or reads of more bytes than this: a long setWatches is done in slices only if no write follows it. */
+const READ_BYTES_BEFORE_WRITE_MAX = 4096
+/** A write also waits behind so many parts of multis, so that one client does not fill the line in which the writes of all wait. */
 const PARTS_BEFORE_WRITE_MAX = 4096
 /** Input that is kept for a client whose output is made in slices. */
 const HEARD_BYTES_MAX = 64 * 1024
@@ -347,8 +349,8 @@ export class RequestReader {
   }
 }
 
-function holdsWrites({ frameCount, partCount }: RequestQueue): boolean {
-  return frameCount > READS_BEFORE_WRITE_MAX || partCount >= PARTS_BEFORE_WRITE_MAX
+function holdsWrites({ frameCount, frameBytes, partCount }: RequestQueue): boolean {
+  return frameCount > READS_BEFORE_WRITE_MAX || frameBytes > READ_BYTES_BEFORE_WRITE_MAX || partCount >= PARTS_BEFORE_WRITE_MAX
 }
 
 /** Is the request at `start` one that is written into the log? */

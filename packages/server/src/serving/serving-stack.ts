@@ -7,7 +7,7 @@ import type { AuditLog } from '../audit/audit-log.ts'
 import type { Authentication } from '../auth/authentication.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Journal } from '../history/journal.ts'
-import { Slices } from '../lib/slices.ts'
+import { type SliceFrame, Slices } from '../lib/slices.ts'
 import { Turns } from '../lib/turns.ts'
 import type { ClientConnection } from '../listener/client-connection.ts'
 import type { WordService } from '../listener/word-service.ts'
@@ -74,7 +74,9 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const audit = parts.auditLog?.follow(database, authentication.schemes) ?? null
     const sessionJournal = parts.journal === null ? null : new SessionJournal(parts.journal, authentication.schemes, clock)
     this.local = parts.local
-    this.tidying = new Tidying(database, timers, parts.threads)
+    const changing: SliceFrame = { before: (nowMs) => this.clients.committing(nowMs), after: () => this.clients.committed() }
+    this.tidying = new Tidying(database, new Slices(clock, timers, changing))
+    database.watches.crowd.onWaiting = () => this.tidying.wake()
     database.tree.quotas.finishCounts()
     // The sessions that ended before have left something, too.
     this.tidying.wake()
@@ -84,10 +86,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       clock,
       metrics,
       audit,
-      slices: new Slices(clock, timers, {
-        before: (nowMs) => this.clients.committing(nowMs),
-        after: () => this.clients.committed(),
-      }),
+      slices: new Slices(clock, timers, changing),
       onUntidy: () => this.tidying.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
       onSessionClosed: (id, connection, reply) => {

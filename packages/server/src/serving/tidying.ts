@@ -1,35 +1,26 @@
-import { type Database, NODES_PER_CHANGE } from '@tskeeper/core'
-import type { TreeSharing } from '../requests/client-service.ts'
-import type { Timers } from '../runtime/runtime.ts'
+import { type Database, NODES_PER_CHANGE, OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import type { Slices } from '../lib/slices.ts'
 
 /**
- * Clears away what clients have left behind, some of it in each turn of the event loop: a client may have had a million watches and ephemeral nodes,
- * and the others must not wait for it.
+ * Does what transactions and clients have left behind, some of it in each turn of the event loop: a client may have had a million watches and
+ * ephemeral nodes, or a node thousands of watchers, and the others must not wait for it.
  */
 export class Tidying {
   private readonly database: Database
-  private readonly timers: Timers
-  /** They read the tree. */
-  private readonly threads: TreeSharing | null
-  private isScheduled = false
-  private readonly step = (): void => {
-    this.isScheduled = false
-    this.threads?.beginChange()
-    this.database.tidy(Math.ceil(this.database.tree.sliceNodes() / NODES_PER_CHANGE))
-    this.threads?.endChange()
-    this.wake()
-  }
+  private readonly slices: Slices
 
-  constructor(database: Database, timers: Timers, threads: TreeSharing | null) {
+  constructor(database: Database, slices: Slices) {
     this.database = database
-    this.timers = timers
-    this.threads = threads
+    this.slices = slices
   }
 
   /** Something may have been left behind. */
   wake(): void {
-    if (this.isScheduled || !this.database.isUntidy) return
-    this.isScheduled = true
-    this.timers.soon(this.step)
+    if (!this.slices.isBusy && this.database.isUntidy) this.slices.start(this.steps())
+  }
+
+  private *steps(): Steps {
+    const { database } = this
+    while (database.tidy(Math.ceil(database.tree.sliceNodes() / NODES_PER_CHANGE))) yield OTHERS_FIRST
   }
 }

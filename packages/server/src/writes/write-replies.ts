@@ -53,7 +53,9 @@ export class WriteReplies {
     this.finish(connection, request, out, start, code, nowMs)
   }
 
+  /** First the client gets the events that it is owed. */
   private isAwaited(connection: ClientConnection): boolean {
+    this.database.watches.catchUp(connection)
     if (connection.isOpen) return true
     this.metrics.throttle.staleReplies++
     return false
