@@ -27,12 +27,12 @@ export class BulkClient {
     socket.on('close', () => this.onClosed(new Error('the server closed the connection')))
   }
 
-  static async open(port: number): Promise<BulkClient> {
+  static async open(port: number, timeoutMs: number = SESSION_TIMEOUT_MS): Promise<BulkClient> {
     const socket = connect({ host: HOST, port, noDelay: true })
     // A connect request, all zeros but for its length, the timeout and the length of the password.
     const request = Buffer.alloc(48)
     request.writeInt32BE(44, 0)
-    request.writeInt32BE(SESSION_TIMEOUT_MS, 16)
+    request.writeInt32BE(timeoutMs, 16)
     request.writeInt32BE(16, 28)
     socket.write(request)
     await once(socket, 'data')

@@ -21,6 +21,7 @@ Fills a server, and prints for each operation the longest turn of its event loop
   --parents N      of the nodes of a second session (1000)
   --sessions N     that are connected in the end; at most ulimit -n less 1000 (20000, or that limit)
   --threads N      for clients (0)
+  --audit          the servers keep an audit log
   --target TARGET  ours, or cmd:PROGRAM ARGUMENTS {cfg} for another build (ours)`
 
 const QUIET_MS = 100
@@ -48,6 +49,7 @@ const settings = readCommandLine(
       sessions: value,
       threads: value,
       target: value,
+      audit: { type: 'boolean' },
       help: { type: 'boolean' },
     },
   },
@@ -58,6 +60,7 @@ const settings = readCommandLine(
     parents: numberOption(values, 'parents', 1000, wholeFrom(1)),
     sessions: numberOption(values, 'sessions', Math.min(20_000, sessionsMax), { ...wholeFrom(1), max: sessionsMax }),
     threads: numberOption(values, 'threads', 0, wholeFrom(0)),
+    isAudited: values.audit === true,
     target: parseTarget(values.target ?? 'ours'),
   }),
 )
@@ -68,6 +71,7 @@ async function startMembers(top: string, count: number): Promise<Member[]> {
     syncLimit: 5,
     ioThreads: settings.threads,
     maxSessionTimeout: SESSION_TIMEOUT_MS,
+    'audit.enable': String(settings.isAudited),
     'admin.enableServer': 'true',
     'admin.serverAddress': HOST,
   }

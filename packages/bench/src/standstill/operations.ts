@@ -13,7 +13,7 @@ import {
   writeCreateRequest,
   writeMultiRequest,
 } from '@tskeeper/protocol/server'
-import { HOST } from '../compare/loopback.ts'
+import { fourLetterAnswer, HOST, sleep } from '../compare/loopback.ts'
 import { BulkClient } from './bulk-client.ts'
 
 export interface Stage {
@@ -38,6 +38,8 @@ const CREATES_PER_REQUEST = 18_000
 /** Just so few that the server goes through them in one step. */
 const GROUP_COUNT = 8000
 const OPENED_AT_ONCE = 100
+/** Longer than it takes to open all sessions. */
+const SILENT_TIMEOUT_MS = 20_000
 
 const member = (index: number): string => `/services/member-${index}`
 const missing = (index: number): string => `/services/missing-${index}`
@@ -99,7 +101,7 @@ async function runReads({ ephemerals, measure }: Stage, owner: BulkClient): Prom
 }
 
 /** Requests that are quick one by one, and come by the thousand without a pause. */
-async function runFloods({ measure }: Stage, client: BulkClient): Promise<void> {
+async function runFloods({ port, measure }: Stage, client: BulkClient): Promise<void> {
   await create(client, () => '/group')
   await create(client, (index) => `/group/${index}`, GROUP_COUNT)
   await measure(`500 times getAllChildrenNumber of ${GROUP_COUNT} nodes`, () =>
@@ -119,6 +121,9 @@ async function runFloods({ measure }: Stage, client: BulkClient): Promise<void> 
     }))
   const thousand = sets(1000)
   await measure('500 times a multi of 1000 changes', () => multi(client, thousand, 500))
+  const others = await Promise.all(Array.from({ length: 100 }, () => BulkClient.open(port)))
+  await measure('the same from 100 clients', () => Promise.all(others.map((other) => multi(other, thousand, 5))))
+  await Promise.all(others.map((other) => other.close()))
   await measure(`multi of ${PATHS_PER_REQUEST} changes`, () => multi(client, sets(PATHS_PER_REQUEST)))
 }
 
@@ -204,34 +209,66 @@ async function runWatchedEnd({ port, ephemerals, parents, measure }: Stage): Pro
 
 /** Very many sessions, each with a connection, an ephemeral node and a watch on the same node. */
 async function runCrowd(stage: Stage): Promise<void> {
-  const { port, sessions, measure } = stage
+  const { port, sessions, ephemerals, measure } = stage
   const writer = await BulkClient.open(port)
-  const crowd: BulkClient[] = []
-  const join = async (index: number): Promise<void> => {
-    const client = await BulkClient.open(port)
-    crowd.push(client)
-    await create(client, () => `/crowd/${index}`, 1, CreateMode.ephemeral)
-    await client.ask(
-      Op.exists,
-      read(() => '/news', true),
-      1,
-      ErrorCode.NO_NODE,
-    )
-  }
+  let crowd: BulkClient[] = []
   await create(writer, () => '/crowd')
   await measure(`open ${sessions} sessions`, async () => {
-    for (let from = 0; from < sessions; from += OPENED_AT_ONCE)
-      await Promise.all(Array.from({ length: Math.min(OPENED_AT_ONCE, sessions - from) }, (_, index) => join(from + index)))
+    crowd = await gather(stage, '/crowd')
   })
   await runListings({ ...stage, measure: (name, operation) => measure(`${name} with all of them`, operation) })
+  const owner = await BulkClient.open(port)
+  await create(owner, member, ephemerals, CreateMode.ephemeral)
+  await measure('end of a large session with all of them', () => owner.close())
   await measure('one event for all of them', async () => {
     await create(writer, () => '/news')
     for (const client of crowd) await client.untilEvents(1)
   })
   await measure('all of them leave', async () => {
     for (const client of crowd) client.cut()
+    await until('their connections are closed', async () => (await connectionCount(port)) < OPENED_AT_ONCE)
+  })
+  await create(writer, () => '/silent')
+  crowd = await gather(stage, '/silent', SILENT_TIMEOUT_MS)
+  await measure('as many sessions expire together', async () => {
+    await Promise.all(crowd.map((client) => client.ask(Op.ping, () => {})))
+    await until(
+      'their nodes are gone',
+      async () => (await writer.ask(Op.getAllChildrenNumber, (out) => out.writeString('/silent'))) === 0,
+    )
   })
   await writer.close()
+}
+
+async function gather({ port, sessions }: Stage, parent: string, timeoutMs?: number): Promise<BulkClient[]> {
+  const crowd: BulkClient[] = []
+  const join = async (index: number): Promise<void> => {
+    const client = await BulkClient.open(port, timeoutMs)
+    crowd.push(client)
+    await create(client, () => `${parent}/${index}`, 1, CreateMode.ephemeral)
+    if (timeoutMs === undefined)
+      await client.ask(
+        Op.exists,
+        read(() => '/news', true),
+        1,
+        ErrorCode.NO_NODE,
+      )
+  }
+  for (let from = 0; from < sessions; from += OPENED_AT_ONCE)
+    await Promise.all(Array.from({ length: Math.min(OPENED_AT_ONCE, sessions - from) }, (_, index) => join(from + index)))
+  return crowd
+}
+
+async function connectionCount(port: number): Promise<number> {
+  return Number(/^Connections: (\d+)$/m.exec(await fourLetterAnswer(port, 'srvr'))?.[1])
+}
+
+async function until(what: string, isTrue: () => Promise<boolean>): Promise<void> {
+  const endMs = performance.now() + 2 * SILENT_TIMEOUT_MS
+  while (!(await isTrue())) {
+    if (performance.now() > endMs) throw new Error(`it is never true that ${what}`)
+    await sleep(100)
+  }
 }
 
 type Write = (out: ByteWriter, index: number) => void

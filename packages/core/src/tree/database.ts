@@ -222,8 +222,8 @@ export class Database {
    */
   applyInSteps(bytes: Uint8Array, view: DataView, start: number, end: number, before: Steps | null = null): Steps {
     const timeMs = this.readHeader(bytes, view, start, end)
-    this.unfinished = new LongTransaction(this, this.reader, timeMs, (changing) => this.concludeAfter(before, changing))
-    return this.unfinished.steps
+    this.unfinished = new LongTransaction(this, this.reader)
+    return this.concludeAfter(before, this.unfinished.steps(timeMs))
   }
 
   private *concludeAfter(before: Steps | null, changing: Steps<number>): Steps {

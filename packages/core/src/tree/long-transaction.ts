@@ -4,9 +4,9 @@
 //   2. From the first change to the last, reads of these paths wait. All other nodes are the same before and after the transaction.
 //   3. The last zxid rises with the last step. No other transaction is applied until then, and snapshots halt.
 
-import { type ByteReader, Op } from '@tskeeper/protocol/server'
+import { type ByteReader, ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
-import { finishSteps, OTHERS_FIRST, type Steps } from '../lib/steps.ts'
+import { OTHERS_FIRST, type Steps } from '../lib/steps.ts'
 import type { Watcher } from '../watch/watcher.ts'
 import type { DataTree } from './data-tree.ts'
 import type { Database } from './database.ts'
@@ -50,8 +50,6 @@ export function nodesPerStep(tree: DataTree): number {
 }
 
 export class LongTransaction {
-  /** All of the work. */
-  readonly steps: Steps
   private readonly database: Database
   private readonly tree: DataTree
   private readonly reader: ByteReader
@@ -59,13 +57,12 @@ export class LongTransaction {
   private touched: TouchedPaths | null = null
   private readonly eventSerial: number
 
-  /** `reader` is that of the database, which has read the header. `work` gets the steps that change the tree. */
-  constructor(database: Database, reader: ByteReader, timeMs: number, work: (changing: Steps<number>) => Steps) {
+  /** `reader` is that of the database, which has read the header. */
+  constructor(database: Database, reader: ByteReader) {
     this.database = database
     this.tree = database.tree
     this.reader = reader
     this.eventSerial = database.watches.eventSerial
-    this.steps = work(database.type === Op.multi ? this.applyMulti(timeMs) : this.endSession())
   }
 
   /** May a read of this path show a part of the transaction? */
@@ -79,9 +76,9 @@ export class LongTransaction {
     return watcher.lastEventSerial > this.eventSerial
   }
 
-  /** For who cannot wait. */
-  finish(): void {
-    finishSteps(this.steps)
+  /** All of the work. Its result is the error code for the client. */
+  steps(timeMs: number): Steps<number> {
+    return this.database.type === Op.multi ? this.applyMulti(timeMs) : this.endSession()
   }
 
   private *applyMulti(timeMs: number): Steps<number> {
@@ -137,7 +134,7 @@ export class LongTransaction {
       changes.largeEnds.removeNodes(sessionId, totals, zxid, places)
     }
     this.database.sessions.delete(sessionId)
-    return 0
+    return ErrorCode.OK
   }
 
   private *pathsOfParents({ parents }: Families): Steps<TouchedPaths> {

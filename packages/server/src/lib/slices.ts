@@ -1,5 +1,5 @@
 import { assert, finishSteps, OTHERS_FIRST, type Steps } from '@tskeeper/core'
-import type { Clock, Timers } from '../runtime/runtime.ts'
+import type { Clock, Timers } from '@tskeeper/protocol/basics'
 
 const SLICE_MS = 3
 /** For a clock that does not move during a turn. */

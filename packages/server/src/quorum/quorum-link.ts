@@ -10,7 +10,7 @@
 
 import { ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../runtime/network.ts'
-import type { Timers } from '../runtime/runtime.ts'
+import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { LinkQueue } from './link-queue.ts'
 import type { LinkTraffic } from './link-traffic.ts'
 
@@ -41,6 +41,8 @@ const OUTPUT_BYTES_MIN = 16 * 1024
  */
 const WAITING_BYTES_MAX = 128 * 1024 * 1024
 const INPUT_BYTES_MIN = 4096
+/** A pump that had nothing is asked again after so long. */
+const EMPTY_PIECE_MS = 1
 /**
  * Longest packet data that this end accepts from a server that has introduced itself. The limits of members may differ, and a leader may
  * have logged longer transactions than this server's own limit. A learner that refuses them can never follow. The leader answers requests
@@ -68,6 +70,7 @@ export class QuorumLink implements ConnectionHandler {
   private pump: StreamPump | null = null
   private onStreamAbort: (() => void) | null = null
   private streamed: ByteWriter | null = null
+  private pieceTimer: TimerHandle | null = null
   private readonly waitingBytesMax: number
   /** The host has closed the link, or knows that it is closed. */
   private isOver = false
@@ -298,8 +301,15 @@ export class QuorumLink implements ConnectionHandler {
       this.onStreamAbort = null
       this.streamed = null
     } else if (streamed.position > 0) this.streamed = new ByteWriter(streamed.bytes.length)
-    if (streamed.position > 0) this.give(streamed)
-    if (this.sent === null) this.flushLater()
+    const isEmpty = streamed.position === 0
+    if (!isEmpty) this.give(streamed)
+    if (isEmpty && !isLast) this.awaitPiece()
+    else if (this.sent === null) this.flushLater()
+  }
+
+  private awaitPiece(): void {
+    this.pieceTimer?.cancel()
+    this.pieceTimer = this.timers.after(EMPTY_PIECE_MS, () => this.flush())
   }
 
   private give(out: ByteWriter): void {
@@ -358,6 +368,7 @@ export class QuorumLink implements ConnectionHandler {
     this.isOpen = false
     this.out = new ByteWriter(OUTPUT_BYTES_MIN)
     this.pump = null
+    this.pieceTimer?.cancel()
     this.onStreamAbort?.()
     this.onStreamAbort = null
     this.connection.destroy()

@@ -113,7 +113,6 @@ export class SyncSender implements SyncSink {
 
   start(): void {
     const { replica, snapshotSizeFactor, isSnapshotForced } = this.parts
-    this.catchUp()
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica.database
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0 }
     if (this.sync.start(options) === 'planned') {
@@ -123,11 +122,6 @@ export class SyncSender implements SyncSink {
     this.log = this.openLog()
     if (this.log === null) this.logEnded(false)
     else this.readLog(this.log)
-  }
-
-  /** The plan needs a tree that has all committed transactions. */
-  private catchUp(): void {
-    this.parts.replica.database.unfinished?.finish()
   }
 
   // --- SyncSink --------------------------------------------------------------------------------
@@ -187,7 +181,6 @@ export class SyncSender implements SyncSink {
   }
 
   private logEnded(isUsable: boolean): void {
-    this.catchUp()
     this.sync.endOfLog(isUsable, this.parts.replica.database.lastTransactionZxid)
     this.finish()
   }

@@ -77,8 +77,8 @@ export class PrepareStage {
   }
 
   private requestLater(connection: ClientConnection | null, request: RequestCursor, isLongMulti: boolean): void {
-    if (isLongMulti) this.wait(request, true, () => this.prepareLongMulti(connection, request))
-    else this.wait(request, false, () => void this.prepareRequest(connection, request))
+    if (isLongMulti) this.wait(request, this.prepareLongMulti(connection, request))
+    else this.wait(request, () => this.prepareRequest(connection, request))
   }
 
   createSession(
@@ -97,9 +97,9 @@ export class PrepareStage {
     const facts = { sessionId, op: Op.closeSession, xid, arrivedMs }
     const isLongEnd = isLong(this.tree, ownedCountOf(this.tree, sessionId))
     const steps = this.prepareSessionEnd(connection, facts, timeMs, isLongEnd)
-    if (isLongEnd) this.wait(facts, true, () => steps)
+    if (isLongEnd) this.wait(facts, steps)
     else if (this.line.isOpen) finishSteps(steps)
-    else this.wait(facts, false, () => void finishSteps(steps))
+    else this.wait(facts, () => finishSteps(steps))
   }
 
   /** Refuses a request because of its session. */
@@ -116,20 +116,20 @@ export class PrepareStage {
   }
 
   private inTurn(facts: WriteFacts, connection: ClientConnection | null, write: (entries: WriteBatch['entries']) => void): void {
-    const prepare = (): undefined => {
+    const prepare = (): void => {
       const { entries } = this.gathering
       const start = beginEntry(entries)
       write(entries)
       this.add(connection, facts, start, false)
     }
     if (this.line.isOpen) prepare()
-    else this.wait(facts, false, prepare)
+    else this.wait(facts, prepare)
   }
 
-  private wait({ sessionId, op, xid, arrivedMs }: WriteFacts, isLongWrite: boolean, prepare: WaitingWrite['prepare']): void {
+  private wait({ sessionId, op, xid, arrivedMs }: WriteFacts, prepare: WaitingWrite['prepare']): void {
     const largeBytes = this.nextLargeBytes
     this.nextLargeBytes = 0
-    this.line.add({ sessionId, op, xid, arrivedMs, largeBytes, isLong: isLongWrite, prepare })
+    this.line.add({ sessionId, op, xid, arrivedMs, largeBytes, prepare })
   }
 
   // --- preparing -------------------------------------------------------------------------------

@@ -19,9 +19,8 @@ export interface WaitingWrite {
   readonly arrivedMs: number
   /** 0 unless the request counts as large. */
   readonly largeBytes: number
-  readonly isLong: boolean
-  /** Takes exactly one zxid. A long write returns its steps. */
-  readonly prepare: () => Steps | undefined
+  /** Takes exactly one zxid. It has steps if the write is long. */
+  readonly prepare: (() => void) | Steps
 }
 
 export class WriteLine {
@@ -86,14 +85,15 @@ export class WriteLine {
   private next(): WaitingWrite | null {
     const first = this.waiting.peek()
     if (first === null || this.isStopped) return null
-    return (first.isLong ? this.load === 0 : this.load < this.loadMax()) ? first : null
+    const hasRoom = typeof first.prepare === 'function' ? this.load < this.loadMax() : this.load === 0
+    return hasRoom ? first : null
   }
 
   private *prepareAll(): Steps {
     let loadBefore = this.load
     for (let write = this.next(); write !== null; write = this.next()) {
-      const steps = write.prepare()
-      if (steps !== undefined) yield* steps
+      if (typeof write.prepare === 'function') write.prepare()
+      else yield* write.prepare
       this.waiting.shift()
       this.largeBytes -= write.largeBytes
       if (this.load - loadBefore < LOAD_PER_STEP) continue

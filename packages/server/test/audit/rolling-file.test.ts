@@ -122,3 +122,15 @@ test('what is on its way and what waits is there when the file is closed', () =>
   bench.settle()
   expect(bench.text()).toBe('one\ntwo\n')
 })
+
+test('many lines do not wait for the timer', () => {
+  const { disk, timers, logger } = new Workbench()
+  const limits = { lengthMax: 1e7, fullFilesMax: 2, gatheringMs: 10, waitingLengthMax: 1e6 }
+  const file = new RollingFile({ path: PATH, ...limits, disk, timers, logger })
+  for (let count = 0; count < 3000; count++) {
+    file.append('\n'.padStart(1000, 'x'))
+    disk.completeSyncs()
+  }
+  file.close()
+  expect(disk.size(PATH)).toBe(3_000_000)
+})

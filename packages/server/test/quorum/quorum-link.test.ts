@@ -200,6 +200,12 @@ test('a stream goes out in pieces, empty ones left out, and what was written beh
   link.stream(pump, () => aborted++)
   link.out.writeBytes(new Uint8Array([9]))
   world.settle()
+  // After an empty piece the link rests for a moment.
+  expect(connection.written).toHaveLength(2)
+  for (let count = 0; count < 2; count++) {
+    world.time.advance(1)
+    world.settle()
+  }
   expect(connection.written.map((bytes) => [...bytes])).toEqual([[1], [7, 7, 7], [7, 7], [9]])
   expect(aborted).toBe(0)
 })

@@ -7,6 +7,7 @@ import { DISCOVERY } from './discovery.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
+import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
 import { UNUSUAL } from './unusual.ts'
@@ -22,4 +23,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATORS,
   ...RECIPES,
   ...WATCHES,
+  ...SLICES,
 ]

@@ -3,9 +3,19 @@
 
 import { createHash } from 'node:crypto'
 import type { SeededRandom } from '@tskeeper/core'
-import { AddWatchMode, type ByteWriter, ErrorCode, OPEN_ACL, Op, Perm, writeAcl } from '@tskeeper/protocol/server'
+import {
+  AddWatchMode,
+  type ByteWriter,
+  ErrorCode,
+  OPEN_ACL,
+  Op,
+  Perm,
+  writeAcl,
+  writeMultiHeader,
+} from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
+import { shrinkLimits } from '../run/small-limits.ts'
 import { Machine } from '../world/machine.ts'
 import { ServerNode, serverAddress } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
@@ -15,6 +25,7 @@ import { RaceClient } from './race-client.ts'
 import { checkRace, type RaceRead, type RaceWrite } from './race-ledger.ts'
 
 const DURATION_MS = 2000
+const SLICE_INTERVAL_MS = 0.5
 const PATIENCE_MS = 20_000
 /** Long, so that events soon fill the buffers, and nodes with shorter paths reuse the records of its children. */
 const WATCHED = '/watched'.padEnd(2000, '-')
@@ -31,14 +42,16 @@ export interface RaceOutcome {
   readonly threadReadCount: number
 }
 
-/** The server is alone, a follower or a leader, depending on the seed. */
+/** The server is alone, a follower or a leader, depending on the seed. With every fifth seed, multis and events go in slices. */
 export async function raceThreads(seed: number): Promise<RaceOutcome> {
   const world = new World(seed)
   const interruptions = new Interruptions(world)
+  const restoreLimits = seed % 5 === 0 ? shrinkLimits(SLICE_INTERVAL_MS) : null
   const failure = await new Race(world).run().then(
     () => null,
     (error: Error) => error,
   )
+  restoreLimits?.()
   interruptions.remove()
   return { failure, threadReadCount: interruptions.answeredCount }
 }
@@ -118,6 +131,10 @@ class Race {
   }
 
   private writeAny(client: RaceClient): void {
+    if (this.random.below(6) === 0) {
+      this.writeMulti(client)
+      return
+    }
     const path = this.pick(PATHS)
     const isGuarded = path.startsWith(GUARDED)
     const op = this.pick([Op.create, Op.create, Op.delete, Op.setData, isGuarded ? Op.setACL : Op.setData])
@@ -125,17 +142,37 @@ class Race {
   }
 
   private write(client: RaceClient, op: number, path: string, reader: string | null): void {
-    const data = ''.padEnd(this.pick(DATA_LENGTHS), `${++this.valueCount}.`)
-    const request = (out: ByteWriter): void => {
-      out.writeString(path)
-      if (op === Op.create || op === Op.setData) out.writeString(data)
-      if (op === Op.create || op === Op.setACL) writeAclFor(out, reader)
-      // A persistent node, or any version.
-      out.writeInt(op === Op.create ? 0 : -1)
-    }
-    client.ask(op, request, ({ zxid, code }) => {
-      if (code === ErrorCode.OK) this.writes.push({ zxid, op, path, data, reader })
+    const change = this.change(op, path, reader)
+    client.ask(
+      op,
+      (out) => writeChange(out, change),
+      ({ zxid, code }) => {
+        if (code === ErrorCode.OK) this.writes.push({ ...change, zxid })
+      },
+    )
+  }
+
+  /** Each part fits the nodes as the last replies left them, so about half of the multis succeed. */
+  private writeMulti(client: RaceClient): void {
+    const paths = new Set(Array.from({ length: 3 }, () => this.pick(PATHS)))
+    const changes = [...paths].map((path) => {
+      const isThere = (this.writes.findLast((write) => write.path === path)?.op ?? Op.delete) !== Op.delete
+      return this.change(isThere ? this.pick([Op.setData, Op.delete]) : Op.create, path, null)
     })
+    const request = (out: ByteWriter): void => {
+      for (const change of changes) {
+        writeMultiHeader(out, { type: change.op, done: false, err: -1 })
+        writeChange(out, change)
+      }
+      writeMultiHeader(out, { type: -1, done: true, err: -1 })
+    }
+    client.ask(Op.multi, request, ({ zxid, body }) => {
+      if (body.readInt() !== Op.error) for (const change of changes) this.writes.push({ ...change, zxid })
+    })
+  }
+
+  private change(op: number, path: string, reader: string | null): Change {
+    return { op, path, reader, data: ''.padEnd(this.pick(DATA_LENGTHS), `${++this.valueCount}.`) }
   }
 
   private readAny({ client, user, isWatching }: Reader): void {
@@ -154,6 +191,16 @@ class Race {
   private pick<Item>(items: readonly Item[]): Item {
     return items[this.random.below(items.length)] as Item
   }
+}
+
+type Change = Omit<RaceWrite, 'zxid'>
+
+function writeChange(out: ByteWriter, { op, path, data, reader }: Change): void {
+  out.writeString(path)
+  if (op === Op.create || op === Op.setData) out.writeString(data)
+  if (op === Op.create || op === Op.setACL) writeAclFor(out, reader)
+  // A persistent node, or any version.
+  out.writeInt(op === Op.create ? 0 : -1)
 }
 
 interface Reader {

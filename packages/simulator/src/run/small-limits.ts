@@ -6,15 +6,16 @@ import { FairShare, Replica, Slices, WriteLine } from '@tskeeper/server/internal
 import { insteadOf } from '../probe/instead-of.ts'
 
 /**
- * From now on sessions end, and multis and lists are made, in slices of one node. A connection gives way after each request, three writes
- * are in process at a time, and no server has room for two trees. Returns a function that ends this.
+ * From now on multis, ends of sessions, events and lists go in slices of one node, with time between them for requests, packets and faults.
+ * A connection gives way after each request, three writes are in process at a time, and no server has room for two trees. Returns a
+ * function that ends this.
  */
-export function shrinkLimits(): () => void {
+export function shrinkLimits(sliceIntervalMs = 10): () => void {
   const undos = [
     insteadOf(DataTree, 'sliceNodes', () => () => 1),
     insteadOf(FairShare, 'isUsedUp', () => hasWorked),
     insteadOf(Slices, 'isUsedUp', () => () => true),
-    insteadOf(Slices, 'schedule', () => scheduleLater),
+    insteadOf(Slices, 'schedule', () => scheduleAfter(sliceIntervalMs)),
     insteadOf(WriteLine, 'loadMax', () => () => 3),
     insteadOf(Replica, 'hasRoomForTwo', () => () => false),
   ]
@@ -23,11 +24,15 @@ export function shrinkLimits(): () => void {
   }
 }
 
-/** Long enough for requests, packets and faults to fall between two slices. */
-const SLICE_INTERVAL_MS = 10
+interface SlicesFields {
+  readonly timers: Timers
+  readonly run: () => void
+}
 
-function scheduleLater(this: { readonly timers: Timers; readonly run: () => void }): void {
-  this.timers.after(SLICE_INTERVAL_MS, this.run)
+function scheduleAfter(delayMs: number): (this: SlicesFields) => void {
+  return function (this: SlicesFields): void {
+    this.timers.after(delayMs, this.run)
+  }
 }
 
 function hasWorked(this: { readonly work: number }): boolean {

@@ -1,0 +1,96 @@
+// Two tables get the same random requests and changes. For one, two watchers are a crowd, and it tells them at random moments.
+
+import { SeededRandom } from '@tskeeper/protocol/basics'
+import { expect, test } from 'vitest'
+import { AclTable } from '../../src/acl/acl-table.ts'
+import { WatchTable } from '../../src/watch/watch-table.ts'
+import { WATCH_PERSISTENT, WATCH_STANDARD } from '../../src/watch/watcher.ts'
+import { RecordingWatcher, TextWatches } from './recording-watcher.ts'
+
+const PATHS = ['/', '/a', '/a/b', '/c']
+
+function crowdedTable(acls = new AclTable()): WatchTable {
+  const table = new WatchTable(1, acls, (count) => count > 1)
+  table.crowd.onWaiting = () => {}
+  return table
+}
+
+class Side {
+  readonly watches: TextWatches
+  readonly watchers = Array.from({ length: 5 }, () => new RecordingWatcher())
+  /** What watchers knew when they got a reply. */
+  readonly replies: unknown[] = []
+  private readonly random: SeededRandom
+
+  constructor(table: WatchTable, seed: number) {
+    this.watches = new TextWatches(table)
+    this.random = new SeededRandom(seed)
+  }
+
+  act(zxid: number): void {
+    const { watches, random, watchers } = this
+    const index = random.below(watchers.length)
+    const watcher = watchers[index] as RecordingWatcher
+    const path = PATHS[random.below(PATHS.length)] as string
+    const choice = random.below(40)
+    if (choice < 12) watches.addData(watcher, path, WATCH_STANDARD)
+    else if (choice < 20) watches.addChild(watcher, path, WATCH_STANDARD)
+    else if (choice < 23) watches.addPersistent(watcher, path, choice > 20)
+    else if (choice < 26) this.replies.push(watches.remove(watcher, path, 7, WATCH_PERSISTENT))
+    else if (choice < 27) {
+      watches.table.removeWatcher(watcher)
+      watchers[index] = new RecordingWatcher()
+    } else if (choice < 30) {
+      watches.table.catchUp(watcher)
+      this.replies.push([...watcher.told])
+    } else if (choice < 34 || path === '/') watches.dataChanged(path, zxid)
+    else if (choice < 37) watches.created(path, zxid)
+    else watches.deleted(path, zxid)
+  }
+}
+
+test('each watcher has the same events in the same order before each reply, and the same watches are left', () => {
+  let longestQueue = 0
+  for (let seed = 1; seed <= 100; seed++) {
+    const [plain, crowded] = [new Side(new WatchTable(1), seed), new Side(crowdedTable(), seed)]
+    const { crowd } = crowded.watches.table
+    const random = new SeededRandom(seed + 1e6)
+    for (let zxid = 1; zxid <= 300; zxid++) {
+      plain.act(zxid)
+      crowded.act(zxid)
+      longestQueue = Math.max(longestQueue, crowd.count)
+      if (random.below(1 + (seed % 10)) === 0) crowd.tellSome(1 + random.below(3))
+    }
+    crowd.tellSome(Number.POSITIVE_INFINITY)
+    const outcome = ({ replies, watchers, watches: { table } }: Side): unknown[] => [
+      replies,
+      watchers.map(({ told }) => told),
+      [table.dataCount, table.childCount, table.dataPathCount],
+    ]
+    expect(outcome(crowded), `seed ${seed}`).toEqual(outcome(plain))
+  }
+  expect(longestQueue).toBeGreaterThan(10)
+})
+
+test('the queue is bounded', () => {
+  const watches = new TextWatches(crowdedTable())
+  const watchers = [new RecordingWatcher(), new RecordingWatcher()]
+  for (const watcher of watchers) watches.addPersistent(watcher, '/a', false)
+  for (let zxid = 1; zxid <= 1000; zxid++) watches.dataChanged('/a', zxid)
+  expect([watches.table.crowd.count, ...watchers.map(({ told }) => told.length)]).toEqual([256, 744, 744])
+})
+
+test('the ACL of a deleted node decides who hears of it, and goes after that', () => {
+  const acls = new AclTable()
+  const aclId = acls.idFor([{ perms: 1, scheme: 'digest', id: 'alice:hash' }])
+  const sizeWithList = acls.size
+  const watches = new TextWatches(crowdedTable(acls))
+  const [alice, bob] = [new RecordingWatcher(), new RecordingWatcher()]
+  bob.forbidden.add(aclId)
+  for (const watcher of [alice, bob]) watches.addData(watcher, '/a', WATCH_STANDARD)
+  watches.deleted('/a', 1, aclId)
+  acls.release(aclId)
+  expect([alice.take(), acls.size]).toEqual([[], sizeWithList])
+  watches.table.crowd.tellSome(10)
+  expect([alice.take(), bob.take(), acls.size]).toEqual([['deleted /a'], [], sizeWithList - 1])
+})

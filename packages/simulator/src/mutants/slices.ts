@@ -1,0 +1,73 @@
+// Mistakes in transactions and events that go in slices.
+
+import { CrowdEvents, type Database, LongTransaction } from '@tskeeper/core'
+import { ReadAnswers, ReadThreads, WriteLine } from '@tskeeper/server/internals'
+import { type Mutant, mutant } from './mutant.ts'
+
+interface ThreadsFields {
+  readonly database: Database | null
+  readonly version: { end(lastZxid: number): void }
+}
+
+const IN_RACES: readonly Mutant[] = [
+  mutant(
+    'reads-half-a-multi',
+    'reads of the nodes of a long transaction do not wait for its end',
+    LongTransaction,
+    'touches',
+    () => () => false,
+  ),
+  mutant(
+    'reply-behind-event',
+    'a client that has had an event of a long transaction gets a reply from before it',
+    LongTransaction,
+    'hasTold',
+    () => () => false,
+  ),
+  mutant(
+    'reply-passes-crowd-event',
+    'a read is answered while an event for a crowd has not reached its client',
+    ReadAnswers,
+    'sendOwedEvents',
+    () => () => {},
+  ),
+  mutant(
+    'thread-reads-between-slices',
+    'threads read the tree while a transaction or an event is half done',
+    ReadThreads,
+    'endChange',
+    (own) =>
+      function (this: ThreadsFields): void {
+        own.call(this)
+        if (this.database !== null) this.version.end(this.database.lastZxid)
+      },
+  ),
+]
+
+export const SLICES: readonly Mutant[] = [
+  ...IN_RACES.map((one) => ({ ...one, needsRace: true })),
+  mutant(
+    'crowd-event-forgotten',
+    'a watcher that catches up skips the events for crowds',
+    CrowdEvents,
+    'catchUp',
+    () =>
+      function (this: { readonly firedCount: number; readonly count: number }, holder: { crowdEventCount: number }): void {
+        holder.crowdEventCount = this.firedCount + this.count
+      },
+  ),
+  mutant(
+    'long-write-not-alone',
+    'a long write is prepared while earlier ones are in process',
+    WriteLine,
+    'next',
+    (own) =>
+      function (this: WriteLine): unknown {
+        const { load } = this
+        this.load = 0
+        const write = own.call(this)
+        this.load = load
+        return write
+      },
+  ),
+]
