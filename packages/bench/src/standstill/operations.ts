@@ -230,8 +230,8 @@ async function runCrowd(stage: Stage): Promise<void> {
   })
   await create(writer, () => '/silent')
   crowd = await gather(stage, '/silent', SILENT_TIMEOUT_MS)
+  await Promise.all(crowd.map((client) => client.ask(Op.ping, () => {})))
   await measure('as many sessions expire together', async () => {
-    await Promise.all(crowd.map((client) => client.ask(Op.ping, () => {})))
     await until(
       'their nodes are gone',
       async () => (await writer.ask(Op.getAllChildrenNumber, (out) => out.writeString('/silent'))) === 0,

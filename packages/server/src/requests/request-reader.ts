@@ -35,7 +35,7 @@ const READS_BEFORE_WRITE_MAX = 16
 /** Or reads of more bytes than this: a long setWatches is done in slices only if no write follows it. */
 const READ_BYTES_BEFORE_WRITE_MAX = 4096
 /** A write also waits behind so many parts of multis, so that one client does not fill the line in which the writes of all wait. */
-const PARTS_BEFORE_WRITE_MAX = 4096
+const PARTS_BEFORE_WRITE_MAX = 2048
 /** Input that is kept for a client whose output is made in slices. */
 const HEARD_BYTES_MAX = 64 * 1024
 /** Requests in process from which on the server counts as busy. */

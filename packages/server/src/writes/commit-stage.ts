@@ -9,6 +9,7 @@ import type { ClientConnection } from '../listener/client-connection.ts'
 import type { ServerMetrics } from '../metrics/server-metrics.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import type { WriteBatch } from './write-batch.ts'
+import { AUDITED_LOAD_MAX, LOAD_MAX } from './write-load.ts'
 import { type AnsweredRequest, WriteReplies } from './write-replies.ts'
 import { recordMultiTraffic, recordWriteTraffic } from './write-traffic.ts'
 
@@ -30,12 +31,15 @@ export interface CommitStageParts {
 
 export class CommitStage {
   readonly slices: Slices
+  /** What one turn of the event loop can apply: see write-load.ts. */
+  readonly loadMax: number
   private readonly parts: CommitStageParts
   private readonly replies: WriteReplies
 
   constructor(parts: CommitStageParts) {
     this.parts = parts
     this.slices = parts.slices
+    this.loadMax = parts.audit === null ? LOAD_MAX : AUDITED_LOAD_MAX
     this.replies = new WriteReplies(parts.database, parts.metrics)
   }
 

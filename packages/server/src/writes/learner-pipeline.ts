@@ -14,7 +14,7 @@ import type { ForwardedRequest, ForwardedRequests } from './forwarded-requests.t
 import { createdMsOf, type LearnerTimes } from './learner-times.ts'
 import { LogSyncs } from './log-syncs.ts'
 import { ReceivedBatch } from './received-batch.ts'
-import { LOAD_MAX, loadOf } from './write-load.ts'
+import { loadOf } from './write-load.ts'
 import type { AnsweredRequest } from './write-replies.ts'
 import { traceForwarded } from './write-traces.ts'
 
@@ -250,7 +250,7 @@ export class LearnerPipeline {
     commits.finish(waiting?.connection ?? null, waiting ?? NOT_OURS, nowMs)
     if (waiting !== null) this.recordAnswered(waiting, batch, i, nowMs)
     this.load += loadOf(database.type, changeCount)
-    if (this.load >= LOAD_MAX) this.giveWay()
+    if (this.load >= commits.loadMax) this.giveWay()
   }
 
   /** A learner that is behind finds seconds of work in its link. */

@@ -29,6 +29,8 @@ export interface PrepareStageParts {
   readonly clock: Clock
   readonly timers: Timers
   readonly metrics: ServerMetrics
+  /** See write-load.ts. */
+  readonly loadMax: number
   /** The current batch has got another write. */
   readonly onAdded: () => void
   /** A reconfiguration has a batch of its own: the current one must end here. */
@@ -50,7 +52,7 @@ export class PrepareStage {
     this.parts = parts
     this.preparer = parts.preparer
     this.tree = parts.preparer.view.tree
-    this.line = new WriteLine(parts.preparer, parts.clock, parts.timers)
+    this.line = new WriteLine(parts.preparer, parts.clock, parts.timers, parts.loadMax)
   }
 
   /** Writes that are not in a complete batch yet. */

@@ -25,7 +25,12 @@ export abstract class PreparingPipeline {
 
   constructor(parts: PreparingPipelineParts) {
     this.preparing = parts
-    this.prepare = new PrepareStage({ ...parts, onAdded: () => this.scheduleFlush(), seal: () => this.seal() })
+    this.prepare = new PrepareStage({
+      ...parts,
+      loadMax: parts.commits.loadMax,
+      onAdded: () => this.scheduleFlush(),
+      seal: () => this.seal(),
+    })
   }
 
   /** The zxid that the last submitted write has, or will have. */

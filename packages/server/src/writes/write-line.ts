@@ -7,7 +7,6 @@ import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'
 import type { OutstandingRequestView } from '../admin/server-view.ts'
 import { Slices } from '../lib/slices.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
-import { LOAD_MAX } from './write-load.ts'
 
 /** Short writes that are prepared in one step. */
 const LOAD_PER_STEP = 128
@@ -28,13 +27,15 @@ export class WriteLine {
   load = 0
   largeBytes = 0
   private readonly preparer: Preparer
+  private readonly limit: number
   private readonly slices: Slices
   private readonly waiting = new Ring<WaitingWrite>()
   /** That of the last write in line. */
   private lastWaitingZxid = 0
   private isStopped = false
 
-  constructor(preparer: Preparer, clock: Clock, timers: Timers) {
+  constructor(preparer: Preparer, clock: Clock, timers: Timers, loadMax: number) {
+    this.limit = loadMax
     this.preparer = preparer
     this.slices = new Slices(clock, timers)
   }
@@ -50,7 +51,7 @@ export class WriteLine {
 
   /** The simulator replaces this method. */
   loadMax(): number {
-    return LOAD_MAX
+    return this.limit
   }
 
   /** The zxid that the last write has, or will have. */

@@ -96,7 +96,7 @@ test('multis wait behind some thousand parts of their connection, however short 
   busy.send(...upTo(20).map((xid) => multiRequest(xid, 1000)))
   other.send(...upTo(20).map((xid) => multiRequest(xid, 2, new Uint8Array(20_000))))
   server.settle()
-  expect([server.metric('outstanding_requests'), busy.isRead, other.isRead]).toEqual([5 + 20, false, true])
+  expect([server.metric('outstanding_requests'), busy.isRead, other.isRead]).toEqual([3 + 20, false, true])
   server.isDiskHeld = false
   server.settle()
   expect([xidsOf(busy), xidsOf(other), busy.isRead]).toEqual([upTo(20), upTo(20), true])
