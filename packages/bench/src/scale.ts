@@ -15,6 +15,7 @@ its own. Every reply is verified. Needs Linux and root.
   --threads N,N,...   instead: one server, with so many threads for clients. Needs the newest Node, which names its threads
   --tls N             instead: so many clients connect at once with TLS, to --servers N (3) with each number of --threads (0,2).
                       Without --cores nothing is limited, and it needs no root
+  --through N         with --tls: so many of the servers get the new clients (all). Each of them keeps a processor busy
   --cores F           what each server, or each thread, has of a processor (0.1)
   --duration S        measured interval (5)
   --target TARGET     ours, apache or cmd:COMMAND {cfg} (ours)
@@ -24,7 +25,17 @@ async function main(): Promise<void> {
   const text = { type: 'string' } as const
   const flag = { type: 'boolean' } as const
   const { values } = parseCommandLine({
-    options: { servers: text, threads: text, tls: text, cores: text, duration: text, target: text, json: flag, help: flag },
+    options: {
+      servers: text,
+      threads: text,
+      tls: text,
+      through: text,
+      cores: text,
+      duration: text,
+      target: text,
+      json: flag,
+      help: flag,
+    },
   })
   if (values.help === true) {
     console.log(USAGE)
@@ -43,11 +54,13 @@ async function main(): Promise<void> {
   }
   const directory = scratchDirectory('bench-scale')
   if (values.tls !== undefined) {
+    const serverCount = numberOption(values, 'servers', 3, wholeFrom(1))
     const options = {
       target,
       directory,
       clientCount: numberOption(values, 'tls', 1, wholeFrom(1)),
-      serverCount: numberOption(values, 'servers', 3, wholeFrom(1)),
+      serverCount,
+      entranceCount: numberOption(values, 'through', serverCount, { ...wholeFrom(1), max: serverCount }),
       cores: values.cores === undefined ? null : common.cores,
     }
     const rows: HandshakesRow[] = []

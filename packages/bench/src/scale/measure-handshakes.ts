@@ -20,6 +20,8 @@ export interface HandshakesOptions {
   readonly target: Target
   readonly clientCount: number
   readonly serverCount: number
+  /** So many of the servers get the new clients. */
+  readonly entranceCount: number
   /** What each thread that makes handshakes has of one processor; null is no limit. */
   readonly cores: number | null
   readonly directory: string
@@ -46,13 +48,13 @@ const LEAVING_MS = 2000
 const SESSION_TIMEOUT_MS = 600_000
 
 export async function measureHandshakes(threads: number, options: HandshakesOptions): Promise<HandshakesRow> {
-  const { target, clientCount, serverCount, cores, directory } = options
+  const { target, clientCount, serverCount, entranceCount, cores, directory } = options
   const ensemble = await MeasuredEnsemble.create(target, join(directory, `with-${threads}`), serverCount)
   const ports: number[] = []
   while (ports.length < serverCount) ports.push(await freePort())
   const shares: ProcessorShare[] = []
-  const crowds = ports.map((port, index) => {
-    const count = Math.floor((clientCount + index) / serverCount)
+  const crowds = ports.slice(0, entranceCount).map((port, index) => {
+    const count = Math.floor((clientCount + index) / entranceCount)
     return fork(programPath('scale/tls-crowd'), [String(count), String(port), keyPath('client')], { detached: true })
   })
   try {
