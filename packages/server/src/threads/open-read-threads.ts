@@ -4,7 +4,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { ReadThreads } from './read-threads.ts'
 
 /** The statistics lag by so much. Each report costs the main thread a microsecond for each busy client. */
-const REPORT_INTERVAL_MAX_MS = 250
+const REPORT_INTERVAL_MAX_MS = 500
 
 /** Starts the threads that the configuration asks for; null if there are none to be had. */
 export async function openReadThreads(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<ReadThreads | null> {
@@ -23,8 +23,8 @@ export async function openReadThreads(config: ServerConfig, runtime: Runtime, lo
   return new ReadThreads({
     ...{ launcher, program, count, network, tls, timers },
     frameLengthMax: config.juteMaxBuffer,
-    // Both together are well within the third of the shortest session that a client keeps as its margin.
-    reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 16),
+    // Both together are within the third of the shortest session that a client keeps as its margin.
+    reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 8),
     leaseMs: config.minSessionTimeoutMs / 8,
   })
 }
