@@ -3,8 +3,8 @@ import type { ClientConnection } from '../listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { SessionJournal } from './session-journal.ts'
 
-/** Sessions whose end is prepared in one go. */
-const ENDED_AT_ONCE_MAX = 200
+/** Sessions whose end is prepared in one go. The same turn applies the ends of others, and closes their connections. */
+const ENDED_AT_ONCE_MAX = 50
 
 /** Lets the sessions of a tracker expire when they are due: one timer for all of them, set for the earliest. */
 export class SessionExpiry {

@@ -21,12 +21,12 @@ test('sessions that expire together end in portions, so that others are served i
   const { timers, ended } = manyExpired()
   const counts = [ended.size]
   while (timers.turn() > 0) counts.push(ended.size)
-  expect(counts.slice(0, 5)).toEqual([200, 400, 600, 800, 1000])
+  expect(counts.slice(0, 5)).toEqual([50, 100, 150, 200, 250])
 })
 
 test('a server that stops lets the others be', () => {
   const { timers, expiry, ended } = manyExpired()
   expiry.stop()
   while (timers.turn() > 0);
-  expect(ended.size).toBe(200)
+  expect(ended.size).toBe(50)
 })
