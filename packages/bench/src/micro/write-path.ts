@@ -1,5 +1,5 @@
 import { AclSchemes, Database, Preparer } from '@tskeeper/core'
-import { ByteReader, ByteWriter, OPEN_ACL, writeCreateRequest, writeSetDataRequest } from '@tskeeper/protocol/server'
+import { ByteReader, ByteWriter, ErrorCode, OPEN_ACL, writeCreateRequest, writeSetDataRequest } from '@tskeeper/protocol/server'
 
 const DATA_BYTES = 100
 const REQUESTER = { sessionId: 1n, identities: [{ scheme: 'world', id: 'anyone' }] }
@@ -53,6 +53,7 @@ export class WritePath {
     request.position = 0
     this.preparer.prepare(op, REQUESTER, ++this.cxid, TIME_MS, request, entry)
     this.database.apply(entry.bytes, entry.view, 0, entry.position)
+    if (this.database.code !== ErrorCode.OK) throw new Error(`a write of the benchmark failed with ${this.database.code}`)
     this.preparer.view.applied(this.database.appliedZxid)
   }
 }

@@ -500,7 +500,7 @@ export class DataTree {
 }
 
 /** Bytes of the path in front of its last slash. */
-function parentLengthOf(path: DataView, start: number, length: number): number {
+export function parentLengthOf(path: DataView, start: number, length: number): number {
   let slash = start + length - 1
   while (slash > start && path.getUint8(slash) !== SLASH) slash--
   return slash - start

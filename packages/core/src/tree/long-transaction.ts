@@ -113,7 +113,7 @@ export class LongTransaction {
   private *endSession(): Steps<number> {
     const { tree } = this
     const { changes, recent, watches, sessionId, appliedZxid: zxid } = this.database
-    // They would have to read all that they still need in one step. No new ones begin meanwhile.
+    // Long reads finish first, or they would have to read their rest in one step. No new ones begin meanwhile.
     while (tree.readers.count > 0 && !(yield OTHERS_FIRST));
     const totals = tree.belowEphemeralCount === 0 ? changes.largeEnds.totalsToEnd(sessionId) : null
     const touched = yield* totals === null ? this.pathsOfOwned(sessionId) : this.pathsOfParents(totals.families)

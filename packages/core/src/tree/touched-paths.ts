@@ -1,6 +1,6 @@
 import { Op } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
-import type { DataTree } from './data-tree.ts'
+import { type DataTree, parentLengthOf } from './data-tree.ts'
 import { PATH_HASH } from './node-fields.ts'
 import { isBelowReserved } from './reserved-paths.ts'
 
@@ -31,9 +31,7 @@ export class TouchedPaths {
     const { readers } = this.tree
     this.add(readers.hashOf(view, start, length))
     if (type === Op.setData) return
-    let parentLength = Math.max(length - 1, 0)
-    while (parentLength > 0 && view.getUint8(start + parentLength) !== SLASH) parentLength--
-    this.add(readers.hashOf(view, start, parentLength))
+    this.add(readers.hashOf(view, start, Math.max(parentLengthOf(view, start, length), 0)))
   }
 
   /** Any change may alter the usage of a quota. */
@@ -47,5 +45,3 @@ export class TouchedPaths {
     this.bits[bit >>> 3] = (this.bits[bit >>> 3] as number) | (1 << (bit & 7))
   }
 }
-
-const SLASH = 0x2f

@@ -38,22 +38,14 @@ export function create2PartsOf(input: ByteReader): readonly number[] | null {
 
 /** The first part that makes an ephemeral node; -1 if none does, or if the multi cannot be read. Leaves `input` where it was. */
 export function firstEphemeralPartOf(input: ByteReader): number {
-  return peek(input, findEphemeralPart) ?? -1
+  return peek(input, () => findParts(input, isEphemeralCreate))?.[0] ?? -1
 }
 
-function findEphemeralPart(input: ByteReader): number {
-  let found = -1
-  for (let index = 0; ; index++) {
-    const type = input.readInt()
-    const isDone = input.readBoolean()
-    input.readInt()
-    if (isDone) return found
-    if (!skipPart(type, input)) return -1
-    if (found >= 0 || (type !== Op.create && type !== Op.create2)) continue
-    // The record of a create ends with its flags.
-    const flags = input.view.getInt32(input.position - 4)
-    if (isCreateMode(flags) && isEphemeralMode(flags)) found = index
-  }
+/** `input` is behind the part, and the record of a create ends with its flags. */
+function isEphemeralCreate(type: number, { view, position }: ByteReader): boolean {
+  if (type !== Op.create && type !== Op.create2) return false
+  const flags = view.getInt32(position - 4)
+  return isCreateMode(flags) && isEphemeralMode(flags)
 }
 
 /** Null if the bytes run out. */
@@ -70,6 +62,14 @@ function peek<Result>(input: ByteReader, read: (input: ByteReader) => Result): R
 }
 
 function findCreate2Parts(input: ByteReader): readonly number[] | null {
+  return findParts(input, isCreate2)
+}
+
+function isCreate2(type: number): boolean {
+  return type === Op.create2
+}
+
+function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly number[] | null {
   let found: number[] | null = null
   for (let index = 0; ; index++) {
     const type = input.readInt()
@@ -77,7 +77,7 @@ function findCreate2Parts(input: ByteReader): readonly number[] | null {
     input.readInt()
     if (isDone) return found
     if (!skipPart(type, input)) return null
-    if (type !== Op.create2) continue
+    if (!isWanted(type, input)) continue
     found ??= []
     found.push(index)
   }

@@ -35,11 +35,9 @@ export class MultiPreparer {
   /** The same with so many parts in each step. No other transaction may be pending, since its records could go meanwhile. */
   *writeInSteps(input: ByteReader, out: ByteWriter, step: number): Steps<number> {
     if (!this.begin(input, out)) return ErrorCode.MARSHALLING_ERROR
-    do {
-      // They would cost more memory than they save time.
-      this.changes.hints.clear()
-      yield
-    } while (this.advance(step, input, out))
+    do yield
+    while (this.advance(step, input, out))
+    // `Database.applyInSteps` takes no hints.
     this.changes.hints.clear()
     if (this.code !== ErrorCode.OK) while (this.changes.view.undoMulti(step)) yield
     return this.end(out)

@@ -322,7 +322,7 @@ export class PendingView {
     return this.queueSize
   }
 
-  /** The transaction `zxid` was applied: records that nothing later touches go. True if `countMax` of them were not all. */
+  /** The transaction `zxid` was applied: records that nothing later touches go. Returns true if more than `countMax` were due. */
   applied(zxid: number, countMax: number = this.queueSize): boolean {
     const { nodes } = this.tree
     if (this.ends.size > 0) this.ends.applied(zxid)

@@ -138,7 +138,7 @@ export class Preparer {
     finishSteps(this.prepareCloseSessionInSteps(sessionId, cxid, timeMs, out))
   }
 
-  /** If anything happens between the steps, no other transaction may be pending or prepared before the last one. */
+  /** The same in steps. A caller that pauses between them must have no other transaction pending, and prepare none meanwhile. */
   *prepareCloseSessionInSteps(sessionId: bigint, cxid: number, timeMs: number, out: ByteWriter): Steps {
     this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
     this.writeHeader(Op.closeSession, cxid, out)

@@ -36,8 +36,6 @@ export interface CrowdEventsParts {
 }
 
 export class CrowdEvents {
-  /** Events in the queue. */
-  count = 0
   /** Somebody must call `tellSome` until the queue is empty. Null while nobody would: then all events fire at once. */
   onWaiting: (() => void) | null = null
   private readonly parts: CrowdEventsParts
@@ -53,13 +51,18 @@ export class CrowdEvents {
     this.walk = new ListWalk(parts.watches)
   }
 
+  /** Events in the queue. */
+  get count(): number {
+    return this.queue.length
+  }
+
   takes(audience: number): boolean {
     return this.onWaiting !== null && this.parts.isCrowd(audience)
   }
 
   add(event: CrowdEvent): void {
     this.parts.acls.addReference(event.aclId)
-    this.count = this.queue.push(event)
+    this.queue.push(event)
     while (this.count > WAITING_MAX) this.tellFirst(Number.POSITIVE_INFINITY)
     this.onWaiting?.()
   }
@@ -95,7 +98,6 @@ export class CrowdEvents {
 
   private dropFirst(event: CrowdEvent): void {
     this.queue.shift()
-    this.count--
     this.firedCount++
     this.isWalking = false
     this.parts.acls.release(event.aclId)

@@ -322,7 +322,7 @@ export class WatchTable {
     if (entry === 0) return
     const { watches, walk, crowd } = this
     const audience = watches.lengthOf(entry, list)
-    if (audience > 0 && this.due === null && crowd.takes(audience)) {
+    if (this.due === null && crowd.takes(audience)) {
       this.leaveToCrowd(entry, list, usedUp, aclId, audience)
       return
     }
@@ -373,7 +373,7 @@ export class WatchTable {
     return places
   }
 
-  /** Most of that, for so many watchers in each step. No event may fire before `keepPlaces`: it would stand behind these places. */
+  /** Begins that, for so many watchers in each step. Until `keepPlaces` completes it, no event may fire: it would follow these places. */
   *keepPlacesInSteps(step: number): Steps<Map<Watcher, EventPlace>> {
     const places = new Map<Watcher, EventPlace>()
     for (; this.crowd.count > 0; yield) this.crowd.tellSome(step)

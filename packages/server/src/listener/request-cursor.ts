@@ -2,7 +2,7 @@ import type { Identity, Requester } from '@tskeeper/core'
 import { ByteReader } from '@tskeeper/protocol/server'
 
 /** Int xid, int operation. */
-const HEADER_BYTES = 8
+export const HEADER_BYTES = 8
 
 /**
  * The current request, in place in its frame. The server reuses one cursor for all requests. A function must not keep the cursor, or the
@@ -48,7 +48,7 @@ export class RequestCursor implements Requester {
     return true
   }
 
-  /** The write, with the rest of its record, for who has to keep it. */
+  /** The write, with the rest of its record, for a caller that has to keep it. */
   copy(): RequestCursor {
     const { op, xid, sessionId, identities, arrivedMs, timeMs } = this
     const { bytes, position, end } = this.record

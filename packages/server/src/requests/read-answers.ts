@@ -121,7 +121,7 @@ export class ReadAnswers {
     }
   }
 
-  /** They go before any reply, which could show their change. */
+  /** Events that wait for a crowd go before the client's next reply, which could show their change. */
   sendOwedEvents(connection: ClientConnection): void {
     this.database.watches.catchUp(connection)
   }

@@ -5,12 +5,11 @@ import { type ByteArea, type Database, type LongTransaction, Ring } from '@tskee
 import { isWriteOp, Op } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../listener/client-connection.ts'
 import type { OutputPlace } from '../listener/output-place.ts'
+import { HEADER_BYTES } from '../listener/request-cursor.ts'
 import type { Timers } from '../runtime/runtime.ts'
 
 /** Connections that go on in one turn of the event loop. */
 const OPENED_AT_ONCE_MAX = 128
-/** Int xid, int operation. */
-const HEADER_BYTES = 8
 
 export class TransactionGate {
   private readonly database: Database

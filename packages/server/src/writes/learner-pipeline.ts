@@ -240,7 +240,7 @@ export class LearnerPipeline {
     const { requests, commits, database, window } = this.parts
     const waiting = requests.takeAnswered(view, start)
     const changeCount = changeCountOf(database.tree, view, start)
-    if (changeCount > 0 && isLong(database.tree, changeCount) && this.parts.flow.mayPause) {
+    if (isLong(database.tree, changeCount) && this.parts.flow.mayPause) {
       this.applyLong(batch, i, waiting, nowMs)
       return
     }
@@ -253,7 +253,7 @@ export class LearnerPipeline {
     if (this.load >= commits.loadMax) this.giveWay()
   }
 
-  /** A learner that is behind finds seconds of work in its link. */
+  /** The link of a learner that is behind has the work of many turns. */
   private giveWay(): void {
     const { flow } = this.parts
     this.load = 0

@@ -2,9 +2,8 @@
 
 import { Op } from '@tskeeper/protocol/server'
 
-/** About five milliseconds. */
 export const LOAD_MAX = 4096
-/** A line of the audit log takes three times as long as its change. */
+/** Where each change also makes a line of the audit log. */
 export const AUDITED_LOAD_MAX = 1024
 /** A session has a connection to answer or close, and lines in the journal. */
 const SESSION_LOAD = 8

@@ -30,6 +30,7 @@ export class WriteReplies {
   reply(connection: ClientConnection, request: AnsweredRequest, nowMs: number): void {
     const { database } = this
     const { op } = request
+    this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
     // A failed multi has its errors in the body.
     const code = op === Op.multi && database.type === Op.multi ? ErrorCode.OK : database.code
@@ -46,6 +47,7 @@ export class WriteReplies {
 
   /** Answers a request for which there is no transaction; `body` follows the header. */
   replyWith(connection: ClientConnection, request: AnsweredRequest, code: number, body: Uint8Array, nowMs: number): void {
+    this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
     const out = connection.replies()
     const start = beginReply(out)
@@ -53,9 +55,7 @@ export class WriteReplies {
     this.finish(connection, request, out, start, code, nowMs)
   }
 
-  /** First the client gets the events that it is owed. */
   private isAwaited(connection: ClientConnection): boolean {
-    this.database.watches.catchUp(connection)
     if (connection.isOpen) return true
     this.metrics.throttle.staleReplies++
     return false
