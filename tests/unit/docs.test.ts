@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
+import { renderChart } from '../../scripts/draw-benchmark-chart.ts'
 
 test('A22: the page on Zab lists the packet types with their wire numbers, and compares Zab with related protocols', () => {
   const page = readFileSync(new URL('../../docs/internals/zab.md', import.meta.url), 'utf8')
@@ -62,6 +63,10 @@ test('the figures on the benchmarks page match the recorded results', () => {
       ).toEqual(figures.map((figure) => figure.replaceAll(',', '')))
     }
   }
+})
+
+test('the chart shows the recorded results; `npm run docs:chart` draws it again', () => {
+  expect(readFileSync(new URL('../../docs/pictures/throughput.svg', import.meta.url), 'utf8')).toBe(renderChart())
 })
 
 test("A230: the recipes' guide says what a database's key cannot do", () => {

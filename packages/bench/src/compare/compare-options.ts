@@ -48,8 +48,8 @@ Runs two servers (or two ensembles) side by side on the loopback, loads them in 
   --duration S      of each measured interval (5), after --warmup S (2)
   --quick           runs everything once and briefly, to check the setup
   --nodes N         znodes of the rows about memory and starting (1000000; ensembles 100000)
-  --a, --b TARGET   apache (--a), ours (--b), or 'cmd:PROGRAM ARGUMENTS {cfg}'; twice the same
-                    target shows the noise of the method
+  --a, --b TARGET   apache (--a; Debian's package), apache:DIRECTORY (a release's jars), ours (--b), or
+                    'cmd:PROGRAM ARGUMENTS {cfg}'; twice the same target shows the noise of the method
   --directory DIR   where the servers keep their data (the system's temporary directory)
   --out FILE        everything measured, as JSON
   --markdown FILE   puts the tables into this page, between its marks or at its end`

@@ -1,6 +1,6 @@
 import type { LifeRow } from './life-cycle.ts'
 import type { LoadPair } from './load-comparison.ts'
-import type { MachineFacts } from './machine-facts.ts'
+import { type MachineFacts, machineText } from './machine-facts.ts'
 import { figure, type LoadResult, type MeasuredLoad } from './measured-load.ts'
 import type { LoadRow } from './rows.ts'
 import { ratioOf, type Spread, short, spreadOf, spreadText } from './statistics.ts'
@@ -29,8 +29,7 @@ export function comparisonTables(comparison: Comparison, rows: readonly LoadRow[
   const subject = comparison.ensembleSize === null ? '' : `ensembles of ${comparison.ensembleSize} servers, `
   const parts = [
     [
-      `Machine: ${comparison.machine.cores} x ${comparison.machine.processor}, ${comparison.machine.memoryGb} GB, Linux ${comparison.machine.kernel}, ` +
-        `${comparison.machine.fileSystem}; Node ${comparison.machine.node}; ${comparison.machine.java}.`,
+      `${machineText(comparison.machine)}; ${comparison.machine.java}.`,
       `Measured on ${comparison.machine.date}: ${subject}${comparison.repeats} pairs of ${comparison.durationS} s; command: \`${comparison.command}\`.`,
     ].join('\n'),
   ]
@@ -144,24 +143,33 @@ function rooflineTable(comparison: Comparison, rows: readonly LoadRow[]): string
   const lines: string[][] = []
   for (const row of rows) {
     const pairs = pairsOf(comparison, row)
-    if (row.goals.echoShare !== null) {
-      const share = ratioOf(pairs.map((pair) => [figure(pair.b, throughput), figure(pair.echo, throughput)]))
-      const reached = reaches(share, row.goals.echoShare, 'least')
-      const echo =
-        spreadText(spreadOf(numbers(pairs.map((pair) => figure(pair.echo, throughput))))) +
-        limitMark(pairs.map((pair) => pair.echo))
-      lines.push([
-        `${row.name}, op/s`,
-        side(pairs, 'b', throughput),
-        echo,
-        spreadText(share),
-        atLeast(row.goals.echoShare),
-        reached,
-      ])
-    }
+    const share = ratioOf(pairs.map((pair) => [figure(pair.b, throughput), figure(pair.echo, throughput)]))
+    const verdictCells = [atLeast(row.goals.echoShare), reaches(share, row.goals.echoShare, 'least')]
+    lines.push([
+      `${row.name}, op/s; echo`,
+      side(pairs, 'b', throughput),
+      side(pairs, 'echo', throughput),
+      spreadText(share),
+      ...verdictCells,
+    ])
+    if (row.batchWrites > 0) lines.push(batchLine(row, pairs))
     if (row.goals.floorRatio !== null) lines.push(...floorLines(row, pairs))
   }
   return table('Against the limits of sockets and disk', ['what', comparison.b, 'limit', 'ratio', 'goal', 'reached'], lines)
+}
+
+/** The throughput divided by that of the disk, when each sync stores all writes that are in flight. */
+function batchLine(row: LoadRow, pairs: readonly LoadPair[]): string[] {
+  const limits = pairs.map((pair) => (pair.batchDisk === undefined ? null : (row.batchWrites * 1e6) / pair.batchDisk.p50))
+  const share = ratioOf(pairs.map((pair, index) => [figure(pair.b, throughput), limits[index] ?? null]))
+  return [
+    `${row.name}, op/s; disk`,
+    side(pairs, 'b', throughput),
+    spreadText(spreadOf(numbers(limits))),
+    spreadText(share),
+    '',
+    '',
+  ]
 }
 
 /**
@@ -234,7 +242,7 @@ function ratios(pairs: readonly LoadPair[], pick: (load: MeasuredLoad) => number
   return ratioOf(pairs.map((pair) => [figure(pair.b, pick), figure(pair.a, pick)]))
 }
 
-function side(pairs: readonly LoadPair[], which: 'a' | 'b', pick: (load: MeasuredLoad) => number | null): string {
+function side(pairs: readonly LoadPair[], which: 'a' | 'b' | 'echo', pick: (load: MeasuredLoad) => number | null): string {
   const results = pairs.map((pair) => pair[which])
   return spreadText(spreadOf(numbers(results.map((result) => figure(result, pick))))) + limitMark(results)
 }
@@ -278,7 +286,8 @@ function verdict(isReached: boolean | null): string {
   return isReached === null ? '?' : isReached ? 'yes' : 'no'
 }
 
-function table(title: string, head: readonly string[], lines: readonly (readonly string[])[]): string {
+/** A Markdown table under a heading. */
+export function table(title: string, head: readonly string[], lines: readonly (readonly string[])[]): string {
   const rule = head.map((_, index) => (index === 0 ? '---' : '---:'))
   const rows = [head, rule, ...lines].map((cells) => `| ${cells.join(' | ')} |`)
   return [`### ${title}`, '', ...rows].join('\n')

@@ -10,21 +10,26 @@ export const PREALLOCATED_BYTES: number = 32 * 1024 * 1024
 const FILL_BYTES = 1024 * 1024
 
 /**
- * The time of one durable write on this disk: it writes and syncs 1 KiB, again and again. No server that syncs before it
- * acknowledges can answer a single set sooner.
+ * The time of one durable write on this disk: it writes and syncs `bytes`, again and again. No server that syncs before it
+ * acknowledges can store that much sooner.
  */
-export function measureDiskFloor(directory: string, mode: DiskFloorMode, durationMs: number): LatencySummary {
+export function measureDiskFloor(
+  directory: string,
+  mode: DiskFloorMode,
+  durationMs: number,
+  bytes: number = BLOCK_BYTES,
+): LatencySummary {
   const path = join(directory, `disk-floor-${mode}`)
   const file = openSync(path, 'w')
   const histogram = new LatencyHistogram()
   try {
     if (mode === 'preallocated') fillWithZeros(file)
     fsyncSync(file)
-    const block = Buffer.alloc(BLOCK_BYTES, 7)
+    const block = Buffer.alloc(bytes, 7)
     const endMs = performance.now() + durationMs
     let startedMs = performance.now()
-    for (let at = 0; startedMs < endMs && at + BLOCK_BYTES <= PREALLOCATED_BYTES; at += BLOCK_BYTES) {
-      writeSync(file, block, 0, BLOCK_BYTES, at)
+    for (let at = 0; startedMs < endMs && at + bytes <= PREALLOCATED_BYTES; at += bytes) {
+      writeSync(file, block, 0, bytes, at)
       fdatasyncSync(file)
       const doneMs = performance.now()
       histogram.record((doneMs - startedMs) * 1000)

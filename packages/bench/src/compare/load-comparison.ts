@@ -16,6 +16,8 @@ export interface LoadPair {
   readonly disk: Readonly<Record<DiskFloorMode, LatencySummary>> | null
   /** The latency of the disk alone, with one log per member. Measured only for single writes to ensembles. */
   readonly quorumDisk: LatencySummary | null
+  /** The latency of the disk for one batch with all writes in flight, of all members. Measured only for batched writes. */
+  readonly batchDisk?: LatencySummary
 }
 
 /** The duration of each load, and the number of rounds. */
@@ -107,7 +109,9 @@ async function comparePair(
   const quorumDisk = members === null ? null : await measureQuorumFloor(plan.directory, members, plan.durationS * 1000)
   if (quorumDisk !== null)
     plan.log(`  ${row.name.padEnd(28)} disk       p50 ${quorumDisk.p50.toFixed(0)} us  p99 ${quorumDisk.p99.toFixed(0)} us`)
+  const batchBytes = row.batchWrites * row.payloadBytes * (plan.ensembleSize ?? 1)
   return {
+    ...(batchBytes > 0 && { batchDisk: measureDiskFloor(plan.directory, 'preallocated', plan.durationS * 500, batchBytes) }),
     name: row.name,
     a: results.get(a) as LoadResult,
     b: results.get(b) as LoadResult,

@@ -28,6 +28,11 @@ export function machineFacts(directory: string): MachineFacts {
   }
 }
 
+/** The machine and the version of Node, for the top of a result page. */
+export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node }: MachineFacts): string {
+  return `Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
+}
+
 /** The name of the directory's file system: on tmpfs a sync costs nothing, and every set would be too fast. */
 export function fileSystemOf(directory: string): string {
   return mountedOver(realpathSync(directory), readFileSync('/proc/self/mounts', 'utf8'))

@@ -23,6 +23,8 @@ export interface LoadRow {
   readonly hasEcho: boolean
   /** The disk is measured alone, too, with one log for each member of the ensemble. */
   readonly hasQuorumFloor: boolean
+  /** The writes in flight, if the disk is measured with a batch of that many; otherwise 0. */
+  readonly batchWrites: number
   readonly goals: RowGoals
 }
 
@@ -50,21 +52,28 @@ function row(
     payloadBytes,
     hasEcho: goals.echoShare !== undefined || goals.floorRatio !== undefined,
     hasQuorumFloor: false,
+    batchWrites: 0,
     goals: { ...NO_GOALS, p99, ...goals },
   }
+}
+
+/** A row of sets whose throughput is also compared with an echo server's, and with the disk's when it syncs all of them at once. */
+function batchedSets(connections: number, window: number, throughput: number): LoadRow {
+  const sets = row(`set ${connections}x${window}`, 'set', { connections, window }, { throughput })
+  return { ...sets, hasEcho: true, batchWrites: connections * window }
 }
 
 /** The loads for ensembles. Their sessions use all servers. */
 export function ensembleRows(): LoadRow[] {
   const rows = [
-    row('set 64x32', 'set', { connections: 64, window: 32 }, { throughput: 3 }),
-    row('set 128x1', 'set', { connections: 128 }, { throughput: 2 }),
-    { ...row('set 1x1', 'set', { connections: 1 }, { throughput: 1.3 }), hasQuorumFloor: true },
+    batchedSets(64, 32, 3.5),
+    batchedSets(128, 1, 2.5),
+    { ...row('set 1x1', 'set', { connections: 1 }, { throughput: 1.3 }), hasEcho: true, hasQuorumFloor: true },
     row('create+delete 100 B 16x4', 'create-delete', { connections: 16, window: 4, payload: 100 }, { throughput: 2 }),
     row('multi of 10 100 B 16x4', 'multi --multi-size 10', { connections: 16, window: 4, payload: 100 }, { throughput: 2 }),
-    row('get 64x32', 'get', { connections: 64, window: 32 }, { throughput: 4 }),
+    { ...row('get 64x32', 'get', { connections: 64, window: 32 }, { throughput: 4 }), hasEcho: true },
     row('get 128x1', 'get', { connections: 128 }, { throughput: 2, echoShare: 0.85 }),
-    row('mix 90/10 64x16', 'mix --read-share 0.9', { connections: 64, window: 16 }, { throughput: 3 }),
+    { ...row('mix 90/10 64x16', 'mix --read-share 0.9', { connections: 64, window: 16 }, { throughput: 3 }), hasEcho: true },
     row('mix 70/30 64x16', 'mix --read-share 0.7', { connections: 64, window: 16 }, { throughput: 3 }),
     row('mix 50/50 64x16', 'mix --read-share 0.5', { connections: 64, window: 16 }, { throughput: 3 }),
   ]
@@ -84,10 +93,10 @@ export function loadRows(isQuick: boolean): LoadRow[] {
     row('get 100 B 64x16', 'get', { connections: 64, window: 16, payload: 100 }, { throughput: 4, echoShare: 0.45 }),
     row('exists 100 B 64x16', 'exists', { connections: 64, window: 16, payload: 100 }, { throughput: 4, echoShare: 0.45 }),
     row('set 1x1', 'set', { connections: 1 }, { throughput: 1.4, floorRatio: 1.3 }),
-    row('set 128x1', 'set', { connections: 128 }, { throughput: 1.5 }),
-    row('set 64x32', 'set', { connections: 64, window: 32 }, { throughput: 2.5 }),
+    batchedSets(128, 1, 2),
+    batchedSets(64, 32, 3.5),
     row('set 100 B 64x16', 'set', { connections: 64, window: 16, payload: 100 }, { throughput: 2.5 }),
-    row('mix 90/10 64x16', 'mix --read-share 0.9', { connections: 64, window: 16 }, { throughput: 3 }),
+    { ...row('mix 90/10 64x16', 'mix --read-share 0.9', { connections: 64, window: 16 }, { throughput: 3 }), hasEcho: true },
     row('mix 70/30 64x16', 'mix --read-share 0.7', { connections: 64, window: 16 }, { throughput: 3 }),
     row('mix 50/50 64x16', 'mix --read-share 0.5', { connections: 64, window: 16 }, { throughput: 3 }),
     row('create+delete 100 B 16x4', 'create-delete', { connections: 16, window: 4, payload: 100 }, { throughput: 2 }),

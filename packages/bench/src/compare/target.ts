@@ -1,5 +1,5 @@
-import { existsSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { existsSync, readdirSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UsageError } from '../command-line.ts'
 
@@ -16,20 +16,33 @@ const LAUNCHER = join(REPOSITORY, 'bin', 'zkServer.sh')
 const APACHE_JAR = '/usr/share/java/zookeeper.jar'
 const APACHE_MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
 
-/** Parses `ours`, `apache` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
+/** Parses `ours`, `apache`, `apache:DIRECTORY` or `cmd:PROGRAM ARGUMENTS {cfg}`. */
 export function parseTarget(text: string): Target {
   if (text === 'ours') return { name: 'tskeeper', command: [LAUNCHER, 'start-foreground', '{cfg}'] }
-  if (text === 'apache') {
-    return { name: 'Apache', command: ['java', '-Xms1g', '-Xmx1g', '-cp', APACHE_JAR, APACHE_MAIN, '{cfg}'] }
-  }
+  if (text === 'apache') return apache('Apache', APACHE_JAR)
+  if (text.startsWith('apache:')) return apacheRelease(resolve(text.slice('apache:'.length)))
   const words = text.startsWith('cmd:')
     ? text
         .slice(4)
         .split(' ')
         .filter((word) => word !== '')
     : []
-  if (words.length === 0) throw new UsageError(`target ${text}: ours, apache or cmd:COMMAND {cfg} is expected`)
+  if (words.length === 0) throw new UsageError(`target ${text}: ours, apache, apache:DIRECTORY or cmd:COMMAND {cfg} is expected`)
   return { name: words[0] as string, command: words.includes('{cfg}') ? words : [...words, '{cfg}'] }
+}
+
+function apache(name: string, classPath: string): Target {
+  return { name, command: ['java', '-Xms1g', '-Xmx1g', '-cp', classPath, APACHE_MAIN, '{cfg}'] }
+}
+
+/** The release whose jars are in `directory`. Its name in the tables includes the version. */
+function apacheRelease(directory: string): Target {
+  const files = existsSync(directory) ? readdirSync(directory) : []
+  const version = files.map((file) => /^zookeeper-(\d[\d.]*)\.jar$/.exec(file)?.[1]).find((found) => found !== undefined)
+  if (version === undefined) {
+    throw new UsageError(`target apache:${directory}: a directory with zookeeper-VERSION.jar and its dependencies is expected`)
+  }
+  return apache(`Apache ${version}`, join(directory, '*'))
 }
 
 /** Checks before the measurement that the target's files exist. */

@@ -1,4 +1,7 @@
-import { expect, test } from 'vitest'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
 import { UsageError } from '../../src/command-line.ts'
 import { COMPARE_USAGE, parseCompareOptions } from '../../src/compare/compare-options.ts'
 import { ensembleLifeRowNames } from '../../src/compare/ensemble-life.ts'
@@ -61,6 +64,18 @@ test('a target is a known server or a command with a placeholder for its configu
   expect(commandFor(parseTarget('apache'), '/d/zoo.cfg').args).toContain('-Xmx1g')
   expect(() => parseTarget('etcd')).toThrow(UsageError)
   expect(() => parseTarget('cmd:')).toThrow(UsageError)
+})
+
+test('a directory of jars is a target with the version of its server', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'jars-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'zookeeper-jute-3.9.0.jar'), '')
+  expect(() => parseTarget(`apache:${directory}`)).toThrow('a directory with zookeeper-VERSION.jar')
+  writeFileSync(join(directory, 'zookeeper-3.10.0.jar'), '')
+  expect(parseTarget(`apache:${directory}`)).toEqual({
+    name: 'Apache 3.10.0',
+    command: expect.arrayContaining([join(directory, '*')]),
+  })
 })
 
 test.each([true, false])('every row has a unique name and options that the generator accepts (quick: %s)', (isQuick) => {

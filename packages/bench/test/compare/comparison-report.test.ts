@@ -66,8 +66,8 @@ test('ratios are B over A within pairs, and the median is compared with the goal
     '175 [150..200]',
     '75.0 [50.0..100]',
     '2.50 [2.00..3.00]',
-    '>= 2.5',
-    'yes',
+    '>= 3.5',
+    'no',
     '0',
   ])
   expect(cells(text, 'set 64x32', 'Latency').slice(6)).toEqual(['0.50 [0.40..0.60]', '<= 0.5', 'yes'])
@@ -83,7 +83,15 @@ test('a row is compared with the echo server, and a saturated generator is marke
     quorumDisk: null,
   }
   const text = comparisonTables(comparison([pair]), ROWS)
-  expect(cells(text, 'get 64x32', 'Against')).toEqual(['get 64x32, op/s', '400 (g)', '1000 (g)', '0.40', '>= 0.45', 'no'])
+  expect(cells(text, 'get 64x32', 'Against')).toEqual(['get 64x32, op/s; echo', '400 (g)', '1000 (g)', '0.40', '>= 0.45', 'no'])
+})
+
+test('batched sets are compared with a disk that syncs all of them at once', () => {
+  const loads = { a: load(1, 1, 1), b: load(32000, 1, 1), echo: load(64000, 1, 1) }
+  const pair = { name: 'set 128x1', ...loads, disk: null, quorumDisk: null, batchDisk: latency(1000, 2000) }
+  const text = comparisonTables(comparison([pair]), ROWS)
+  expect(cells(text, 'set 128x1, op/s; echo', 'Against').slice(1, 4)).toEqual(['32000', '64000', '0.50'])
+  expect(cells(text, 'set 128x1, op/s; disk', 'Against').slice(1, 4)).toEqual(['32000', '128000', '0.25'])
 })
 
 test('the latency of a lone set is compared with an echo plus a disk sync', () => {
