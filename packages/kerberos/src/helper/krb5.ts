@@ -1,0 +1,138 @@
+// The functions of libkrb5 for which GSSAPI has no equivalent. The GSSAPI library links libkrb5, so its handle finds them.
+
+import type { KerberosDefaults, KeytabEntry } from '../calls.ts'
+import { inPool, type Library, type NativeFunction, type Out, type Pointer } from './library.ts'
+import { failureOf } from './remedies.ts'
+
+const KRB5_KT_END = -1765328202
+const KEYTAB_NAME_BYTES_MAX = 4096
+
+const PROTOTYPES = {
+  initContext: 'int32_t krb5_init_context(_Out_ void **context)',
+  freeContext: 'void krb5_free_context(void *context)',
+  errorMessage: 'void *krb5_get_error_message(void *context, int32_t code)',
+  freeErrorMessage: 'void krb5_free_error_message(void *context, void *message)',
+  defaultRealm: 'int32_t krb5_get_default_realm(void *context, _Out_ void **realm)',
+  freeDefaultRealm: 'void krb5_free_default_realm(void *context, void *realm)',
+  hostRealm: 'int32_t krb5_get_host_realm(void *context, const char *host, _Out_ void **realms)',
+  freeHostRealm: 'int32_t krb5_free_host_realm(void *context, void *realms)',
+  defaultKeytab: 'int32_t krb5_kt_default_name(void *context, _Out_ uint8_t *name, int size)',
+  resolveKeytab: 'int32_t krb5_kt_resolve(void *context, const char *name, _Out_ void **keytab)',
+  closeKeytab: 'int32_t krb5_kt_close(void *context, void *keytab)',
+  startEntries: 'int32_t krb5_kt_start_seq_get(void *context, void *keytab, _Out_ void **cursor)',
+  nextEntry: 'int32_t krb5_kt_next_entry(void *context, void *keytab, _Out_ krb5_keytab_entry *entry, _Inout_ void **cursor)',
+  endEntries: 'int32_t krb5_kt_end_seq_get(void *context, void *keytab, _Inout_ void **cursor)',
+  freeEntry: 'int32_t krb5_free_keytab_entry_contents(void *context, krb5_keytab_entry *entry)',
+  unparseName: 'int32_t krb5_unparse_name(void *context, void *principal, _Out_ void **name)',
+  freeName: 'void krb5_free_unparsed_name(void *context, void *name)',
+  resolveCache: 'int32_t krb5_cc_resolve(void *context, const char *name, _Out_ void **cache)',
+  destroyCache: 'int32_t krb5_cc_destroy(void *context, void *cache)',
+}
+
+interface NativeEntry {
+  principal: Pointer
+  vno: number
+  key: { enctype: number }
+}
+
+export class Krb5 {
+  private readonly library: Library
+  private readonly native: Record<keyof typeof PROTOTYPES, NativeFunction>
+
+  constructor(library: Library) {
+    this.library = library
+    library.struct('krb5_keyblock', { magic: 'int32_t', enctype: 'int32_t', length: 'unsigned int', contents: 'void *' })
+    library.struct('krb5_keytab_entry', {
+      magic: 'int32_t',
+      principal: 'void *',
+      timestamp: 'int32_t',
+      vno: 'unsigned int',
+      key: 'krb5_keyblock',
+    })
+    this.native = library.functions(PROTOTYPES)
+  }
+
+  defaults(): KerberosDefaults {
+    return this.withContext((context) => {
+      const found: Out<Pointer> = [null]
+      const realm = this.native.defaultRealm(context, found) === 0 ? this.library.text(found[0]) : null
+      this.native.freeDefaultRealm(context, found[0])
+      const name = Buffer.alloc(KEYTAB_NAME_BYTES_MAX)
+      this.check(context, 'find the default keytab', this.native.defaultKeytab(context, name, name.length))
+      return { realm, keytab: name.toString('utf8', 0, name.indexOf(0)) }
+    })
+  }
+
+  keytabEntries(name: string = this.defaults().keytab): KeytabEntry[] {
+    const { native } = this
+    const action = `read the keytab ${name}`
+    return this.withContext((context) => {
+      const keytab: Out<Pointer> = [null]
+      const cursor: Out<Pointer> = [null]
+      this.check(context, action, native.resolveKeytab(context, name, keytab))
+      try {
+        this.check(context, action, native.startEntries(context, keytab[0], cursor))
+        const entries: KeytabEntry[] = []
+        for (;;) {
+          const entry = {} as NativeEntry
+          const code = native.nextEntry(context, keytab[0], entry, cursor)
+          if (code === KRB5_KT_END) return entries
+          this.check(context, action, code)
+          const principal: Out<Pointer> = [null]
+          if (native.unparseName(context, entry.principal, principal) === 0)
+            entries.push({ principal: this.library.text(principal[0]), version: entry.vno, encryptionType: entry.key.enctype })
+          native.freeName(context, principal[0])
+          native.freeEntry(context, entry)
+        }
+      } finally {
+        if (cursor[0] !== null) native.endEntries(context, keytab[0], cursor)
+        native.closeKeytab(context, keytab[0])
+      }
+    })
+  }
+
+  /** The realm that `[domain_realm]` or DNS gives a host, or null. */
+  async realmOfHost(host: string): Promise<string | null> {
+    const context = this.newContext()
+    try {
+      const realms: Out<Pointer> = [null]
+      if ((await inPool(this.native.hostRealm, context, host, realms)) !== 0) return null
+      const first = this.library.read(realms[0], 'const char *') as string | null
+      this.native.freeHostRealm(context, realms[0])
+      return first === '' ? null : first
+    } finally {
+      this.native.freeContext(context)
+    }
+  }
+
+  destroyCache(name: string): void {
+    this.withContext((context) => {
+      const cache: Out<Pointer> = [null]
+      if (this.native.resolveCache(context, name, cache) === 0) this.native.destroyCache(context, cache[0])
+    })
+  }
+
+  /** A new context sees the current `krb5.conf`. */
+  private newContext(): Pointer {
+    const context: Out<Pointer> = [null]
+    this.check(null, `read ${process.env['KRB5_CONFIG'] ?? 'krb5.conf'}`, this.native.initContext(context))
+    return context[0]
+  }
+
+  private withContext<Result>(use: (context: Pointer) => Result): Result {
+    const context = this.newContext()
+    try {
+      return use(context)
+    } finally {
+      this.native.freeContext(context)
+    }
+  }
+
+  private check(context: Pointer, action: string, code: number): void {
+    if (code === 0) return
+    const message = this.native.errorMessage(context, code) as unknown as Pointer
+    const cause = this.library.text(message)
+    this.native.freeErrorMessage(context, message)
+    throw failureOf('acceptor', action, code, cause)
+  }
+}

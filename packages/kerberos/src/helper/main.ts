@@ -1,0 +1,47 @@
+// The entry point of the helper process. Calls that may contact the KDC run in its thread pool, and all others in its main thread.
+
+import type { Calls, Reply, Request } from '../calls.ts'
+import { KerberosError } from '../kerberos-error.ts'
+import { Gssapi } from './gssapi.ts'
+import { Krb5 } from './krb5.ts'
+import { loadLibrary } from './library.ts'
+import { Tickets } from './tickets.ts'
+
+let calls: Calls | null = null
+
+function openCalls(): Calls {
+  const library = loadLibrary()
+  const gssapi = new Gssapi(library)
+  const krb5 = new Krb5(library)
+  const tickets = new Tickets(gssapi, krb5)
+  return {
+    defaults: () => krb5.defaults(),
+    keytabEntries: (keytab) => krb5.keytabEntries(keytab),
+    accept: (key, token, offer) => gssapi.accept(key, token, offer),
+    initiate: (credentials, service) => tickets.initiate(credentials, service),
+    prepare: (credentials, service, isRejected) => tickets.prepare(credentials, service, isRejected),
+    wrap: (context, message) => gssapi.wrap(context, message),
+    unwrap: (context, token) => gssapi.unwrap(context, token),
+  }
+}
+
+async function answer({ id, name, parameters }: Request): Promise<Reply> {
+  try {
+    calls ??= openCalls()
+    return { id, failure: null, result: await Reflect.apply(calls[name], calls, parameters) }
+  } catch (error) {
+    if (error instanceof KerberosError) return { id, failure: error.message, isTemporary: error.isTemporary }
+    return { id, failure: String(error), isTemporary: false }
+  }
+}
+
+/** `process.exit` would wait for the threads that wait for the KDC. */
+function end(): void {
+  process.kill(process.pid, 'SIGKILL')
+}
+
+process.on('message', (request: Request) => void answer(request).then((reply) => process.send?.(reply)))
+process.on('disconnect', end)
+process.on('error', end)
+// A terminal or a service manager signals the whole process group. The parent decides when this process ends.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => {})
