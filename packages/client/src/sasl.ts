@@ -8,3 +8,33 @@ export interface SaslMechanism {
    */
   step(token: Uint8Array | null): Uint8Array | null
 }
+
+/**
+ * A SASL mechanism that waits for another service, such as `kerberos` of `@tskeeper/kerberos`. Several clients can share one.
+ *
+ * A failed login ends the client in the state `auth-failed`, with two exceptions: the error has the property `isTemporary: true`,
+ * or the client has logged in before. Then the client keeps its session and tries again.
+ */
+export interface AsyncSaslMechanism {
+  /** Creates the exchange for a new connection. */
+  begin(server: SaslServer): SaslExchange
+}
+
+/** The server of a SASL exchange. */
+export interface SaslServer {
+  /** The host as written in the connect string. */
+  readonly host: string
+  /** The address that the client is connected to. */
+  readonly address: string
+  readonly port: number
+}
+
+/** The login on one connection. The client waits for each token for at most a quarter of the session timeout. */
+export interface SaslExchange {
+  /** Resolves with the first token, or null if the server sends the first one. */
+  start(): Promise<Uint8Array | null>
+  /** Resolves with the response to a server's token, or null when the exchange is complete. */
+  step(token: Uint8Array | null): Promise<Uint8Array | null>
+  /** Called once, last. After `interrupted` (a lost connection, a timeout or `close`), `start` or `step` may still be running. */
+  end(outcome: 'accepted' | 'failed' | 'interrupted'): void
+}

@@ -1,11 +1,8 @@
 import { Op, Xid } from '@tskeeper/protocol'
 import { encodeText } from '../data.ts'
 import { ZooKeeperError } from '../errors.ts'
-import { sasl } from '../operations/session-operations.ts'
 import type { AuthCredentials } from '../options.ts'
-import type { SaslMechanism } from '../sasl.ts'
 import type { Connection } from './connection.ts'
-import { ownRequest } from './request.ts'
 
 /** A credential, and the calls that wait until a server has accepted it. */
 interface Entry {
@@ -80,34 +77,4 @@ export class AuthList {
 function entryOf({ scheme, auth }: AuthCredentials): Entry {
   // Copy the bytes, because the caller may reuse the array before the next connection.
   return { scheme, auth: typeof auth === 'string' ? encodeText(auth) : Uint8Array.from(auth), waiters: [] }
-}
-
-/**
- * Runs the SASL exchange on a new connection. Calls `failed` if either side rejects the other. If the connection is lost, neither
- * callback is called.
- */
-export function exchangeSasl(
-  connection: Connection,
-  mechanism: SaslMechanism,
-  done: () => void,
-  failed: (cause: Error) => void,
-): void {
-  const send = (token: Uint8Array | null): void => {
-    connection.send(ownRequest(sasl, token, answered, refused))
-  }
-  const answered = (reply: Uint8Array | null): void => {
-    let next: Uint8Array | null
-    try {
-      next = mechanism.step(reply)
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error)
-      return failed(new ZooKeeperError('AUTH_FAILED', `SASL: ${reason}`, { cause: error }))
-    }
-    if (next === null) done()
-    else send(next)
-  }
-  const refused = (error: ZooKeeperError): void => {
-    if (error.category !== 'connection') failed(error)
-  }
-  send(mechanism.start())
 }

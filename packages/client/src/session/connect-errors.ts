@@ -46,7 +46,7 @@ export class ConnectErrors {
     this.#errors = [...this.#errors.filter((known) => known.server !== name), { server: name, error }]
   }
 
-  /** Clears the errors and the timer. Called when a session is granted or the client ends. */
+  /** Clears the errors and the timer. Called when a connection is ready or the client ends. */
   end(): void {
     this.#errors = []
     this.#alarm?.cancel()

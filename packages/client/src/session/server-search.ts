@@ -88,10 +88,14 @@ export class ServerSearch {
   }
 
   /** Called when a server has granted a session. */
-  succeeded(sessionTimeoutMs: number): void {
-    this.#hosts.connected()
+  granted(sessionTimeoutMs: number): void {
     this.#deadlineMs = null
     this.#sessionTimeoutMs = sessionTimeoutMs
+  }
+
+  /** Resets the backoff. Called after the login, so that failing logins are retried with pauses. */
+  succeeded(): void {
+    this.#hosts.connected()
   }
 
   /** Called when an established connection is lost. */

@@ -22,7 +22,7 @@ import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
 import type { TransportTarget } from '../transport/transport.ts'
 import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
-import { AuthList, exchangeSasl } from './auth-list.ts'
+import { AuthList } from './auth-list.ts'
 import { ConnectErrors } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner } from './connection.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
@@ -30,6 +30,7 @@ import { LastZxid } from './last-zxid.ts'
 import { ReadFence } from './read-fence.ts'
 import { type AnyRequest, limitRequest, type Operation, ownRequest, Request, RequestStatus } from './request.ts'
 import { RollbackProbe } from './rollback-probe.ts'
+import { SaslLogin } from './sasl-login.ts'
 import { ServerSearch, type Servers, type ServerUser } from './server-search.ts'
 import { SessionLiveness } from './session-liveness.ts'
 import type { SessionSettings } from './session-settings.ts'
@@ -56,6 +57,7 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly #logger: Logger
   readonly #search: ServerSearch
   readonly #auth: AuthList
+  readonly #login: SaslLogin | null
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
   readonly #waiting: WaitingRequests
@@ -79,7 +81,7 @@ export class Session implements ConnectionOwner, ServerUser {
   #isReconnecting = false
   /** Whether a server has rejected a ZooKeeper 3.5 operation as unimplemented. */
   #hasOldServers = false
-  /** When the client began to look for a session. Queued requests wait for one session timeout from then. */
+  /** When the client began to look for a session, or lost its connection. Queued requests wait for one session timeout from then. */
   #startedMs = 0
   #closing: Promise<void> | null = null
   #resolveClosed: (() => void) | null = null
@@ -97,6 +99,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.watches = new WatchDispatcher(settings.logger, chroot, () => this.#state)
     this.#search = new ServerSearch(servers, this, settings)
     this.#auth = new AuthList(settings.auth)
+    this.#login = settings.sasl === null ? null : new SaslLogin(settings.sasl, settings, (cause) => this.#failAuth(cause))
     this.#waiting = new WaitingRequests(settings.maxPacketBytes)
     this.#connectErrors = new ConnectErrors(settings.logger, settings.runtime.timers)
     this.#sessionId = settings.session?.id ?? 0n
@@ -260,7 +263,11 @@ export class Session implements ConnectionOwner, ServerUser {
     const wasEstablished = this.#ready === connection
     this.#ready = null
     this.#fence = null
-    if (wasEstablished) this.#search.lost()
+    this.#login?.stop()
+    if (wasEstablished) {
+      this.#search.lost()
+      this.#startedMs = this.#runtime.clock.monotonicMs()
+    }
     this.#renewal?.stop()
     this.#renewal = null
     this.watches.hold(this.lastZxid)
@@ -315,8 +322,10 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   #hasWaitedTooLong(): boolean {
-    if (this.#negotiatedTimeoutMs > 0) return this.#liveness.isSuspect
-    return this.#runtime.clock.monotonicMs() - this.#startedMs >= this.settings.sessionTimeoutMs
+    const waitedMs = this.#runtime.clock.monotonicMs() - this.#startedMs
+    if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
+    // While logins fail, each handshake keeps the session alive, so it never becomes suspect.
+    return this.#liveness.isSuspect || waitedMs >= this.#negotiatedTimeoutMs
   }
 
   // ---- handshake and authentication
@@ -327,13 +336,11 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#password = grant.password
     this.#negotiatedTimeoutMs = grant.timeoutMs
     if (!grant.isReadOnly) this.#isGlobal = true
-    this.#search.succeeded(grant.timeoutMs)
-    this.#connectErrors.end()
+    this.#search.granted(grant.timeoutMs)
     this.#liveness.begin(grant.timeoutMs)
-    const { sasl } = this.settings
     const proceed = (): void => this.#becomeReady(connection, grant)
-    if (sasl === null) proceed()
-    else exchangeSasl(connection, sasl, proceed, (cause) => this.#failAuth(cause))
+    if (this.#login === null) proceed()
+    else if (connection.isOpen) this.#login.start(connection, grant.timeoutMs, proceed)
   }
 
   /**
@@ -354,6 +361,8 @@ export class Session implements ConnectionOwner, ServerUser {
    */
   #becomeReady(connection: Connection, grant: SessionGrant): void {
     if (this.#connection !== connection) return
+    this.#search.succeeded()
+    this.#connectErrors.end()
     this.#ready = connection
     this.#fence = new ReadFence(connection, () => this.#sendWaiting())
     let isQueueSent = false
