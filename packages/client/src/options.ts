@@ -2,7 +2,7 @@ import type { Acl } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { RetryPolicy } from './retry.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
-import type { AsyncSaslMechanism, SaslMechanism } from './sasl.ts'
+import type { SaslMechanism } from './sasl.ts'
 import type { TlsOptions } from './transport/tls-options.ts'
 import type { WatchFn } from './watch/watch-event.ts'
 
@@ -26,7 +26,7 @@ export interface ClientOptions {
   /** Credentials to send on each new connection. */
   readonly auth?: readonly AuthCredentials[]
   /** The SASL mechanism that authenticates each new connection, such as `digestMd5('bob', 'secret')` or `kerberos()`. */
-  readonly sasl?: SaslMechanism | AsyncSaslMechanism
+  readonly sasl?: SaslMechanism
   /** Retry policy of operations that do not set their own. `retries.none` by default. */
   readonly retry?: RetryPolicy
   /** Maximum request size in bytes. Set it to the servers' `jute.maxbuffer`. 1,048,575 by default. */

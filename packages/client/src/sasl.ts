@@ -7,17 +7,14 @@ export interface SaslMechanism {
    * Throws if the server's token is invalid or the server ends the exchange too soon.
    */
   step(token: Uint8Array | null): Uint8Array | null
-}
-
-/**
- * A SASL mechanism that waits for another service, such as `kerberos` of `@tskeeper/kerberos`. Several clients can share one.
- *
- * A failed login ends the client in the state `auth-failed`, with two exceptions: the error has the property `isTemporary: true`,
- * or the client has logged in before. Then the client keeps its session and tries again.
- */
-export interface AsyncSaslMechanism {
-  /** Creates the exchange for a new connection. */
-  begin(server: SaslServer): SaslExchange
+  /**
+   * For a mechanism that waits for another service, such as `kerberos()`. If it exists, the client calls it for each connection,
+   * instead of `start` and `step`.
+   *
+   * If such a login fails, the client ends in the state `auth-failed`, with two exceptions: the error has the property
+   * `isTemporary: true`, or the client has logged in before. Then the client keeps its session and tries again.
+   */
+  createAsyncExchange?(server: SaslServer): SaslExchange
 }
 
 /** The server of a SASL exchange. */
@@ -29,7 +26,7 @@ export interface SaslServer {
   readonly port: number
 }
 
-/** The login on one connection. The client waits for each token for at most a quarter of the session timeout. */
+/** An asynchronous login on one connection. The client waits for each token for at most a quarter of the session timeout. */
 export interface SaslExchange {
   /** Resolves with the first token, or null if the server sends the first one. */
   start(): Promise<Uint8Array | null>

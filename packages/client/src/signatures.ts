@@ -57,14 +57,6 @@ const tlsOptions = options<TlsOptions>(
   },
 )
 
-const syncMechanism = rules.implementing("a mechanism such as digestMd5('user', 'password')", 'start', 'step')
-const mechanism: rules.Rule = {
-  check: (value, warn) =>
-    typeof Reflect.get(Object(value), 'begin') === 'function' && !('start' in Object(value))
-      ? value
-      : syncMechanism.check(value, warn),
-}
-
 /** `tls: true` means TLS with the platform's certificate authorities. */
 const tls: rules.Rule = {
   usual: false,
@@ -120,7 +112,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
       { example: '{ id: zk.sessionId, password: zk.password }' },
     ),
   ),
-  sasl: secret(orOff(mechanism)),
+  sasl: secret(orOff(rules.implementing("a mechanism such as digestMd5('user', 'password')", 'start', 'step'))),
   maxPacketBytes: positive,
   maxReplyBytes: positive,
   requestTimeoutMs: positive,

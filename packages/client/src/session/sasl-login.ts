@@ -5,7 +5,7 @@ import { ZooKeeperError } from '../errors.ts'
 import { sasl } from '../operations/session-operations.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import type { AsyncSaslMechanism, SaslExchange, SaslMechanism } from '../sasl.ts'
+import type { SaslExchange, SaslMechanism } from '../sasl.ts'
 import type { Connection } from './connection.ts'
 import { ownRequest } from './request.ts'
 import type { SessionSettings } from './session-settings.ts'
@@ -29,7 +29,7 @@ interface Attempt {
 }
 
 export class SaslLogin {
-  readonly #mechanism: SaslMechanism | AsyncSaslMechanism
+  readonly #mechanism: SaslMechanism
   readonly #settings: SessionSettings
   readonly #giveUp: (cause: Error) => void
   #attempt: Attempt | null = null
@@ -38,7 +38,7 @@ export class SaslLogin {
   #isFailureLogged = false
 
   /** Calls `giveUp` if a failure is final. After any other failure it closes the connection, so that the session tries again. */
-  constructor(mechanism: SaslMechanism | AsyncSaslMechanism, settings: SessionSettings, giveUp: (cause: Error) => void) {
+  constructor(mechanism: SaslMechanism, settings: SessionSettings, giveUp: (cause: Error) => void) {
     this.#mechanism = mechanism
     this.#settings = settings
     this.#giveUp = giveUp
@@ -50,25 +50,19 @@ export class SaslLogin {
     this.#attempt = attempt
     const mechanism = this.#mechanism
     const { host, port } = connection.server
-    const begin = (): SaslExchange | SaslMechanism => {
-      if ('start' in mechanism) return mechanism
-      attempt.exchange = mechanism.begin({ host, port, address: connection.target?.address ?? host })
-      return attempt.exchange
-    }
-    let steps: SaslExchange | SaslMechanism
     const send = (token: Token): void => connection.send(ownRequest(sasl, token, answered, refused))
     const answered = (reply: Token): void =>
       this.#takeToken(
         attempt,
-        () => steps.step(reply),
+        () => (attempt.exchange ?? mechanism).step(reply),
         (token) => (token === null ? this.#succeed(attempt) : send(token)),
       )
     const refused = (error: ZooKeeperError): void => {
       if (this.#attempt === attempt && error.category !== 'connection') this.#fail(attempt, error, false)
     }
     const first = (): Token | Promise<Token> => {
-      steps = begin()
-      return steps.start()
+      attempt.exchange = mechanism.createAsyncExchange?.({ host, port, address: connection.target?.address ?? host }) ?? null
+      return (attempt.exchange ?? mechanism).start()
     }
     this.#takeToken(attempt, first, send)
   }

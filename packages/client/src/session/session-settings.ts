@@ -3,7 +3,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { AuthCredentials, ClientOptions, SessionCredentials } from '../options.ts'
 import { type RetryPolicy, retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
-import type { AsyncSaslMechanism, SaslMechanism } from '../sasl.ts'
+import type { SaslMechanism } from '../sasl.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
 import { warningLogger } from '../warning-logger.ts'
 
@@ -24,7 +24,7 @@ export interface SessionSettings {
   readonly readOnly: boolean
   readonly session: SessionCredentials | null
   readonly auth: readonly AuthCredentials[]
-  readonly sasl: SaslMechanism | AsyncSaslMechanism | null
+  readonly sasl: SaslMechanism | null
   readonly retry: RetryPolicy
   readonly maxPacketBytes: number
   readonly maxReplyBytes: number

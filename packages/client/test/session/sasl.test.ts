@@ -1,6 +1,6 @@
 import { Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { type AsyncSaslMechanism, decodeText, encodeText, type SaslMechanism } from '../../src/portable.ts'
+import { decodeText, encodeText, type SaslMechanism } from '../../src/portable.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 /** A mechanism that sends a token, expects one back, and sends another. */
@@ -59,8 +59,10 @@ function tickets() {
     hosts: [] as string[],
     outcomes: [] as string[],
   }
-  const sasl: AsyncSaslMechanism = {
-    begin: ({ host }) => {
+  const sasl: SaslMechanism = {
+    start: fail,
+    step: fail,
+    createAsyncExchange: ({ host }) => {
       state.hosts.push(host)
       return { start: () => state.next(), step: async () => null, end: (outcome) => state.outcomes.push(outcome) }
     },
