@@ -79,7 +79,9 @@ export const bitnamiStyle: ImageStyle = {
     addQuorumLogins(variables, setup)
     if (setup.logins.length > 0 && variables.isYes('ZOO_FIPS_MODE'))
       throw new CommandError('ZOO_FIPS_MODE=yes forbids the logins of ZOO_ENABLE_AUTH and ZOO_ENABLE_QUORUM_AUTH, which use MD5.')
-    const keyOf = (name: string): string => name.slice('ZOO_CFG_'.length).replaceAll('_', '.')
+    // `security.auth_to_local` has underscores of its own.
+    const keyOf = (name: string): string =>
+      name.slice('ZOO_CFG_'.length).replaceAll('_', '.').replace('auth.to.local', 'auth_to_local')
     variables.apply(
       variables.names(/^ZOO_CFG_(?!EXTRA$)\w+$/).map((name) => [name, keyOf(name)]),
       settings,
@@ -93,9 +95,10 @@ export const bitnamiStyle: ImageStyle = {
  * neither Bitnami's volume nor logins is exempt: it may be configured for an earlier version of our image, whose probes need the
  * admin server. The defaults go into `lines`, not `settings`, so that a user's own zoo.cfg is not required to have them.
  */
-function closeAdminServer(variables: Variables, { settings, lines, logins, notes }: Setup): void {
+function closeAdminServer(variables: Variables, { settings, lines, notes }: Setup): void {
+  const hasLogins = ['ZOO_ENABLE_AUTH', 'ZOO_ENABLE_QUORUM_AUTH'].some((name) => variables.isYes(name))
   const hasVolume = settings.get('dataDir') === DATA_DIR && variables.peek('ZOO_DATA_DIR') !== DATA_DIR
-  if ((!hasVolume && logins.length === 0) || variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
+  if ((!hasVolume && !hasLogins) || variables.peek('ZOO_ADMINSERVER_ENABLED') !== null) return
   if (!settings.has('admin.enableServer')) lines.push('admin.enableServer=false')
   else if (settings.get('admin.enableServer') === 'true' && !settings.has('admin.serverAddress')) {
     lines.push('admin.serverAddress=127.0.0.1')
@@ -153,8 +156,10 @@ function addClientLogins(variables: Variables, { settings, logins, notes }: Setu
     if (refusing.length === 0) return
     throw new CommandError(`${refusing[0]}=no needs ZOO_ENABLE_AUTH=yes, with ZOO_SERVER_USERS and ZOO_SERVER_PASSWORDS.`)
   }
-  logins.push(usersSection('Server', 'ZOO_SERVER', variables))
-  if (variables.peek('ZOO_CLIENT_USER') !== null) logins.push(loginSection('Client', 'ZOO_CLIENT', variables))
+  if (!hasOwnLoginFile(variables)) {
+    logins.push(usersSection('Server', 'ZOO_SERVER', variables))
+    if (variables.peek('ZOO_CLIENT_USER') !== null) logins.push(loginSection('Client', 'ZOO_CLIENT', variables))
+  }
   settings.set('authProvider.1', 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider')
   if (variables.peek('ZOO_CFG_sessionRequireClientSASLAuth') !== null) return
   settings.set('sessionRequireClientSASLAuth', 'true')
@@ -165,9 +170,20 @@ function addClientLogins(variables: Variables, { settings, logins, notes }: Setu
 
 function addQuorumLogins(variables: Variables, { settings, logins }: Setup): void {
   if (!variables.isYes('ZOO_ENABLE_QUORUM_AUTH')) return
-  logins.push(usersSection('QuorumServer', 'ZOO_QUORUM_SERVER', variables))
-  logins.push(loginSection('QuorumLearner', 'ZOO_QUORUM_LEARNER', variables))
+  if (!hasOwnLoginFile(variables)) {
+    logins.push(usersSection('QuorumServer', 'ZOO_QUORUM_SERVER', variables))
+    logins.push(loginSection('QuorumLearner', 'ZOO_QUORUM_LEARNER', variables))
+  }
   for (const key of ['enableSasl', 'learnerRequireSasl', 'serverRequireSasl']) settings.set(`quorum.auth.${key}`, 'true')
+}
+
+/** Whether the variables name a login file, for example for Kerberos, and no users for a generated one. */
+function hasOwnLoginFile(variables: Variables): boolean {
+  if (['ZOO_SERVER_USERS', 'ZOO_QUORUM_SERVER_USERS'].some((name) => variables.peek(name) !== null)) return false
+  const flags = ['JVMFLAGS', 'SERVER_JVMFLAGS'].map((name) => variables.peek(name) ?? '').join(' ')
+  return (
+    flags.includes('-Djava.security.auth.login.config=') || variables.peek('ZOO_CFG_java_security_auth_login_config') !== null
+  )
 }
 
 function usersSection(section: string, prefix: string, variables: Variables): string {

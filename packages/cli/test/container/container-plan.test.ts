@@ -169,6 +169,22 @@ describe("Bitnami's variables", () => {
     expect(plan(given, machine).lines).toEqual(lines)
   })
 
+  test('keep a login file and name rules for Kerberos', () => {
+    const { settings, logins, lines } = plan({
+      ZOO_ENABLE_AUTH: 'yes',
+      ZOO_ENABLE_QUORUM_AUTH: 'yes',
+      JVMFLAGS: '-Djava.security.auth.login.config=/kerberos/jaas.conf',
+      ZOO_CFG_security_auth_to_local: 'RULE:[2:$1] DEFAULT',
+    })
+    expect(logins).toEqual([])
+    expect(lines).toEqual(['admin.enableServer=false'])
+    expect(settings).toMatchObject({
+      sessionRequireClientSASLAuth: 'true',
+      'quorum.auth.serverRequireSasl': 'true',
+      'security.auth_to_local': 'RULE:[2:$1] DEFAULT',
+    })
+  })
+
   test('configure TLS, quorum authentication and arbitrary keys, also from files', () => {
     const { settings, logins, log } = plan(
       {
