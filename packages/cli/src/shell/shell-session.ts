@@ -83,6 +83,8 @@ export class ShellSession {
   private failedAttempts = 0
   /** The server and the error of the last failed attempt. */
   private lastFailure: string | null = null
+  /** The error that came with the last change of state. */
+  private stateCause: Error | null = null
   /** Callbacks of pending waits for a connection. They run after each state change and failed attempt. */
   private readonly waiters = new Set<() => void>()
 
@@ -135,7 +137,7 @@ export class ShellSession {
     this.added = []
     this.failedAttempts = 0
     this.lastFailure = null
-    this.stopListening = client.on('state', ({ state }) => this.stateChanged(client, state))
+    this.stopListening = client.on('state', ({ state, cause }) => this.stateChanged(client, state, cause))
     // A failure is reported through the state events.
     client.connect().catch(() => undefined)
     this.options.onChange()
@@ -182,7 +184,7 @@ export class ShellSession {
       return await client.connect({ signal: AbortSignal.any([signal, refused.signal]), deadlineMs: this.options.patienceMs })
     } catch (error) {
       await client.close()
-      if (isZooKeeperError(error, 'AUTH_FAILED')) reason = 'it refuses the login'
+      if (isZooKeeperError(error, 'AUTH_FAILED')) reason = this.kerberosFailure(error) ?? 'it refuses the login'
       throw new ShellError(`${servers} cannot be reached: ${reason}`, { code: 'CONNECTION_LOSS', cause: error })
     }
   }
@@ -196,8 +198,9 @@ export class ShellSession {
     }
   }
 
-  private stateChanged(client: ZooKeeper, state: ClientState): void {
+  private stateChanged(client: ZooKeeper, state: ClientState, cause: Error | null): void {
     if (client !== this.openClient) return
+    this.stateCause = cause
     const name = eventStates[state]
     if (name !== null) this.options.onEvent({ state: name, type: 'None', path: null, zxid: -1n })
     this.options.onChange()
@@ -210,6 +213,7 @@ export class ShellSession {
         ? loginRefused(
             path,
             (this.options.client.auth ?? []).map(({ scheme }) => scheme),
+            this.kerberosFailure(this.stateCause),
           )
         : connectionLoss(path, this.lastFailure)
     const isConnected = (): boolean => this.promptState === 'CONNECTED' || this.promptState === 'CONNECTEDREADONLY'
@@ -231,6 +235,12 @@ export class ShellSession {
       signal.addEventListener('abort', check)
       this.waiters.add(check)
     })
+  }
+
+  /** A Kerberos login can fail on this machine or at the KDC, so the server is not always the cause. */
+  private kerberosFailure(error: Error | null): string | null {
+    const isKerberos = this.options.client.sasl?.createAsyncExchange !== undefined
+    return isKerberos ? (/SASL: (.*)/s.exec(error?.message ?? '')?.[1] ?? null) : null
   }
 
   private wake(): void {
@@ -255,10 +265,11 @@ function connectionLoss(path: string | null, hint: string | null): ShellError {
   return new ShellError(`KeeperErrorCode = ConnectionLoss${subject}`, { code: 'CONNECTION_LOSS', path, hint })
 }
 
-function loginRefused(path: string | null, schemes: readonly string[]): ShellError {
+function loginRefused(path: string | null, schemes: readonly string[], kerberosFailure: string | null): ShellError {
   const code = 'AUTH_FAILED'
   const login = schemes.length === 0 ? 'the login' : `a login, or does not know its scheme: ${schemes.join(', ')}`
-  return new ShellError(`${keeperErrorText(code, path)}\nThe server refuses ${login}`, { code, path })
+  const reason = kerberosFailure === null ? `The server refuses ${login}` : `The Kerberos login failed: ${kerberosFailure}`
+  return new ShellError(`${keeperErrorText(code, path)}\n${reason}`, { code, path })
 }
 
 /** Formats an event as Apache's shell does: `WATCHER::` and the event, each after an empty line. */
