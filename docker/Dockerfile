@@ -4,7 +4,7 @@
 #
 # docs/operating/containers.md says how to run it.
 
-# The program is JavaScript alone, so one native build serves all platforms.
+# One native build serves all platforms: the program is JavaScript, and the binding for Kerberos comes prebuilt for each.
 FROM --platform=$BUILDPLATFORM node:24-slim AS build
 WORKDIR /source
 COPY . .
@@ -12,12 +12,13 @@ COPY . .
 ARG TSKEEPER_COMMIT
 RUN npm ci && npm run release:pack \
   && mkdir /tskeeper && tar -xzf release/tskeeper-*.tar.gz -C /tskeeper --strip-components=1 \
+  && npx tsx scripts/release/add-kerberos.ts /tskeeper \
   # The entry point generates zoo.cfg from the environment.
   && rm /tskeeper/conf/zoo.cfg
 
 FROM node:24-slim
-# The health checks of charts and compose files call these.
-RUN apt-get update && apt-get install --yes --no-install-recommends curl netcat-openbsd openssl procps wget \
+# The library is for Kerberos. The health checks of charts and compose files call the programs.
+RUN apt-get update && apt-get install --yes --no-install-recommends curl libgssapi-krb5-2 netcat-openbsd openssl procps wget \
   && rm -rf /var/lib/apt/lists/*
 COPY --from=build /tskeeper /opt/tskeeper
 COPY docker/entrypoint.sh /usr/local/bin/entrypoint.sh

@@ -21,6 +21,7 @@ try {
   const archive = join(ROOT, 'release', `tskeeper-${SERVER_VERSION}.tar.gz`)
   mkdirSync(program)
   execFileSync('tar', ['-xzf', archive, '-C', program, '--strip-components=1', '--no-same-owner'])
+  execFileSync('npx', ['tsx', 'scripts/release/add-kerberos.ts', program], { cwd: ROOT, stdio: 'inherit' })
   // The configuration is in /etc.
   renameSync(join(program, 'conf'), samples)
   rmSync(join(samples, 'zoo.cfg'))

@@ -73,6 +73,7 @@ export class Engine implements AsyncDisposable {
       cp "${process.execPath}" usr/local/bin/node
       mkdir -p opt/tskeeper/docker
       tar -xzf "$1" -C opt/tskeeper --strip-components=1 --no-same-owner
+      (cd "$2" && npx tsx scripts/release/add-kerberos.ts "$0/opt/tskeeper")
       ${instruction('COPY')
         .flatMap((text) => (text.startsWith('docker/') ? `(cd "$2" && cp ${text.replace(' /', ' "$0"/')})` : []))
         .join('\n')}

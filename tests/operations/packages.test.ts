@@ -37,6 +37,27 @@ test('the program and its configuration are installed at the expected paths', ()
   }
 })
 
+test('the packages include the binding for Kerberos, and recommend its library', () => {
+  const folder = mkdtempSync(join(tmpdir(), 'tskeeper-deb-'))
+  try {
+    run('dpkg-deb', '--extract', packageOf('.deb'), folder)
+    const bundle = join(folder, 'opt/tskeeper/bundle')
+    expect(readdirSync(join(bundle, 'node_modules/@koromix'))).toEqual(['koffi-linux-arm64', 'koffi-linux-x64'])
+    const program = `import { Kerberos } from '@tskeeper/kerberos'; console.log((await new Kerberos().defaults()).keytab)`
+    const env = { ...process.env, KRB5_KTNAME: 'FILE:/chosen.keytab' }
+    const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
+      cwd: bundle,
+      env,
+      encoding: 'utf8',
+    })
+    expect(output).toBe('FILE:/chosen.keytab\n')
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+  expect(run('dpkg-deb', '--field', packageOf('.deb'), 'Recommends')).toBe('libgssapi-krb5-2\n')
+  expect(run('rpm', '-qp', '--recommends', packageOf('.rpm'))).toBe('krb5-libs\n')
+})
+
 test('other users cannot read the files that may contain passwords', () => {
   const [deb, rpm] = [packageOf('.deb'), packageOf('.rpm')]
   expect(run('dpkg-deb', '--contents', deb)).toMatch(/^-rw-r----- .* \.\/etc\/tskeeper\/zoo\.cfg$/m)
