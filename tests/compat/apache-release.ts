@@ -9,7 +9,7 @@ const REPOSITORY = join(FOLDER, '..', '..')
 const FETCH_TIMEOUT_MS = 300_000
 
 /** The supported release lines. Each has a folder here whose pom.xml names its newest release. */
-export const APACHE_LINES = ['3.9'] as const
+export const APACHE_LINES = ['3.9', '3.10'] as const
 
 export type ApacheRelease = { readonly version: string; readonly classPath: string } | { readonly problem: string }
 
