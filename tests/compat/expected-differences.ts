@@ -37,6 +37,7 @@ export const expectedDifferences: readonly ExpectedDifference[] = [
     reason: 'the whole multi is refused since 3.9.0',
   },
   { suite: 'protocol', caseName: 'create2 inside a multi', reason: 'answered with a Stat since 3.9' },
+  { suite: 'protocol', caseName: 'malformed quota limits', reason: 'refused since 3.10.0' },
   // Our server is stricter, more tolerant or more exact.
   {
     suite: 'protocol',

@@ -54,6 +54,26 @@ test('members elect, follow and observe over TLS, and an untrusted member is ref
   expect(await ensemble.mode(1)).toBeNull()
 })
 
+test('members connect with ssl.quorum.client.keyStore, which ssl.quorum.server.trustStore must accept', async () => {
+  // Each trust store accepts only the certificate of its own direction.
+  const properties = {
+    ...SECURE,
+    'ssl.quorum.client.keyStore.location': file('unknown.pem'),
+    'ssl.quorum.server.trustStore.location': file('stranger.pem'),
+  }
+  await using ensemble = await EnsembleFixture.start(2, { properties })
+  const leader = await ensemble.whenServing()
+  expect(await (await ensemble.connect(leader)).create('/split')).toBe('/split')
+
+  await ensemble.stopServer(2)
+  await ensemble.startServer(2, { 'ssl.quorum.client.keyStore.location': '' })
+  await ensemble.eventually('the certificate of ssl.quorum.keyStore is refused', async () => {
+    const lines = ensemble.logger(1).linesWith('the certificate of the client is refused')
+    return lines.length > 0 ? lines : null
+  })
+  expect(await ensemble.mode(2)).toBeNull()
+})
+
 test('members can authenticate with a password as well, inside of TLS', async () => {
   const module = 'org.apache.zookeeper.server.auth.DigestLoginModule required'
   await using ensemble = await EnsembleFixture.prepare(3, {

@@ -51,6 +51,19 @@ test("status connects to a TLS-only server with the server's own certificate", {
   expect(await stage.untilStatus(/Mode: standalone\n$/)).toMatchObject({ exitCode: 0 })
 })
 
+test('status uses the certificate of ssl.client.keyStore', { timeout: PATIENCE_MS }, async () => {
+  await using stage = await LauncherStage.open(INSTALLATION)
+  stage.writeConfig({
+    secureClientPort: stage.port,
+    secureClientPortAddress: '127.0.0.1',
+    'ssl.keyStore.location': tlsFile('unknown.pem'),
+    'ssl.client.keyStore.location': tlsFile('client.pem'),
+    'ssl.server.trustStore.location': tlsFile('authority.pem'),
+  })
+  stage.launch('zkServer.sh', ['start-foreground', stage.config])
+  expect(await stage.untilStatus(/Mode: standalone\n$/)).toMatchObject({ exitCode: 0 })
+})
+
 test('status uses the certificate in CLIENT_JVMFLAGS if the server does not trust its own', {
   timeout: PATIENCE_MS,
 }, async () => {

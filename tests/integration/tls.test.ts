@@ -91,6 +91,14 @@ test('clients with certificates and plain ones share a server, and an ACL can te
   expect(await askAdmin(server, 'monitor')).toMatchObject({ non_mtls_local_conn_count: 1, num_alive_connections: 2 })
 })
 
+test('ssl.server.trustStore decides which clients may connect, instead of ssl.trustStore', async () => {
+  await using server = await ServerFixture.start({ ...SECURE, 'ssl.server.trustStore.location': file('stranger.pem') })
+  const pem = readFileSync(file('unknown.pem'))
+  await using zk = await connect(`${HOST}:${server.securePort}`, over({ ...anonymous, certificate: pem, key: pem }))
+  expect(await zk.whoAmI()).toContainEqual({ scheme: 'x509', id: 'CN=unknown' })
+  await expectRefusal(server, alice, 'the certificate of the client is refused')
+})
+
 test('verifyCertificate can accept an untrusted certificate, but not one for the wrong name', async () => {
   await using server = await ServerFixture.start(SECURE)
   const seen: string[] = []

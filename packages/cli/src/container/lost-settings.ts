@@ -13,7 +13,7 @@ const EXACT = new RegExp(
   'i',
 )
 /** Security settings that must be present, with any value. */
-const PRESENT = /^(secureClientPort|java\.security\.auth\.login\.config|ssl\.(quorum\.)?trustStore\.location)$/
+const PRESENT = /^(secureClientPort|java\.security\.auth\.login\.config|ssl\.(quorum\.)?(server\.)?trustStore\.location)$/
 
 /** Returns the settings in `asked` that would not take effect with this file and these `-D` flags. */
 export function lostSettings(asked: ReadonlyMap<string, string>, file: ReadonlyMap<string, string>, flags: string): string[] {

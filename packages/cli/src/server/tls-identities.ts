@@ -6,7 +6,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../environment.ts'
 import type { LaunchSettings } from './launch-settings.ts'
 
-/** Yields the client's credentials first, then the server's. Credentials that fail to load are ignored. */
+/** Yields the client's credentials first, then those of `ssl.client.keyStore` and `ssl.keyStore`. Credentials that fail to load are ignored. */
 export async function* tlsIdentities(settings: LaunchSettings, environment: Environment): AsyncGenerator<ConnectionOptions> {
   const { readClientConfiguration } = await import('../shell/client-configuration.ts')
   const client = await orNull(async () => (await readClientConfiguration(null, environment)).tls ?? null)
@@ -17,7 +17,10 @@ export async function* tlsIdentities(settings: LaunchSettings, environment: Envi
   }
   const { variables, workingDirectory } = environment
   const own = { configPath: settings.configPath, environment: variables, workingDirectory, disk: new NodeDisk() }
-  yield { ...(await orNull(() => loadOwnPortOptions(own))), rejectUnauthorized: false }
+  const asClient = await orNull(() => loadOwnPortOptions({ ...own, isClientKeyPreferred: true }))
+  yield { ...asClient, rejectUnauthorized: false }
+  const asServer = await orNull(() => loadOwnPortOptions(own))
+  if (asServer?.cert !== asClient?.cert) yield { ...asServer, rejectUnauthorized: false }
 }
 
 type Pem = string | Uint8Array

@@ -109,9 +109,13 @@ function isSecure(properties: Properties, unclear: string | null, environment: E
 }
 
 async function readTls(properties: Properties, environment: Environment): Promise<TlsOptions> {
-  const keyStore = readPem(properties, 'zookeeper.ssl.keyStore.location', environment)
+  // As in Apache's 3.10, the store for outgoing connections wins. The other one may hold a certificate that only a server can use.
+  const keys = properties.get('zookeeper.ssl.client.keyStore.location')
+    ? 'zookeeper.ssl.client.keyStore'
+    : 'zookeeper.ssl.keyStore'
+  const keyStore = readPem(properties, `${keys}.location`, environment)
   const trustStore = readPem(properties, 'zookeeper.ssl.trustStore.location', environment)
-  const passphrase = readPassword(properties, 'zookeeper.ssl.keyStore.password', environment)
+  const passphrase = readPassword(properties, `${keys}.password`, environment)
   return {
     ...(trustStore === null ? {} : { ca: trustStore, verifyCertificate: await trustOf(trustStore) }),
     ...(keyStore === null ? {} : { certificate: keyStore, key: keyStore }),

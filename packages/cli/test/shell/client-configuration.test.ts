@@ -85,6 +85,17 @@ test('a password can be read from a separate file', async () => {
   expect(await read(file)).toEqual({ tls: { passphrase: 'from a file', verifyHostName: true } })
 })
 
+test('ssl.client.keyStore replaces ssl.keyStore, with its own password', async () => {
+  const file = write(
+    'zookeeper.client.secure=true',
+    'zookeeper.ssl.keyStore.location=store.jks',
+    'zookeeper.ssl.keyStore.password=of the server',
+    'zookeeper.ssl.client.keyStore.location=own.pem',
+    'zookeeper.ssl.client.keyStore.password=of the client',
+  )
+  expect(await read(file)).toEqual({ tls: { certificate: PEM, key: PEM, passphrase: 'of the client', verifyHostName: true } })
+})
+
 test('an invalid number is refused with the name of its property', async () => {
   await expect(read(write('jute.maxbuffer=big'))).rejects.toThrow('jute.maxbuffer must be a whole number, not big')
 })

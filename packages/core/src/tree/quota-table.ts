@@ -74,7 +74,6 @@ export class QuotaTable {
     return this.prefixes.size === 0
   }
 
-  /** All quotas whose limits can be parsed. */
   *all(): Generator<Quota> {
     for (const path of this.prefixes) {
       const quota = this.read(path)
@@ -82,7 +81,7 @@ export class QuotaTable {
     }
   }
 
-  /** The quota of this path or of its nearest ancestor with one. Null if there is none, or if its limits cannot be parsed. */
+  /** The quota of this path or of its nearest ancestor with one. Null if there is none. */
   nearest(path: string): Quota | null {
     const prefix = this.deepestPrefix(path)
     return prefix === null ? null : this.read(prefix)
@@ -91,8 +90,8 @@ export class QuotaTable {
   private read(path: string): Quota | null {
     const limitsNode = this.tree.findPath(QUOTA_PATH + path + LIMITS_NAME)
     const statsNode = this.tree.findPath(QUOTA_PATH + path + STATS_NAME)
-    const limits = limitsNode === 0 ? null : parseLimits(this.text(limitsNode))
-    return limits === null ? null : { path, limits, usage: parseUsage(statsNode === 0 ? '' : this.text(statsNode)) }
+    if (limitsNode === 0) return null
+    return { path, limits: parseLimits(this.text(limitsNode)), usage: parseUsage(statsNode === 0 ? '' : this.text(statsNode)) }
   }
 
   /** A node below /zookeeper/ was created. */
@@ -168,7 +167,6 @@ export class QuotaTable {
     const limitsNode = this.tree.findPath(QUOTA_PATH + prefix + LIMITS_NAME)
     if (limitsNode === 0) return WITHIN_QUOTA
     const limits = parseLimits(this.text(limitsNode))
-    if (limits === null) return { code: ErrorCode.MARSHALLING_ERROR, excess: null }
     const statsNode = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
     if (statsNode === 0 || this.counts.has(prefix)) return WITHIN_QUOTA
     const usage = parseUsage(this.text(statsNode))
@@ -326,11 +324,10 @@ function excessOf(path: string, what: 'count' | 'bytes', soft: number, hard: num
 
 /**
  * Parses a limits node, such as `count=3,bytes=-1=;byteHardLimit=20;countHardLimit=3`. Clients write the extra "=" for
- * compatibility with old parsers. Returns null if the text is malformed.
+ * compatibility with old parsers. Malformed entries, which earlier releases could store, are ignored.
  */
-export function parseLimits(text: string): QuotaLimits | null {
+export function parseLimits(text: string): QuotaLimits {
   const values = parsePairs(text)
-  if (values === null) return null
   return {
     count: values.get('count') ?? -1,
     bytes: values.get('bytes') ?? -1,
@@ -341,17 +338,40 @@ export function parseLimits(text: string): QuotaLimits | null {
 
 function parseUsage(text: string): QuotaUsage {
   const values = parsePairs(text)
-  return { count: values?.get('count') ?? 0, bytes: values?.get('bytes') ?? 0 }
+  return { count: values.get('count') ?? 0, bytes: values.get('bytes') ?? 0 }
 }
 
-function parsePairs(text: string): Map<string, number> | null {
+function parsePairs(text: string): Map<string, number> {
   const values = new Map<string, number>()
-  for (const piece of text.split(/[,;]+/)) {
-    if (piece === '') continue
-    const [key, value] = piece.split('=')
-    if (key === undefined || value === undefined) return null
-    if (value !== '' && !/^-?\d+$/.test(value)) return null
-    values.set(key, value === '' ? -1 : Number(value))
+  for (const entry of text.split(SEPARATORS)) {
+    const pair = parsePair(entry)
+    if (pair !== null) values.set(...pair)
   }
   return values
+}
+
+const SEPARATORS = /[,;]+/
+/** A key and a whole number. The number may be empty, which means -1, only if more text follows a second "=". */
+const PAIR = /^([^=]+)=(?:([+-]?\d+)(?:=|$)|=+[^=])/
+const LONG_MAX = 2n ** 63n - 1n
+
+/** Returns null for an entry that Apache's parser rejects. */
+function parsePair(entry: string): [string, number] | null {
+  const [, key, digits = '-1'] = PAIR.exec(entry) ?? []
+  const value = Number(digits)
+  if (key === undefined || Math.abs(value) > 2 ** 63) return null
+  return Number.isSafeInteger(value) || (BigInt(digits) <= LONG_MAX && BigInt(digits) >= -LONG_MAX - 1n) ? [key, value] : null
+}
+
+/**
+ * Whether a client may write this text to this path. A limits or stats node needs well-formed text and a subtree to apply to:
+ * Apache's servers before 3.10 fail on any other, also as members of the same ensemble.
+ */
+export function isValidQuotaWrite(path: string, text: () => string): boolean {
+  const name = path.slice(path.lastIndexOf('/'))
+  if (!path.startsWith(`${QUOTA_PATH}/`) || (name !== LIMITS_NAME && name !== STATS_NAME)) return true
+  if (path === QUOTA_PATH + name) return false
+  const entries = text().split(SEPARATORS)
+  while (entries.at(-1) === '') entries.pop()
+  return entries.every((entry) => parsePair(entry) !== null)
 }

@@ -57,7 +57,7 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
-import type { QuotaExcess } from '../tree/quota-table.ts'
+import { isValidQuotaWrite, type QuotaExcess } from '../tree/quota-table.ts'
 import { isBelowReserved, isReserved } from '../tree/reserved-paths.ts'
 import { PendingView } from './pending-view.ts'
 
@@ -212,7 +212,8 @@ export class ChangePreparer {
     if (tree.nodes.kind(parent) === KIND_EPHEMERAL) return ErrorCode.NO_CHILDREN_FOR_EPHEMERALS
     const size = dataLength < 0 ? 0 : dataLength
     const asked = this.askedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
-    if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return this.quotaCode
+    if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
+    if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
     if (!this.hasMemory(length, length - 1 - tree.parentLength, size)) return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
 
@@ -381,13 +382,14 @@ export class ChangePreparer {
     const node = this.findNode(input.view, start, length)
     if (node === 0) return codeOfMissing(bytes, start, length)
     if (!this.isAllowed(node, Perm.write)) return ErrorCode.NO_AUTH
-    const growth = Math.max(dataLength, 0) - nodes.getInt(node, DATA_LENGTH)
-    if (!this.isWithinQuota(bytes, start, length, growth, 0)) return this.quotaCode
+    const size = Math.max(dataLength, 0)
+    if (isMalformedQuota(bytes, start, length, bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
+    const growth = size - nodes.getInt(node, DATA_LENGTH)
+    if (!this.isWithinQuota(bytes, start, length, growth, 0)) return ErrorCode.QUOTA_EXCEEDED
     const version = nodes.getInt(node, VERSION)
     if (expected !== -1 && expected !== version) return ErrorCode.BAD_VERSION
     // The first change expands a compact node to a full record. That needs memory, unless shorter data frees more than the record
     // takes.
-    const size = Math.max(dataLength, 0)
     const needsMemory = isCompact(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
     if (needsMemory && !this.hasMemory(length, length, size)) return NO_MEMORY
 
@@ -502,17 +504,18 @@ export class ChangePreparer {
     return memory === undefined || memory.takeAcl(aclHeapBytes(acl), acls.heapBytes) || acls.has(acl)
   }
 
-  /** The code for a request that `isWithinQuota` refused. */
-  private quotaCode: number = ErrorCode.QUOTA_EXCEEDED
-
   private isWithinQuota(path: Uint8Array, start: number, length: number, addedBytes: number, addedNodes: number): boolean {
     const { quotas } = this.database.tree
     if (quotas.isEmpty()) return true
     const check = quotas.check(utf8Read(path, start, start + length), addedBytes, addedNodes)
     if (check.excess !== null) this.options.onQuotaExcess(check.excess)
-    this.quotaCode = check.code
     return check.code === ErrorCode.OK || !this.options.isQuotaEnforced
   }
+}
+
+function isMalformedQuota(path: Uint8Array, start: number, length: number, data: Uint8Array, at: number, size: number): boolean {
+  if (!isBelowReserved(path, start, length)) return false
+  return !isValidQuotaWrite(utf8Read(path, start, start + length), () => utf8Read(data, at, at + size))
 }
 
 /**

@@ -1,12 +1,13 @@
 // Quota usage is updated with every change, and recounted when a quota is set or loaded.
 
+import { ErrorCode } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { DATA_LENGTH } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { parseLimits } from '../../src/tree/quota-table.ts'
 import { arbitrarySteps } from '../txn/arbitrary-writes.ts'
-import { Workbench } from '../txn/workbench.ts'
+import { type Prepared, Workbench } from '../txn/workbench.ts'
 
 const nothing = { count: -1, bytes: -1, countHardLimit: -1, byteHardLimit: -1 }
 
@@ -23,10 +24,17 @@ test.each([
   expect(parseLimits(text)).toEqual(limits)
 })
 
-test.each(['count', 'count=x', 'count=1.5', 'count=1,bytes', '=', 'count= 1'])('the limits %j are malformed', (text) => {
-  if (text === '=') expect(parseLimits(text)).toEqual(nothing)
-  else expect(parseLimits(text)).toBeNull()
+test.each(['count', 'count=x', 'count=1.5', '=', 'count= 1'])('the malformed entry %j is ignored', (entry) => {
+  expect(parseLimits(`${entry},bytes=7`)).toEqual({ ...nothing, bytes: 7 })
 })
+
+/** Changes a text in a transaction, to get one that only an earlier release would have logged. */
+function patched(prepared: Prepared, from: string, to: string): Prepared {
+  const { buffer, byteOffset, length } = prepared.entry
+  const entry = Buffer.from(buffer, byteOffset, length)
+  entry.write(to, entry.indexOf(from))
+  return { ...prepared, hints: null }
+}
 
 function setQuota(bench: Workbench, path: string, limits: string): void {
   let parent = '/zookeeper/quota'
@@ -130,18 +138,21 @@ test('without a stats node nothing is counted', () => {
   expect([...bench.database.tree.quotas.all()]).toMatchObject([{ path: '/a', usage: { count: 0, bytes: 0 } }])
 })
 
-test('a limits node directly below /zookeeper/quota is ignored, because the root cannot have a quota', () => {
+test('a stored limits node directly below /zookeeper/quota is ignored, because the root cannot have a quota', () => {
   const bench = new Workbench()
-  bench.apply(bench.create('/zookeeper/quota/zookeeper_limits', 'count=1,bytes=1'))
+  bench.apply(patched(bench.create('/zookeeper/quota/zookeeper_limitz', 'count=1,bytes=1'), 'limitz', 'limits'))
+  expect(bench.exists('/zookeeper/quota/zookeeper_limits')).toBe(true)
   expect(bench.database.tree.quotas.isEmpty()).toBe(true)
   expect(bench.run(bench.create('/a'))).toBe(0)
 })
 
-test('a quota with malformed limits is not listed', () => {
-  const bench = new Workbench()
+test('stored limits with a malformed entry do not block writes, and their other entries apply', () => {
+  const bench = new Workbench({}, { isQuotaEnforced: true })
   bench.apply(bench.create('/a'))
-  setQuota(bench, '/a', 'nonsense')
-  expect([...bench.database.tree.quotas.all()]).toEqual([])
+  setQuota(bench, '/a', '')
+  bench.apply(patched(bench.setData('/zookeeper/quota/a/zookeeper_limits', 'count=1,countHardLimit=2'), 'count=1', 'count=x'))
+  expect([...bench.database.tree.quotas.all()]).toMatchObject([{ limits: { ...nothing, countHardLimit: 2 } }])
+  expect([bench.run(bench.create('/a/b')), bench.run(bench.create('/a/c'))]).toEqual([0, ErrorCode.QUOTA_EXCEEDED])
 })
 
 test('after any changes, the usage equals a fresh count', () => {

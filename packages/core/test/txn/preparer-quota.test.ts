@@ -101,17 +101,27 @@ test('only applied usage counts, so a multi and pipelined requests can exceed a 
   expect(codesOf(bench.multi(create('/x'), create('/q/d')))).toEqual([0, ErrorCode.QUOTA_EXCEEDED])
 })
 
-test('malformed limits fail a request with MARSHALLINGERROR, even without a stats node', () => {
-  const bench = new Workbench({}, { isQuotaEnforced: true })
-  bench.apply(bench.create('/a'), bench.create('/zookeeper/quota/a', null))
-  bench.apply(bench.create('/zookeeper/quota/a/zookeeper_limits', 'nonsense'))
-  expect(bench.run(bench.create('/a/b'))).toBe(ErrorCode.MARSHALLING_ERROR)
+test.each(['nonsense', 'count=x,bytes=1', 'count=', '=1', ',count=1', 'count=1.5', 'count=1\n', 'bytes=9223372036854775808'])(
+  'the quota text %j is refused with BADARGUMENTS, also if quotas are not enforced',
+  (text) => {
+    const { bench } = limited('count=5', false)
+    bench.apply(bench.create('/zookeeper/quota/new'))
+    for (const name of ['zookeeper_limits', 'zookeeper_stats']) {
+      expect(bench.run(bench.create(`/zookeeper/quota/new/${name}`, text))).toBe(ErrorCode.BAD_ARGUMENTS)
+      expect(bench.run(bench.setData(`/zookeeper/quota/q/${name}`, text))).toBe(ErrorCode.BAD_ARGUMENTS)
+      expect(bench.run(bench.create(`/q/${name}`, text))).toBe(0)
+    }
+    expect(bench.run(bench.create('/zookeeper/quota/new/other', text))).toBe(0)
+  },
+)
+
+test.each([null, '', 'count=+1;;other=2,', 'count==1', 'bytes=9223372036854775807'])('the quota text %j is accepted', (text) => {
+  const { bench } = limited('count=5')
+  expect(bench.run(bench.setData('/zookeeper/quota/q/zookeeper_limits', text))).toBe(0)
 })
 
-test('malformed limits fail a request only if quotas are enforced', () => {
-  expect(limited('count=three,bytes=1').bench.create('/q/a').code).toBe(ErrorCode.MARSHALLING_ERROR)
-  expect(limited('count').bench.create('/q/a').code).toBe(ErrorCode.MARSHALLING_ERROR)
-  expect(limited('count=three', false).bench.create('/q/a').code).toBe(0)
+test.each(['zookeeper_limits', 'zookeeper_stats'])('%s for the root is refused with BADARGUMENTS', (name) => {
+  expect(new Workbench().create(`/zookeeper/quota/${name}`, 'count=1').code).toBe(ErrorCode.BAD_ARGUMENTS)
 })
 
 test('a quota without its limits node or stats node is ignored', () => {

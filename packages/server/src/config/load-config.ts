@@ -26,6 +26,7 @@ import { checkEnsemble } from './check-ensemble.ts'
 import { entryOfFileKey } from './config-table.ts'
 import { formerMember } from './former-member.ts'
 import { shownLine } from './hidden-secrets.ts'
+import { refuseIgnoredProtections } from './ignored-protections.ts'
 import { lastOfEach, type Property, readLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { checkDistributed, readMembership } from './read-membership.ts'
@@ -167,6 +168,8 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     ...readTransactionLimits(settings, sources.properties),
     globalOutstandingLimit: settings.integer('globalOutstandingLimit'),
     ...readThrottles(settings),
+    multiReadMaxOps: settings.integer('multiRead.maxOps'),
+    multiReadMaxResponseBytes: settings.long('multiRead.maxResponseBytes'),
     largeRequestMaxBytes: settings.integer('largeRequestMaxBytes'),
     largeRequestThreshold: settings.integer('largeRequestThreshold'),
     maxGetChildrenResponseCacheSize: settings.integer('maxGetChildrenResponseCacheSize'),
@@ -217,6 +220,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     pauseWarnThresholdMs: settings.long('jvm.pause.warn-threshold.ms'),
   }
   settings.checkUnread()
+  refuseIgnoredProtections(settings, config)
   return config
 }
 

@@ -103,6 +103,10 @@ export interface ServerConfig {
   readonly connectionGlobalSessionWeight: number
   readonly connectionLocalSessionWeight: number
   readonly connectionRenewSessionWeight: number
+  /** 0 or less means no limit. */
+  readonly multiReadMaxOps: number
+  /** 0 or less means no limit. */
+  readonly multiReadMaxResponseBytes: number
   readonly largeRequestMaxBytes: number
   /** -1 turns the check off. */
   readonly largeRequestThreshold: number

@@ -26,6 +26,15 @@ interface Given {
   readonly isFromFile: boolean
 }
 
+/** A key or property that the server does not read. */
+export interface IgnoredKey {
+  readonly name: string
+  readonly text: string
+  /** The name and its place, for messages. It contains no secret. */
+  readonly origin: string
+  readonly isFromFile: boolean
+}
+
 /**
  * Typed access to all settings by their table keys. An invalid value throws `ConfigError` if the setting is marked `isField`, and
  * otherwise causes a warning.
@@ -35,6 +44,7 @@ export class Settings {
   readonly systemProperties: ReadonlyMap<string, string>
   /** The keys that were read. A test compares them with the table. */
   readonly keysRead: Set<string> = new Set()
+  readonly ignored: IgnoredKey[] = []
   private readonly values: ReadonlyMap<string, Given>
   private readonly patterned: ReadonlyMap<string, ReadonlyMap<string, string>>
   private readonly logger: Logger
@@ -65,13 +75,16 @@ export class Settings {
       const entry = entryOfProperty(name)
       if (entry !== null) take(entry, name, text, false, `-D${name}=${shownValue(entry, text)}`)
       else this.warnAboutUnknownProperty(name)
+      if (isIgnored(entry)) this.ignored.push({ name, text, origin: `-D${name}`, isFromFile: false })
     }
     let place = 'at the start'
     for (const [key, text] of file) {
       const entry = entryOfFileKey(key)
       if (entry !== null) place = `after ${key}`
       if (isMembershipKey(key)) continue
-      if (entry === null) this.warnAboutUnknownKey(key, isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${place}`, fileName)
+      const shownKey = isKeyShown({ key, value: text }) ? key : `${HIDDEN} ${place}`
+      if (isIgnored(entry)) this.ignored.push({ name: key, text, origin: `${shownKey} in ${fileName}`, isFromFile: true })
+      if (entry === null) this.warnAboutUnknownKey(key, shownKey, fileName)
       else take(entry, key, text, true, `${key}=${shownValue(entry, text)} in ${fileName}`)
       if (entry?.isField !== true) systemProperties.set(exportedName(entry, key), text)
     }
@@ -272,11 +285,19 @@ export class Settings {
     return { entry, text: this.values.get(key)?.text ?? entry.defaultText }
   }
 
-  private originOf(key: string): string {
+  /** How and where a setting was given, for messages. */
+  originOf(key: string): string {
     return this.values.get(key)?.origin ?? key
   }
 
   private warnAboutUnknownKey(key: string, shownKey: string, fileName: string): void {
+    // Many guides recommend this key, although Apache's server has never read it.
+    if (key === 'requireClientAuthScheme') {
+      this.logger.warn(
+        `${key} in ${fileName} has no effect, as in Apache's server. To require a login, set sessionRequireClientSASLAuth=true`,
+      )
+      return
+    }
     const isPrefixed = key.startsWith(PROPERTY_PREFIX) && entryOfFileKey(key.slice(PROPERTY_PREFIX.length)) !== null
     const meant = isPrefixed ? key.slice(PROPERTY_PREFIX.length) : nearestName(key, fileKeys())
     this.logger.warn(`Unknown key ${shownKey} in ${fileName} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
@@ -293,6 +314,11 @@ export class Settings {
     const meant = nearestName(name, configEntries.flatMap(propertyNames))
     this.logger.warn(`Unknown property ${name} has no effect${meant === null ? '' : `; did you mean ${meant}?`}`)
   }
+}
+
+/** True for an unknown key, and for one that only matches a catch-all row such as `metricsProvider.*`. */
+export function isIgnored(entry: ConfigEntry | null): boolean {
+  return entry === null || (entry.type === 'pattern' && entry.status === 'no effect')
 }
 
 /** The name of the system property that a file key is exported as. */

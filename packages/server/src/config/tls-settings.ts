@@ -6,6 +6,8 @@ import type { Settings } from './settings.ts'
 export interface TlsSettings {
   readonly keyStore: StoreSettings
   readonly trustStore: StoreSettings
+  /** The stores for outgoing connections; null if they are the listener's. See `outgoingTls`. */
+  readonly outgoing: Stores | null
   readonly versionMin: TlsVersion
   readonly versionMax: TlsVersion
   /** The configured cipher suites; empty for the runtime's defaults. */
@@ -19,6 +21,8 @@ export interface TlsSettings {
   /** The files are read again when they change. */
   readonly isReloaded: boolean
 }
+
+type Stores = Pick<TlsSettings, 'keyStore' | 'trustStore'>
 
 export interface ClientTlsSettings extends TlsSettings {
   /** The plain listener accepts TLS, too. */
@@ -62,6 +66,11 @@ const DETECTION_TIMEOUT_MS = 5000
 const VERSIONS: readonly TlsVersion[] = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3']
 const USUAL_VERSIONS: readonly TlsVersion[] = ['TLSv1.2', 'TLSv1.3']
 
+/** The settings with which this server connects to a listener that is configured like its own. */
+export function outgoingTls<Tls extends TlsSettings>(settings: Tls): Tls {
+  return { ...settings, ...settings.outgoing, outgoing: null }
+}
+
 /** Reads the TLS settings for clients. Throws `ConfigError`. */
 export function readClientTls(settings: Settings, hasSecurePort: boolean): ClientTlsSettings {
   const isPortUnified = settings.boolean('client.portUnification')
@@ -91,8 +100,14 @@ export function readAdminTls(settings: Settings): HttpTlsSettings | null {
   const isForced = settings.boolean('admin.forceHttps')
   if (!settings.boolean('admin.portUnification') && !isForced) return null
   refuseOcsp(settings, 'ssl.quorum.')
+  const ofPeers = readTlsSettings(settings, 'ssl.quorum.')
+  const { trustStore } = outgoingTls(ofPeers)
+  // Apache's admin server verifies its clients with `trustStore`, even if `server.trustStore` is set. So members present the
+  // certificate of `keyStore` to it, which that store accepts.
+  const hasTwoTrustStores = trustStore.path !== null && trustStore.key !== ofPeers.trustStore.key
   return {
-    ...readTlsSettings(settings, 'ssl.quorum.'),
+    ...ofPeers,
+    ...(hasTwoTrustStores ? { trustStore, outgoing: null } : {}),
     clientCertificate: settings.boolean('admin.needClientAuth') ? 'need' : 'none',
     // Operators connect from arbitrary hosts.
     isClientNameChecked: false,
@@ -114,6 +129,7 @@ export function readMetricsTls(settings: Settings, isPlainAccepted: boolean): Ht
   return {
     keyStore: readStore(settings, `${prefix}keyStore`),
     trustStore,
+    outgoing: null,
     ...readVersions(settings, `${prefix}enabledProtocols`),
     cipherSuites: settings.list(`${prefix}ciphersuites`),
     clientCertificate: isNeeded ? 'need' : settings.boolean(`${prefix}want.client.auth`) ? 'want' : 'none',
@@ -151,8 +167,7 @@ function refuseOcsp(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): void {
 function readTlsSettings(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): TlsSettings {
   const isServerNameChecked = settings.boolean(`${prefix}hostnameVerification`)
   return {
-    keyStore: readStore(settings, `${prefix}keyStore`),
-    trustStore: readStore(settings, `${prefix}trustStore`),
+    ...readStores(settings, prefix),
     ...readVersions(settings, settings.text(`${prefix}enabledProtocols`) ? `${prefix}enabledProtocols` : `${prefix}protocol`),
     cipherSuites: settings.list(`${prefix}ciphersuites`),
     clientCertificate: settings.textOrDefault(`${prefix}clientAuth`).toLowerCase() as ClientCertificate,
@@ -162,6 +177,20 @@ function readTlsSettings(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): Tl
     isRevocationChecked: settings.boolean(`${prefix}crl`),
     detectionTimeoutMs: settings.integer(`${prefix}handshakeDetectionTimeoutMillis`),
     isReloaded: settings.boolean(prefix === 'ssl.' ? 'client.certReload' : 'sslQuorumReloadCertFiles'),
+  }
+}
+
+/** `server.trustStore` replaces `trustStore` for incoming connections, and `client.keyStore` replaces `keyStore` for outgoing ones. */
+function readStores(settings: Settings, prefix: string): Stores & Pick<TlsSettings, 'outgoing'> {
+  const keyStore = readStore(settings, `${prefix}keyStore`)
+  const trustStore = readStore(settings, `${prefix}trustStore`)
+  const clientKeyStore = readStore(settings, `${prefix}client.keyStore`)
+  const serverTrustStore = readStore(settings, `${prefix}server.trustStore`)
+  if (clientKeyStore.path === null && serverTrustStore.path === null) return { keyStore, trustStore, outgoing: null }
+  return {
+    keyStore,
+    trustStore: serverTrustStore.path === null ? trustStore : serverTrustStore,
+    outgoing: { keyStore: clientKeyStore.path === null ? keyStore : clientKeyStore, trustStore },
   }
 }
 

@@ -37,12 +37,14 @@ interface Gap extends LateList {
 
 /** The largest value of a frame's length field. */
 const FRAME_BYTES_MAX = 0x7fffffff
+/** The header of a reply without the frame's length field. */
+const HEADER_BYTES = REPLY_HEADER_SIZE - 4
 
 export class LongReplies {
   /** The current reply has gaps or remaining work, so the caller must call `finishLater`. */
   isDue = false
-  /** The size limit of the current reply. */
-  bytesMax: number = FRAME_BYTES_MAX
+  /** Limits the current reply. Receives the size of its body so far, and returns OK or the error that replaces the reply. */
+  checkSize: (bodyBytes: number) => number = checkFrameSize
   private readonly scheduler: Scheduler
   private readonly gaps: Gap[] = []
   private work: (() => boolean) | null = null
@@ -66,11 +68,11 @@ export class LongReplies {
 
   /** Moves the reply at `start` out of the connection's buffer, and sends it when it is complete. `onSent` receives its size. */
   finishLater(connection: ClientConnection, out: ByteWriter, start: number, onSent: (size: number) => void): void {
-    const { work, bytesMax } = this
+    const { work, checkSize } = this
     const gaps = this.gaps.splice(0).map((gap) => ({ ...gap, at: gap.at - start }))
     this.work = null
     this.isDue = false
-    this.bytesMax = FRAME_BYTES_MAX
+    this.checkSize = checkFrameSize
     const frame = out.bytes.slice(start, out.position)
     out.position = start
     const slot = connection.reserveSlot()
@@ -78,7 +80,8 @@ export class LongReplies {
     // Count only the frame for now, and the lists from the first slice on. If the guard refuses memory during a slice, only the
     // reply fails, whereas a refusal here would close the connection.
     slot.parts = parts.slice(0, 1)
-    const step = work ?? ((): boolean => sizeOf(frame, gaps) > bytesMax || stepLists(gaps))
+    const sizeError = (): number => checkSize(sizeOf(frame, gaps) - HEADER_BYTES)
+    const step = work ?? ((): boolean => sizeError() !== ErrorCode.OK || stepLists(gaps))
     function* complete(): Steps {
       slot.parts = parts
       let isRefused = false
@@ -94,13 +97,17 @@ export class LongReplies {
         connection.memory.refused(`a reply of ${sizeOf(frame, gaps)} bytes or more to ${connection.name}`)
         fillWithError(frame, ErrorCode.SYSTEM_ERROR, slot)
       } else if (work !== null) connection.replies().writeBytes(frame)
-      else if (sizeOf(frame, gaps) > bytesMax) fillWithError(frame, ErrorCode.MARSHALLING_ERROR, slot)
+      else if (sizeError() !== ErrorCode.OK) fillWithError(frame, sizeError(), slot)
       else fillGaps(frame, gaps, slot.pieces)
       onSent(new DataView(frame.buffer).getInt32(0))
       slot.close()
     }
     this.scheduler.run(complete(), Priority.NORMAL)
   }
+}
+
+function checkFrameSize(bodyBytes: number): number {
+  return HEADER_BYTES + bodyBytes > FRAME_BYTES_MAX ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
 }
 
 /** The size of the reply so far. */
@@ -117,7 +124,7 @@ function stepLists(gaps: readonly Gap[]): boolean {
 
 function fillWithError(frame: Uint8Array, code: number, slot: OutputSlot): void {
   const header = new DataView(frame.buffer)
-  header.setInt32(0, REPLY_HEADER_SIZE - 4)
+  header.setInt32(0, HEADER_BYTES)
   header.setInt32(REPLY_HEADER_SIZE - 4, code)
   slot.pieces.push(frame.slice(0, REPLY_HEADER_SIZE))
   slot.parts = []

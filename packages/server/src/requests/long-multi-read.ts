@@ -6,12 +6,11 @@ import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { PIECE_BYTES } from '../connections/long-list.ts'
 import type { LateList, LongPart } from '../connections/long-replies.ts'
 import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts'
-import { MultiReadPart, partsPerSlice } from './multi-read-part.ts'
+import { MultiReadPart, partsPerSlice, STAT_BYTES } from './multi-read-part.ts'
 
 /** Appends the answer to one part. If the answer ends with a long list, that list is returned instead of appended. */
 export type AnswerPart = (part: MultiReadPart, out: ByteWriter) => LateList | null
 
-const STAT_BYTES = 68
 /**
  * An early answer of at least this size is sent without copying. A copy would use twice the memory that the guard has granted.
  */

@@ -3,6 +3,8 @@
 import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, Op } from '@tskeeper/protocol/server'
 
+export const STAT_BYTES = 68
+const MULTI_HEADER_BYTES = 9
 const NO_BYTES = new DataView(new ArrayBuffer(0))
 
 /** A cursor over the parts of a request. It points into the request's bytes. */
@@ -29,12 +31,33 @@ export class MultiReadPart {
   }
 }
 
-/** Validates a whole multiRead: every part must be a getData or getChildren with a non-null path. */
-export function isMultiReadGood(input: ByteReader, part: MultiReadPart): boolean {
+/** The number of parts of a multiRead; -1 unless every part is a getData or getChildren with a non-null path. */
+export function countParts(input: ByteReader, part: MultiReadPart): number {
   const begin = input.position
-  while (part.read(input)) if ((part.op !== Op.getData && part.op !== Op.getChildren) || part.pathLength < 0) return false
+  let count = 0
+  for (; part.read(input); count++) if ((part.op !== Op.getData && part.op !== Op.getChildren) || part.pathLength < 0) return -1
   input.position = begin
-  return true
+  return count
+}
+
+/** Checks a reply against `multiRead.maxResponseBytes`, which counts only data, and child names with their length fields. */
+export class PayloadLimit {
+  private readonly bytesMax: number
+  /** The bytes that do not count, initially those of the header that ends the reply. */
+  private overheadBytes = MULTI_HEADER_BYTES
+
+  constructor(bytesMax: number) {
+    this.bytesMax = bytesMax
+  }
+
+  /** Call for each answered part. After its header comes an int: the error code, the data's length or the number of children. */
+  addPart(hasStat: boolean): void {
+    this.overheadBytes += MULTI_HEADER_BYTES + 4 + (hasStat ? STAT_BYTES : 0)
+  }
+
+  isExceededBy(bodyBytes: number): boolean {
+    return bodyBytes - this.overheadBytes > this.bytesMax
+  }
 }
 
 export function partsPerSlice(tree: DataTree): number {

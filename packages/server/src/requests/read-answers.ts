@@ -33,6 +33,7 @@ import {
   writeAcl,
   writeWhoAmIResponse,
 } from '@tskeeper/protocol/server'
+import type { ServerConfig } from '../config/server-config.ts'
 import { ChildrenCache, SHORT_LIST_BYTES_MAX } from '../connections/children-cache.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { LongList, PIECE_BYTES } from '../connections/long-list.ts'
@@ -41,7 +42,7 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
 import { type AnswerPart, LongMultiRead } from './long-multi-read.ts'
-import { isMultiReadGood, MultiReadPart, partsPerSlice, writeMultiHeader } from './multi-read-part.ts'
+import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, writeMultiHeader } from './multi-read-part.ts'
 import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
 
 /** A pseudo-operation for a request that is refused because it has waited too long. */
@@ -49,8 +50,11 @@ export const OP_THROTTLED = -127
 
 const ANY_MODE = WATCH_STANDARD | WATCH_PERSISTENT | WATCH_RECURSIVE
 
+type ReadLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'multiReadMaxOps' | 'multiReadMaxResponseBytes'>
+
 export class ReadAnswers {
   readonly long: LongReplies
+  private readonly limits: ReadLimits
   private readonly multiReadBytesMax: number
   private readonly database: Database
   private readonly schemes: AclSchemes
@@ -66,7 +70,7 @@ export class ReadAnswers {
     childrenCacheSize: number,
     traffic: NamespaceTraffic,
     long: LongReplies,
-    frameLengthMax: number,
+    limits: ReadLimits,
   ) {
     this.database = database
     this.schemes = schemes
@@ -74,7 +78,8 @@ export class ReadAnswers {
     this.childrenCache = new ChildrenCache(database.tree, { countMax: childrenCacheSize, bytesMax: CACHED_BYTES_MAX })
     this.traffic = traffic
     this.long = long
-    this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, frameLengthMax)
+    this.limits = limits
+    this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, limits.juteMaxBuffer)
   }
 
   /**
@@ -257,35 +262,60 @@ export class ReadAnswers {
 
   private multiRead({ identities, memory }: ClientConnection, input: ByteReader, out: ByteWriter): number {
     const { part, long } = this
-    if (!isMultiReadGood(input, part)) return ErrorCode.MARSHALLING_ERROR
-    const endMax = out.position + PIECE_BYTES
+    const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
+    const count = countParts(input, part)
+    if (count < 0) return ErrorCode.MARSHALLING_ERROR
+    if (multiReadMaxOps > 0 && count > multiReadMaxOps) return ErrorCode.BAD_ARGUMENTS
+    const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
+    const begin = out.position
+    const endMax = begin + PIECE_BYTES
     let left = partsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
       if (left-- === 0 || out.position > endMax) {
         input.position = at
-        long.leaveGap(out, this.readRestLater(input, identities, memory))
+        long.leaveGap(out, this.readRestLater(input, identities, limit, memory))
         break
       }
-      const late = this.readPart(part, identities, out)
+      const late = this.readPart(part, identities, limit, out)
       if (late !== null) long.leaveGap(out, late.list, late.onComplete)
     }
-    if (long.isDue) long.bytesMax = this.multiReadBytesMax
     writeMultiHeader(out, Op.error, true, -1)
+    if (long.isDue) long.checkSize = (bodyBytes) => this.checkMultiReadSize(bodyBytes, limit)
+    else if (limit?.isExceededBy(out.position - begin)) {
+      out.position = begin
+      return ErrorCode.BAD_ARGUMENTS
+    }
     return ErrorCode.OK
   }
 
-  private readRestLater(input: ByteReader, identities: readonly Identity[], memory: RequestMemory): LongMultiRead {
-    const answer: AnswerPart = (part, out) => this.readPart(part, identities, out)
+  private checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null): number {
+    if (limit?.isExceededBy(bodyBytes)) return ErrorCode.BAD_ARGUMENTS
+    return bodyBytes > this.multiReadBytesMax ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
+  }
+
+  private readRestLater(
+    input: ByteReader,
+    identities: readonly Identity[],
+    limit: PayloadLimit | null,
+    memory: RequestMemory,
+  ): LongMultiRead {
+    const answer: AnswerPart = (part, out) => this.readPart(part, identities, limit, out)
     return new LongMultiRead(this.database.tree, input, answer, this.multiReadBytesMax, memory)
   }
 
-  private readPart(part: MultiReadPart, identities: readonly Identity[], out: ByteWriter): LateList | null {
+  private readPart(
+    part: MultiReadPart,
+    identities: readonly Identity[],
+    limit: PayloadLimit | null,
+    out: ByteWriter,
+  ): LateList | null {
     const { op, view, pathStart: start, pathLength: length } = part
     const { tree } = this.database
     const node = tree.find(view, start, length)
     let code: number = ErrorCode.OK
     if (node === 0) code = ErrorCode.NO_NODE
     else if (!this.mayRead(node, identities)) code = ErrorCode.NO_AUTH
+    limit?.addPart(code === ErrorCode.OK && op === Op.getData)
     if (code !== ErrorCode.OK) {
       writeMultiHeader(out, Op.error, false, code)
       out.writeInt(code)

@@ -69,12 +69,19 @@ export interface SessionServiceParts {
   readonly lastZxid: () => number
 }
 
+/** ClickHouse reconnects many times a second, so the warning about its settings is logged at most this often. */
+const EXTENSION_WARNING_INTERVAL_MS = 60_000
+/** The position of the password's length in a connect request. */
+const PASSWORD_LENGTH_AT = 24
+
 export class SessionService {
   private readonly parts: SessionServiceParts
   private readonly ids: SessionIdSource
   private readonly expiry: SessionExpiry
   /** The connections that wait for the leader's answer, by session and in the order of their questions. */
   private readonly questions = new Map<bigint, Question[]>()
+  /** A monotonic time. */
+  private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
 
   constructor(parts: SessionServiceParts) {
     this.parts = parts
@@ -116,6 +123,11 @@ export class SessionService {
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
     const { parts } = this
+    const extension = keeperExtensionIn(request)
+    if (extension !== null) {
+      this.refuseExtension(connection, extension)
+      return
+    }
     request.readInt()
     const lastZxidSeen = request.readNumber()
     const wantedTimeoutMs = request.readInt()
@@ -140,6 +152,18 @@ export class SessionService {
     const timeoutMs = negotiateTimeout(wantedTimeoutMs, parts.limits)
     if (sessionId === 0n) this.begin(connection, timeoutMs)
     else this.resume(connection, sessionId, password, timeoutMs)
+  }
+
+  private refuseExtension(connection: ClientConnection, extension: string): void {
+    const { clock, logger } = this.parts
+    const nowMs = clock.monotonicMs()
+    if (nowMs >= this.nextExtensionWarningMs) {
+      this.nextExtensionWarningMs = nowMs + EXTENSION_WARNING_INTERVAL_MS
+      logger.warn(
+        `Closing ${connection.name}: this ClickHouse asks for a protocol that only ClickHouse Keeper supports. Remove ${extension} from the <zookeeper> section of its configuration`,
+      )
+    }
+    connection.destroy()
   }
 
   /** Asks the connection throttle. A refused connection is closed without a response. */
@@ -425,4 +449,20 @@ export class SessionService {
     writes.whenApplied(done)
     return true
   }
+}
+
+/**
+ * The ClickHouse setting that caused this connect request, or null for a normal request. Protocol version 11 inserts one byte
+ * after the version, and 12 inserts two, of which the first selects 64-bit xids. Other clients may send any version, so the
+ * later fields must be shifted, too.
+ */
+function keeperExtensionIn(request: ByteReader): string | null {
+  const { view, position } = request
+  if (request.remaining() < PASSWORD_LENGTH_AT + SESSION_PASSWORD_LENGTH) return null
+  const version = view.getInt32(position)
+  if (version !== 11 && version !== 12) return null
+  const insertedBytes = version - 10
+  if (view.getInt32(position + PASSWORD_LENGTH_AT + insertedBytes) !== SESSION_PASSWORD_LENGTH) return null
+  if (version === 11) return 'use_xid_64'
+  return `${view.getUint8(position + 4) === 0 ? '' : 'use_xid_64 and '}the setting that passes trace contexts`
 }

@@ -156,7 +156,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         maxGetChildrenResponseCacheSize,
         readTraffic,
         new LongReplies(scheduler),
-        config.juteMaxBuffer,
+        config,
       ),
       writes: this.writes,
       sessions: this.sessions,

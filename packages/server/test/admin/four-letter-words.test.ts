@@ -300,6 +300,9 @@ test("A203: envi has the same keys in the same order as Apache's", () => {
       'os.memory.max=256MB',
       'os.memory.total=128MB',
       'node.version=20.20.2',
+      'jvm.memory.free=107MB',
+      'jvm.memory.max=256MB',
+      'jvm.memory.total=128MB',
     ),
   )
 })

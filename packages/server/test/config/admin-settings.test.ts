@@ -70,3 +70,13 @@ test('metrics without a port, or with client authentication but no trust store, 
     /^metricsProvider.ssl.need.client.auth is true, but metricsProvider.ssl.trustStore.location is not set: set it to a file/,
   )
 })
+
+test.each([
+  [['trustStore', 'client.keyStore'], 'trustStore', 'client.keyStore'],
+  [['trustStore', 'server.trustStore', 'client.keyStore'], 'trustStore', 'keyStore'],
+  [['server.trustStore', 'client.keyStore'], 'server.trustStore', 'client.keyStore'],
+])('with the stores %j, HTTPS verifies clients with %s and members present %s', (stores, trustStore, keyStore) => {
+  const lines = ['keyStore', ...stores].map((store) => `ssl.quorum.${store}.location=/${store}\n`).join('')
+  const { tls } = load(`dataDir=/d\nadmin.forceHttps=true\n${lines}`).config.admin
+  expect([tls?.trustStore.path, (tls?.outgoing ?? tls)?.keyStore.path]).toEqual([`/${trustStore}`, `/${keyStore}`])
+})

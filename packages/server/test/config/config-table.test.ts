@@ -50,7 +50,10 @@ test('every ignored or unsupported setting has a sentence that explains why', ()
 test.each(configEntries.filter((entry) => entry.status === 'effective').map((entry) => [entry.key, entry] as const))(
   'the effective setting %s changes the configuration',
   (key, entry) => {
-    const others = `dataDir=/d\n${NEEDED_BESIDE[key] ?? (key.startsWith('metricsProvider.ssl.') ? SECURE_METRICS : '')}`
+    // The password and type of these stores count only together with a file.
+    const store = /^(ssl\.(?:client|server)\.\w+)\.(?!location)/.exec(key)?.[1]
+    const location = store === undefined ? '' : `${store}.location=/store\n`
+    const others = `dataDir=/d\n${location}${NEEDED_BESIDE[key] ?? (key.startsWith('metricsProvider.ssl.') ? SECURE_METRICS : '')}`
     const line = `${key.replace('*', '1')}=${OTHER_VALUES[key] ?? OTHER_VALUES_BY_TYPE[entry.type]}\n`
     expect(content(others + line)).not.toEqual(content(others))
   },

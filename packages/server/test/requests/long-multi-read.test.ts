@@ -153,3 +153,45 @@ test('a multiRead whose client has disconnected adds no work to later writes', a
   expect([writer.takeReplies().length, early.mock.calls.length]).toEqual([1, 0])
   await server.stop()
 })
+
+function multiReadOf(parts: readonly (readonly [number, string])[]): Uint8Array {
+  const reads = parts.map(([op, path]) => ({ op, request: { path, watch: false } }))
+  return request(Op.multiRead, (out) => writeMultiRequest(out, reads as Parameters<typeof writeMultiRequest>[1]))
+}
+
+function errorsOf(server: VirtualServer, client: VirtualClient, ...requests: Uint8Array[]): number[] {
+  client.send(...requests)
+  server.settle()
+  return client.takeReplies().map(({ err }) => err)
+}
+
+test.each([
+  [{}, [0, 0]],
+  [{ 'multiRead.maxOps': 1000 }, [0, -8]],
+])('with the settings %j, multiReads of 1,000 and 1,001 parts get the codes %j', async (settings, codes) => {
+  const server = await VirtualServer.start(settings)
+  const requests = [1000, 1001].map((length) => multiReadOf(Array.from({ length }, () => [Op.getData, '/'])))
+  expect(errorsOf(server, server.connect(), ...requests)).toEqual(codes)
+  await server.stop()
+})
+
+test.each(['start', 'startSliced'] as const)(
+  'multiRead.maxResponseBytes counts only data and child names (%s)',
+  async (start) => {
+    // Ten children of 4 + 2 bytes each, and 10 bytes of data.
+    const server = await VirtualServer[start]({ 'multiRead.maxResponseBytes': 70 })
+    const client = server.connect()
+    const create = (path: string, size: number): Uint8Array =>
+      request(Op.create, (out) => writeCreateRequest(out, { path, data: new Uint8Array(size), acl: OPEN_ACL, flags: 0 }))
+    errorsOf(server, client, create('/a', 10), ...Array.from({ length: 10 }, (_, index) => create(`/a/n${index}`, index)))
+    const parts = [
+      [Op.getChildren, '/a'],
+      [Op.getData, '/missing'],
+      [Op.getData, '/a'],
+      [Op.getChildren, '/a/n0'],
+    ] as const
+    const requests = ['/a/n0', '/a/n1', '/a/n0'].map((path) => multiReadOf([...parts, [Op.getData, path]]))
+    expect(errorsOf(server, client, ...requests)).toEqual([0, -8, 0])
+    await server.stop()
+  },
+)

@@ -305,13 +305,14 @@ export class RequestMaker {
 
   #data(writer: ByteWriter, path: string): string {
     const random = this.#random
-    const isLimits = path.endsWith('zookeeper_limits')
-    const text = isLimits && random.isLikely(0.9) ? random.pick(stock.limitTexts) : random.pick(stock.dataTexts)
+    const isQuota = /zookeeper_(limits|stats)$/.test(path)
+    const text = random.pick(isQuota ? stock.limitTexts : stock.dataTexts)
     if (text === null) {
       writer.writeBuffer(null)
       return 'null'
     }
-    const bytes = random.isLikely(0.01) ? Buffer.alloc(random.pick([5_000, 100_000, 1_000_000]), 0x61) : Buffer.from(text)
+    const bytes =
+      !isQuota && random.isLikely(0.01) ? Buffer.alloc(random.pick([5_000, 100_000, 1_000_000]), 0x61) : Buffer.from(text)
     writer.writeBuffer(bytes)
     return JSON.stringify(abbreviated(bytes.toString('latin1'), 30))
   }

@@ -38,8 +38,8 @@ export const reservedPaths: readonly string[] = [
   ...['/zookeeper/quota/a', '/zookeeper/quota/a/zookeeper_limits', '/zookeeper/quota/a/zookeeper_stats'],
   ...['/zookeeper/quota/a/a', '/zookeeper/quota/a/a/zookeeper_limits', '/zookeeper/quota/a/a/zookeeper_stats'],
   ...['/zookeeper/quota/b', '/zookeeper/quota/b/zookeeper_limits', '/zookeeper/quota/b/zookeeper_stats'],
-  // A quota on the root crashes Apache's server.
-  ...['/zookeeper/quota/zookeeper_stats', '/a/zookeeper_limits'],
+  // There is no quota on the root, because that crashes Apache's server before 3.10.
+  '/a/zookeeper_limits',
 ]
 
 /** Null, and paths that no node can have. Characters above U+DFFFF... stand for bytes: see `pathBytes`. */
@@ -101,6 +101,7 @@ export const dataTexts: readonly (string | null)[] = [
   'count=1,bytes=1',
 ]
 
+/** Only well-formed texts: our server and Apache's 3.10 refuse all others, whereas its earlier releases store them. */
 export const limitTexts: readonly (string | null)[] = [
   ...['count=2,bytes=-1', 'count=-1,bytes=5', 'count=3,bytes=20', 'count=1,bytes=1'],
   ...[
@@ -109,18 +110,8 @@ export const limitTexts: readonly (string | null)[] = [
     'count=-1,bytes=-1=;byteHardLimit=10',
   ],
   ...['count=2,bytes=2=;byteHardLimit=-1;countHardLimit=-1', 'count=0,bytes=0=;byteHardLimit=0;countHardLimit=0'],
-  ...[
-    '',
-    'count=x',
-    'nonsense',
-    'count=1',
-    'bytes=3',
-    'count=,bytes=',
-    'count=5;bytes=6,byteHardLimit=7',
-    ' count = 1 ',
-    'count=1,count=2',
-    null,
-  ],
+  ...['', 'count=1', 'bytes=3', 'count=+2,bytes=-1', 'count=1=2;other=4,'],
+  ...['count=5;bytes=6,byteHardLimit=7', 'count=1,count=2'],
 ]
 
 export const oddTtls: readonly number[] = [0, -1, 1, -2, 1_099_511_627_776, 2 ** 52, -(2 ** 52)]

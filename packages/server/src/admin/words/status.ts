@@ -48,6 +48,10 @@ export function environmentFacts(environment: EnvironmentView): readonly (readon
     ['os.memory.max', megabytes(environment.memoryMaxBytes)],
     ['os.memory.total', megabytes(environment.memoryTotalBytes)],
     ['node.version', environment.runtimeVersion],
+    // Apache's 3.10 has renamed the three keys `os.memory.*`.
+    ['jvm.memory.free', megabytes(environment.memoryFreeBytes)],
+    ['jvm.memory.max', megabytes(environment.memoryMaxBytes)],
+    ['jvm.memory.total', megabytes(environment.memoryTotalBytes)],
   ]
 }
 

@@ -258,6 +258,18 @@ function tlsTwin(prefix: 'ssl.' | 'ssl.quorum.', who: string): ConfigEntry[] {
   const common = { status: isForPeers ? 'ensemble' : 'effective', property: true } as const
   return [
     ...stores(prefix, who, common, "the runtime's own list"),
+    ...store(
+      `${prefix}client.keyStore`,
+      `the private key and the certificate chain that ${isForPeers ? 'this server presents when it connects to a peer' : '`zkServer.sh status` presents'}`,
+      common,
+      `\`${prefix}keyStore\``,
+    ),
+    ...store(
+      `${prefix}server.trustStore`,
+      `the authorities of the ${isForPeers ? 'peers' : 'clients'} that may connect to this server`,
+      common,
+      `\`${prefix}trustStore\``,
+    ),
     setting(`${prefix}protocol`, 'text', `Version of TLS for ${who}.`, { ...common, defaultNote: 'TLSv1.2 and TLSv1.3' }),
     setting(`${prefix}enabledProtocols`, 'text', 'Comma-separated list of the accepted TLS versions.', {
       ...common,
@@ -323,7 +335,7 @@ function tlsTwin(prefix: 'ssl.' | 'ssl.quorum.', who: string): ConfigEntry[] {
     ),
     setting(`${prefix}context.supplier.class`, 'text', 'Java class that makes the TLS context.', {
       property: true,
-      status: 'no effect',
+      status: 'not yet',
       note: 'The server cannot load Java classes. It always uses the key store and trust store.',
     }),
   ]
@@ -485,19 +497,24 @@ function metricsTls(): ConfigEntry[] {
 
 /** The key store and trust store of one listener. `defaultTrust` describes the trusted authorities without a trust store. */
 function stores(prefix: string, use: string, common: SettingOptions, defaultTrust?: string): ConfigEntry[] {
-  const rows = (store: string, name: string, content: string, location: SettingOptions): ConfigEntry[] => [
-    setting(`${prefix}${store}.location`, 'path', `File with ${content} for ${use}: PEM, PKCS12 or JKS.`, location),
-    setting(`${prefix}${store}.password`, 'text', `Password of the ${name}.`, { ...common, secret: true }),
-    setting(`${prefix}${store}.passwordPath`, 'path', `File that contains the password of the ${name}.`, common),
-    setting(`${prefix}${store}.type`, 'text', `Type of the ${name}. The server refuses a file of another type.`, {
+  return [
+    ...store(`${prefix}keyStore`, `the private key and the certificate chain for ${use}`, common),
+    ...store(`${prefix}trustStore`, `the certificates of the trusted authorities for ${use}`, common, defaultTrust),
+  ]
+}
+
+/** The four settings of one key store or trust store. `defaultNote` says what the server uses without the file. */
+function store(key: string, content: string, common: SettingOptions, defaultNote?: string): ConfigEntry[] {
+  const name = key.endsWith('keyStore') ? 'key store' : 'trust store'
+  const location = defaultNote === undefined ? common : { ...common, defaultNote }
+  return [
+    setting(`${key}.location`, 'path', `File with ${content}: PEM, PKCS12 or JKS.`, location),
+    setting(`${key}.password`, 'text', `Password of the ${name}.`, { ...common, secret: true }),
+    setting(`${key}.passwordPath`, 'path', `File that contains the password of the ${name}.`, common),
+    setting(`${key}.type`, 'text', `Type of the ${name}. The server refuses a file of another type.`, {
       ...common,
       defaultNote: 'detected from the contents',
       choices: ['PEM', 'PKCS12', 'JKS', 'BCFKS'],
     }),
-  ]
-  const trust = defaultTrust === undefined ? common : { ...common, defaultNote: defaultTrust }
-  return [
-    ...rows('keyStore', 'key store', 'the private key and the certificate chain', common),
-    ...rows('trustStore', 'trust store', 'the certificates of the trusted authorities', trust),
   ]
 }

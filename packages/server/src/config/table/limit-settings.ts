@@ -92,6 +92,17 @@ export const limitSettings: ConfigSection = {
         importance: 'rare',
       },
     ),
+    setting('multiRead.maxOps', 'integer', 'Maximum number of reads in a `multiRead` (error -8); 0 or less means no limit.', {
+      property: true,
+      default: '0',
+      importance: 'rare',
+    }),
+    setting(
+      'multiRead.maxResponseBytes',
+      'long',
+      'Maximum total size of the data and child names in the reply to a `multiRead` (error -8); 0 or less leaves only the [fixed limit](limits.md).',
+      { property: true, default: '0', unit: 'bytes', importance: 'rare' },
+    ),
     setting(
       'maxGetChildrenResponseCacheSize',
       'integer',

@@ -14,12 +14,13 @@ const WARNED_DAYS = 30
 /** The maximum number of certificates in one warning. A trust store can hold hundreds of expired ones. */
 const NAMED_MAX = 3
 
-/** The listener that a certificate is used for. */
-export type CertificateUse = 'clients' | 'servers' | 'admin' | 'metrics'
+/** The listener that a certificate is used for, or `servers_outgoing` for connections to other members. */
+export type CertificateUse = 'clients' | 'servers' | 'servers_outgoing' | 'admin' | 'metrics'
 
 const AUDIENCES: Readonly<Record<CertificateUse, string>> = {
   clients: 'clients',
   servers: 'the other servers',
+  servers_outgoing: 'the servers that it connects to',
   admin: 'clients of the admin server',
   metrics: 'metrics clients',
 }

@@ -4,20 +4,25 @@
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { type ConfigSources, loadConfig } from '../../config/load-config.ts'
 import { parseLaunchArguments } from '../../config/system-properties.ts'
+import { outgoingTls } from '../../config/tls-settings.ts'
 import { contextOptions } from '../../runtime/node/tls-acceptor.ts'
 import { loadTlsOptions } from './key-material.ts'
 
 export interface OwnPortSources extends Pick<ConfigSources, 'disk' | 'workingDirectory'> {
   readonly configPath: string
   readonly environment: Readonly<Record<string, string | undefined>>
+  /** Present the certificate of `ssl.client.keyStore`, if that is set, instead of the one of `ssl.keyStore`. */
+  readonly isClientKeyPreferred?: boolean
 }
 
 /** Options for `tls.connect`. */
 export type OwnPortOptions = ReturnType<typeof contextOptions>
 
 /** Throws a `StartupError` if the configuration or its keys cannot be used. */
-export function ownPortOptions({ configPath, environment, disk, workingDirectory }: OwnPortSources): OwnPortOptions {
+export function ownPortOptions(sources: OwnPortSources): OwnPortOptions {
+  const { configPath, environment, disk, workingDirectory, isClientKeyPreferred } = sources
   const { properties } = parseLaunchArguments([], environment)
-  const config = loadConfig(configPath, { disk, workingDirectory, properties, logger: silentLogger })
-  return contextOptions(loadTlsOptions(config.clientTls, disk))
+  const { clientTls } = loadConfig(configPath, { disk, workingDirectory, properties, logger: silentLogger })
+  const { keyStore } = isClientKeyPreferred ? outgoingTls(clientTls) : clientTls
+  return contextOptions(loadTlsOptions({ ...clientTls, keyStore }, disk))
 }

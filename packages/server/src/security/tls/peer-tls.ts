@@ -8,12 +8,12 @@
 // Rolling restarts through these rows, from bottom to top, turn TLS on without downtime, as with Apache's servers.
 
 import type { Logger } from '@tskeeper/protocol/basics'
-import type { PeerTlsSettings } from '../../config/tls-settings.ts'
+import { outgoingTls, type PeerTlsSettings } from '../../config/tls-settings.ts'
 import type { Network } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
 import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { CertificateWatch } from './certificate-watch.ts'
+import { type CertificateUse, CertificateWatch } from './certificate-watch.ts'
 import { KeyRenewal } from './key-renewal.ts'
 import { openSecureNetwork, type TlsPurpose } from './open-network.ts'
 
@@ -26,20 +26,26 @@ const BETWEEN_SERVERS: TlsPurpose = {
 /** The limit for concurrent incoming handshakes. An ensemble has few members, but anyone can start a handshake. */
 const HANDSHAKES_MAX = 256
 
-interface PeerTlsParts {
+/** A TLS network with one key store and one trust store. */
+interface Side {
+  readonly use: CertificateUse
   readonly settings: PeerTlsSettings
+  readonly network: SecureNetwork
+  readonly options: TlsOptions
+}
+
+interface PeerTlsParts {
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly secure: SecureNetwork
-  readonly options: TlsOptions
+  /** Two if outgoing connections have their own stores, otherwise one. */
+  readonly sides: readonly Side[]
 }
 
 export class PeerTls {
   /** The network for all connections between servers. */
   readonly network: Network
   private readonly parts: PeerTlsParts
-  private renewal: KeyRenewal | null = null
-  private watch: CertificateWatch | null = null
+  private readonly running: (KeyRenewal | CertificateWatch)[] = []
 
   private constructor(network: Network, parts: PeerTlsParts) {
     this.network = network
@@ -48,29 +54,37 @@ export class PeerTls {
 
   /** Rejects with a `StartupError` if the settings or files are unusable. */
   static async open(settings: PeerTlsSettings, runtime: Runtime, logger: Logger): Promise<PeerTls> {
-    const { network: secure, options } = await openSecureNetwork(settings, BETWEEN_SERVERS, runtime, new PeerHandshakes(logger))
-    const accepting = settings.isPortUnified ? secure.unified : secure
-    const connecting = settings.isSpoken ? secure : runtime.network
+    const gate = new PeerHandshakes(logger)
+    const openSide = async (use: CertificateUse, settings: PeerTlsSettings): Promise<Side> => ({
+      use,
+      settings,
+      ...(await openSecureNetwork(settings, BETWEEN_SERVERS, runtime, gate)),
+    })
+    const incoming = await openSide('servers', settings)
+    const outgoing = settings.outgoing === null ? incoming : await openSide('servers_outgoing', outgoingTls(settings))
+    const accepting = settings.isPortUnified ? incoming.network.unified : incoming.network
+    const connecting = settings.isSpoken ? outgoing.network : runtime.network
     const network: Network = {
       listen: (options, accept, ready) => accepting.listen(options, accept, ready),
       connect: (options, handler, ready) => connecting.connect(options, handler, ready),
     }
-    return new PeerTls(network, { settings, runtime, logger, secure, options })
+    return new PeerTls(network, { runtime, logger, sides: [...new Set([incoming, outgoing])] })
   }
 
   /** Starts watching for certificate expiry and, if reloading is enabled, for changed files. */
   start(metrics: SecurityMetrics): void {
-    const { settings, runtime, logger, secure, options } = this.parts
-    const watch = new CertificateWatch({ use: 'servers', settings, ...runtime, logger, metrics })
-    watch.watch(options)
-    this.watch = watch
-    this.renewal = new KeyRenewal({ settings, ...runtime, logger, network: secure, watch })
-    this.renewal.start()
+    const { runtime, logger, sides } = this.parts
+    for (const { use, settings, network, options } of sides) {
+      const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
+      watch.watch(options)
+      const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
+      renewal.start()
+      this.running.push(watch, renewal)
+    }
   }
 
   stop(): void {
-    this.renewal?.stop()
-    this.watch?.stop()
+    for (const task of this.running.splice(0)) task.stop()
   }
 }
 

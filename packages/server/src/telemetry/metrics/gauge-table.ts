@@ -188,7 +188,7 @@ export const GAUGE_SETS: readonly GaugeSetDefinition[] = [
     name: 'certificate_expires_in_days',
     scope: 'TLS',
     meaning:
-      "days until this server's certificate expires, negative afterwards; the key is its use: `clients`, `servers` or `admin`",
+      "days until this server's certificate expires, negative afterwards; the key is its use: `clients`, `servers`, `servers_outgoing`, `admin` or `metrics`",
     read: (m) => Array.from(m.security.certificateDaysLeft, ([use, daysLeft]) => [use, daysLeft()] as const),
   },
   quotaGauge('quota_count_limit_per_namespace', 'quota of znodes; -1 means no limit', (quota) => quota.countLimit),

@@ -92,3 +92,17 @@ test('new certificates are loaded at runtime if reloading is enabled', async () 
     expect(world.renewed).toHaveLength(isReloaded ? 1 : 0)
   }
 })
+
+test('the key store for outgoing connections is watched and reloaded, too', async () => {
+  const world = new NotedWorld()
+  world.disk.writeFile('/client.pem', golden('client.pem'))
+  const { outgoing } = configWith({ 'ssl.client.keyStore.location': '/client.pem' }).clientTls
+  const tls = await world.open({ isReloaded: true, outgoing })
+  const metrics = new SecurityMetrics()
+  tls.start(metrics)
+  expect([...metrics.certificateDaysLeft.keys()]).toEqual(['servers', 'servers_outgoing'])
+  world.disk.writeFile('/client.pem', golden('renewed.pem'))
+  world.ring()
+  expect(world.renewed).toHaveLength(1)
+  tls.stop()
+})

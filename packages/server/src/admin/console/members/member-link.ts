@@ -4,7 +4,7 @@
 // its target member, and a reply to its query. The password grants no access to the tree: the query carries the operator's
 // credentials, and the target member verifies them.
 
-import type { HttpTlsSettings } from '../../../config/tls-settings.ts'
+import { type HttpTlsSettings, outgoingTls } from '../../../config/tls-settings.ts'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { Network } from '../../../runtime/network.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
@@ -162,6 +162,6 @@ class AdminNetwork {
     this.readMs = this.runtime.clock.monotonicMs()
     const { openSecureNetwork } = await import('../../../security/tls/open-network.ts')
     // This network only makes outgoing connections, so the gate for incoming handshakes is never used.
-    return (await openSecureNetwork(settings, PURPOSE, this.runtime, { begin: () => false, end: () => {} })).network
+    return (await openSecureNetwork(outgoingTls(settings), PURPOSE, this.runtime, { begin: () => false, end: () => {} })).network
   }
 }

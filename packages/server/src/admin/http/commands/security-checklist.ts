@@ -90,7 +90,9 @@ function secretFiles({
   const paths = [
     ...(hasSecret && configPath !== null ? [configPath, `${configPath}.bak`] : []),
     sasl.loginFile,
-    ...[clientTls, peerTls, admin.tls].flatMap((tls) => (tls === null ? [] : [tls.keyStore.path, tls.keyStore.passwordPath])),
+    ...[clientTls, peerTls, admin.tls]
+      .flatMap((tls) => [tls?.keyStore, tls?.outgoing?.keyStore])
+      .flatMap((store) => (store === undefined ? [] : [store.path, store.passwordPath])),
     isAuditEnabled ? `${logDirectory}/zookeeper_audit.log` : null,
   ]
   return [...new Set(paths.filter((path) => path !== null))]

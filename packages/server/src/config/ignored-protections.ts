@@ -1,0 +1,159 @@
+// Stops the start if the server would ignore a line or flag that asks for TLS or logins, and so admit more clients than intended.
+// All other unknown keys only cause a warning, because existing files contain them.
+
+import { ConfigError } from '@tskeeper/core'
+import { editDistance, nearestName } from '@tskeeper/protocol/basics'
+import { PROPERTY_PREFIX } from './config-entry.ts'
+import { configEntries, entryOfFileKey } from './config-table.ts'
+import type { ServerConfig } from './server-config.ts'
+import { fileKeys, type IgnoredKey, isIgnored, type Settings } from './settings.ts'
+import type { TlsSettings } from './tls-settings.ts'
+
+/** The settings that protect a server when they are true. */
+const SWITCHES = anyOf(
+  String.raw`sslQuorum(ReloadCertFiles)?|client\.certReload|sessionRequireClientSASLAuth|enforce\.auth\.enabled`,
+  String.raw`quorum\.auth\.\w+Sasl|admin\.(forceHttps|needClientAuth)|metricsProvider\.ssl\.need\.client\.auth`,
+  String.raw`ssl\.(quorum\.)?((clientH|h)ostnameVerification|crl|ocsp)`,
+)
+
+/** The other settings that protect a server, as `key=value`. */
+const RESTRICTIONS = anyOf(
+  String.raw`(secureClientPort(Address)?|metricsProvider\.httpsPort|console\.password|enforce\.auth\.schemes|ensembleAuthName)=.+`,
+  String.raw`(java\.security\.auth\.login\.config|sasl\.serverconfig|security\.auth_to_local|quorum\.auth\.server\.\w+)=.+`,
+  String.raw`.*ssl\..*(trustStore\.location|protocol|enabledProtocols|ciphersuites|authProvider)=.+|ssl\..*clientAuth=(?!none$).+`,
+  String.raw`(DigestAuthenticationProvider\.enabled|allowSaslFailedClients|(client\.)?portUnification|skipACL)=(false|no)`,
+  String.raw`ssl\.quorum\.allowReverseDnsLookup=false`,
+)
+
+/** Keys about TLS or logins that are common in flags and files, and that restrict nothing on Apache's server either. */
+const HARMLESS = anyOf(
+  // Settings of Java clients, which share JVMFLAGS with the server.
+  String.raw`client\.secure|sasl\.client(config|\..+)?|ssl\.(client\.enable|endpoint\.identification\.algorithm)`,
+  // The renewal of Kerberos tickets, the choice of a TLS library, and logging.
+  String.raw`jaasLoginRenew|requireKerberosConfig|kerberos\.\w+Ms|ssl\.quorum\.sslProvider|(.+\.)?log(ger)?(\..+)?`,
+  // Keys from widespread guides and from releases before 3.5.
+  String.raw`requireClientAuthScheme|quorum\.auth\.(learner|server)\.loginContext|maintain_connection_despite_sasl_failure`,
+)
+
+/** Matches a key about TLS or logins, after `wordsOf` has split it. */
+const SECURITY_WORDS =
+  /sasl|kerberos|(trust|key) ?store|\b(ssl|m?tls|https|x ?509|cert(ificate)?s?|ciphers?|crl|ocsp|secure|security|auth|auth[nz]|authenticat\w+|authoriz\w+|login|jaas|krb5?|gssapi)\b/
+
+/** Throws `ConfigError` for the first such line or flag. */
+export function refuseIgnoredProtections(settings: Settings, config: ServerConfig): void {
+  for (const ignored of settings.ignored) checkIgnoredKey(ignored, settings, config)
+  checkSwitches(settings, config)
+  checkJavaSettings(settings, config)
+}
+
+function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
+  const { key, hasPrefix } = withoutPrefix(name)
+  if (text === '' || HARMLESS.test(key)) return
+  const nearest = isIgnored(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
+  const meant = nearest === null ? null : entryOfFileKey(nearest)
+  const isProtection = meant !== null && protects(meant.key, text)
+  const refusal = (remedy: string): ConfigError =>
+    new ConfigError(`${origin} would have no effect, and the server could admit more clients than you intend`, remedy)
+
+  if (nearest !== null && meant !== null && meant.status !== 'no effect' && isTypo(key, nearest)) {
+    const effective = settings.given(meant.key) ?? meant.defaultText ?? ''
+    if (!isProtection || !isInUse(meant.key, config) || effective.toLowerCase() === text.toLowerCase()) return
+    const place = isFromFile ? '' : ' in the configuration file'
+    const spelling = isFromFile || meant.property === null ? `${meant.key}${place}` : `-D${meant.property}`
+    throw refusal(`write ${spelling}, or remove it`)
+  }
+  // Any other flag without the prefix belongs to Java or to another program.
+  if (!isFromFile && !hasPrefix) return
+  if (!isProtection && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)))) return
+  if (isDetailOfUnusedTls(key, config)) return
+  const guess = meant === null || meant.type === 'pattern' || nearest === key ? '' : ` Did you mean ${meant.key}?`
+  throw refusal(`this version does not know that setting for TLS or logins: correct it or remove it.${guess}`)
+}
+
+/** Removes `zookeeper.`, also if it is misspelt, and the `-D` of a flag that was pasted into the file. */
+function withoutPrefix(name: string): { key: string; hasPrefix: boolean } {
+  const bare = name.replace(/^-D/, '')
+  const prefix = bare.slice(0, bare.indexOf('.') + 1)
+  const hasPrefix = prefix === 'zk.' || nearestName(prefix, [PROPERTY_PREFIX]) !== null
+  return { key: hasPrefix ? bare.slice(prefix.length) : bare, hasPrefix }
+}
+
+function isTypo(key: string, known: string): boolean {
+  return editDistance(key.toLowerCase(), known.toLowerCase()) <= (known.length < 10 ? 1 : 2)
+}
+
+function protects(key: string, text: string): boolean {
+  return SWITCHES.test(key) ? meansTrue(text) : RESTRICTIONS.test(`${key}=${text}`)
+}
+
+function meansTrue(text: string): boolean {
+  const word = /\w+/.exec(text.toLowerCase())?.[0] ?? ''
+  return /^(y|yes|on|1|enabled?|required?|need)$/.test(word) || (word.length < 6 && editDistance(word, 'true') <= 1)
+}
+
+/** False for the key of another program, such as `backup.ssl.enabled`. */
+function isOwnKey(key: string): boolean {
+  const [first = ''] = key.split('.', 1)
+  if (first === key || /^(server|require|enable)$/.test(first) || SECURITY_WORDS.test(wordsOf(first))) return true
+  return first !== 'java' && configEntries.some((entry) => entry.key.startsWith(`${first}.`))
+}
+
+/** From `requireSASLAuth.now` to `require sasl auth now`. */
+function wordsOf(key: string): string {
+  return key.replace(/[^A-Za-z\d]+|(?<=[a-z\d])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, ' ').toLowerCase()
+}
+
+/** True for a key below `ssl.` on a server without any TLS, unless the key may be meant to turn TLS on. */
+function isDetailOfUnusedTls(key: string, config: ServerConfig): boolean {
+  if (!key.startsWith('ssl.') || /\b(enabled?|required?|force|only|port|mode)$/.test(wordsOf(key))) return false
+  return !isInUse('ssl.', config) && !isInUse('ssl.quorum.', config)
+}
+
+/** Whether this server has the listener that the setting applies to. */
+function isInUse(key: string, config: ServerConfig): boolean {
+  const { admin, metricsEndpoint } = config
+  if (/^(ssl\.quorum\.|sslQuorumReload)/.test(key)) return config.peerTls !== null || (admin.isEnabled && admin.tls !== null)
+  if (/^(ssl\.|client\.certReload)/.test(key)) return config.secureClientPort !== null || config.clientTls.isPortUnified
+  if (/^(sslQuorum|portUnification|quorum\.)/.test(key)) return config.isDistributed
+  if (/^(admin|console)\./.test(key)) return admin.isEnabled
+  if (key.startsWith('metricsProvider.ssl.')) return metricsEndpoint.isEnabled && metricsEndpoint.secure !== null
+  return !key.startsWith('metricsProvider.') || metricsEndpoint.isEnabled
+}
+
+/** Every value but `true` counts as false, so `yes` or `ture` would turn a protection off. */
+function checkSwitches(settings: Settings, config: ServerConfig): void {
+  for (const { key } of configEntries) {
+    const text = SWITCHES.test(key) ? (settings.given(key) ?? '') : ''
+    if (text.toLowerCase() === 'true' || !meansTrue(text) || !isInUse(key, config)) continue
+    throw new ConfigError(`${settings.originOf(key)} would count as false`, 'write true or false, without quotes or a comment')
+  }
+}
+
+/** A JVM takes its trusted authorities and revocation checks from other places, too. This server would trust the web's authorities. */
+function checkJavaSettings(settings: Settings, config: ServerConfig): void {
+  const flag = (name: string): string => settings.systemProperties.get(name) ?? ''
+  const listeners: [string, TlsSettings | null][] = [
+    ['ssl.', isInUse('ssl.', config) && config.clientTls.clientCertificate !== 'none' ? config.clientTls : null],
+    ['ssl.quorum.', config.peerTls],
+  ]
+  for (const [prefix, tls] of listeners) {
+    if (tls === null) continue
+    const supplier = `${prefix}context.supplier.class`
+    const source = settings.given(supplier) ? supplier : flag('javax.net.ssl.trustStore') && '-Djavax.net.ssl.trustStore'
+    const unset = [tls, ...(tls === config.peerTls && tls.outgoing !== null ? [tls.outgoing] : [])].find(
+      ({ trustStore }) => trustStore.path === null,
+    )
+    if (source !== '' && unset !== undefined) {
+      const remedy = `set ${unset.trustStore.key}.location to a file with the authorities that you trust`
+      throw new ConfigError(`${source} needs a JVM, and there is no other trust store`, remedy)
+    }
+    if (meansTrue(flag('com.sun.net.ssl.checkRevocation')) && !settings.isSet(`${prefix}crl`)) {
+      const remedy = `set ${prefix}crl=true and put the revocation lists into the trust store, or set ${prefix}crl=false`
+      throw new ConfigError('-Dcom.sun.net.ssl.checkRevocation needs a JVM: the server would accept revoked certificates', remedy)
+    }
+  }
+}
+
+function anyOf(...patterns: string[]): RegExp {
+  return new RegExp(`^(${patterns.join('|')})$`, 'i')
+}

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { linesAt, load, refusal } from './sources.ts'
+
+const PLAIN = 'dataDir=/d\nclientPort=2181\n'
+const TLS = `${PLAIN}secureClientPort=2281\nssl.keyStore.location=/key.pem\n`
+const ENSEMBLE = `${PLAIN}initLimit=5\nsyncLimit=2\nserver.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n`
+const BASES = { PLAIN, TLS, ENSEMBLE }
+
+/** `added` holds lines for the file and `-D` flags, separated by spaces. */
+function start(base: string, added: string) {
+  const items = added.split(' ')
+  const flags = items.filter((item) => item.startsWith('-D')).map((flag) => flag.slice(2).split('='))
+  const text = BASES[base as keyof typeof BASES] + items.filter((item) => !item.startsWith('-D')).join('\n')
+  return load(text, { properties: Object.fromEntries(flags), files: { '/d/myid': '1' } })
+}
+
+test.each([
+  ['TLS', 'ssl.truststore.location=/ca.pem', 'write ssl.trustStore.location, or remove it'],
+  ['TLS', 'ssl.trustStore.location=/a ssl.server.trustStore.locaton=/b', 'write ssl.server.trustStore.location'],
+  ['TLS', 'ssl.clientAuth=none ssl.client.auth=need', 'write ssl.clientAuth'],
+  ['TLS', 'zookeeper.ssl.crl=true', 'write ssl.crl'],
+  ['TLS', 'ssl.server.allowedSubjects=alice', 'does not know that setting'],
+  ['TLS', 'ssl.client.trustStore.location=/ca.pem', 'does not know that setting'],
+  ['TLS', '-Dzookeeper.ssl.server.clientAuth=need', 'does not know that setting'],
+  ['TLS', '-Dssl.trustStore.location=/ca.pem', 'write -Dzookeeper.ssl.trustStore.location'],
+  ['TLS', '-Djavax.net.ssl.trustStore=/ca.jks', 'set ssl.trustStore.location'],
+  ['TLS', 'ssl.context.supplier.class=org.example.Context', 'set ssl.trustStore.location'],
+  ['TLS', '-Dcom.sun.net.ssl.checkRevocation=true', 'set ssl.crl=true'],
+  ['TLS', 'ssl.hostnameVerification=ture', 'would count as false'],
+  ['PLAIN', 'enforce.auth.enabled=yes', 'would count as false'],
+  ['PLAIN', 'sessionRequireClientSaslAuth=true', 'write sessionRequireClientSASLAuth'],
+  ['PLAIN', '-Dzookeper.enforce.auth.enabled=true', 'write -Dzookeeper.enforce.auth.enabled'],
+  ['PLAIN', '-Djava.security.auth.login.conf=/jaas.conf', 'write -Djava.security.auth.login.config'],
+  ['PLAIN', 'requireSASL=true', 'does not know that setting'],
+  ['PLAIN', 'ssl.enabled=true', 'does not know that setting'],
+  ['PLAIN', 'admin.auth.required=true', 'does not know that setting'],
+  ['PLAIN', 'admin.forceHTTPS=true', 'write admin.forceHttps'],
+  ['PLAIN', 'secureClientport=2281', 'write secureClientPort'],
+  [
+    'PLAIN',
+    'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider metricsProvider.httpsport=7001',
+    'write metricsProvider.httpsPort',
+  ],
+  ['ENSEMBLE', 'ssl.quorum=true', 'write sslQuorum'],
+  ['ENSEMBLE', '-Dzookeeper.sslQuorum=true', 'write sslQuorum in the configuration file'],
+  ['ENSEMBLE', 'quorum.auth.serverRequiresSasl=true', 'write quorum.auth.serverRequireSasl'],
+])('a %s server with %s does not start', (base, added, remedy) => {
+  expect(refusal(() => start(base, added))).toMatchObject({ exitCode: 2, cause: expect.stringContaining(remedy) })
+})
+
+test.each([
+  ['TLS', 'ssl.clientauth=need'],
+  ['TLS', 'ssl.clientauth=none ssl.hostnameverification=false ssl.keystore.type=PEM'],
+  ['TLS', 'ssl.trustStore.location=/a zookeeper.ssl.trustStore.location=/a'],
+  ['TLS', 'ssl.trustStore.location=/a -Djavax.net.ssl.trustStore=/b'],
+  ['TLS', '-Dzookeeper.client.secure=true -Dzookeeper.sasl.client=false -Dzookeeper.sasl.clientconfig=Other'],
+  ['TLS', '-Dcom.sun.management.jmxremote.ssl=true -Djava.security.krb5.conf=/k -Dkafka.ssl.trustStore.location=/a'],
+  ['TLS', 'ssl.server.allowedSubjects= ssl.crl=no'],
+  ['PLAIN', 'ssl.truststore.location=/ca.pem ssl.server.allowedSubjects=alice sslquorum=true'],
+  ['PLAIN', 'jaasLoginRenew=3600000 quorum.auth.learner.loginContext=QuorumLearner'],
+  ['PLAIN', 'sessionRequireClientSaslAuth=false skipAcl=yes DigestAuthenticationProvider.superdigest=x'],
+  ['PLAIN', 'backup.ssl.enabled=true author=me classLoader=x snapCuont=5 -Dzookeeper.security.logger=INFO'],
+  ['ENSEMBLE', 'sslQuorum=true -Dzookeeper.sslQuorum=true'],
+])('a %s server with %s starts, because it is no more open than intended', (base, added) => {
+  expect(start(base, added).config.clientPort).toBe(2181)
+})
+
+test('requireClientAuthScheme causes a warning that names the effective setting', () => {
+  expect(linesAt(start('PLAIN', 'requireClientAuthScheme=sasl').log, 'warn')).toEqual([
+    expect.stringContaining('To require a login, set sessionRequireClientSASLAuth=true'),
+  ])
+})
+
+test('the refusal names the key and its file, but not its value', () => {
+  const { cause } = refusal(() => start('PLAIN', 'console.pasword=s3cret'))
+  expect(cause).toContain('console.pasword in /srv/conf/zoo.cfg would have no effect')
+  expect(cause).not.toContain('s3cret')
+})
