@@ -33,7 +33,7 @@ export type { ElectionEffects, ElectionPart } from './election/election-effects.
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
 export { type CurrentVote } from './election/vote.ts'
-export { type ByteArea, byteAreaOf, hasNul, hasSameBytes } from './lib/byte-area.ts'
+export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy } from './lib/byte-area.ts'
 export { nearestExistingPath } from './lib/nearest-path.ts'
 export type { StructureChange } from './lib/page-memory.ts'
 export { finishSteps, OTHERS_FIRST, type Steps } from './lib/steps.ts'

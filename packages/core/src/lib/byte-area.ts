@@ -12,6 +12,16 @@ export interface ByteArea {
 /** From this length on, `TypedArray.set` on a subarray (about 150 ns) is faster than a loop. */
 const NATIVE_COPY_BYTES_MIN = 256
 
+/** Copies `source[from, from + length)` to `target` at `to`. Throws a `RangeError` if the target is too short. */
+export type NativeCopy = (source: Uint8Array, from: number, target: Uint8Array, to: number, length: number) => void
+
+let nativeCopy: NativeCopy = (source, from, target, to, length) => target.set(source.subarray(from, from + length), to)
+
+/** Makes this thread copy long ranges with a function of the platform instead of `TypedArray.set`. */
+export function setNativeCopy(copy: NativeCopy): void {
+  nativeCopy = copy
+}
+
 export function newByteArea(length: number): ByteArea {
   return byteAreaOf(new Uint8Array(length))
 }
@@ -24,7 +34,7 @@ export function byteAreaOf(bytes: Uint8Array): ByteArea {
 /** Copies bytes between ranges that do not overlap, using the fastest method for the length. */
 export function copyBytes(source: ByteArea, from: number, target: ByteArea, to: number, length: number): void {
   if (length >= NATIVE_COPY_BYTES_MIN) {
-    target.bytes.set(source.bytes.subarray(from, from + length), to)
+    nativeCopy(source.bytes, from, target.bytes, to, length)
     return
   }
   copyInWords(source.view, from, target.view, to, length)

@@ -1,8 +1,8 @@
 // The entry point of an I/O thread.
 
-import { assert } from '@tskeeper/core'
+import { assert, setNativeCopy } from '@tskeeper/core'
 import { NodeNetwork } from '../../runtime/node/node-network.ts'
-import { nodeThreadEngine } from '../../runtime/node/node-thread-engine.ts'
+import { copyWithBuffer, nodeThreadEngine } from '../../runtime/node/node-thread-engine.ts'
 import { ownThread } from '../../runtime/node/node-threads.ts'
 import { nodeScheduler, nodeTimers } from '../../runtime/node/node-timers.ts'
 import { nodeTlsWhenNeeded } from '../../runtime/node/node-tls-when-needed.ts'
@@ -11,6 +11,7 @@ import type { MainMessage } from './thread-messages.ts'
 
 const parent = ownThread()
 assert(parent !== null, 'this module must run in a worker thread')
+setNativeCopy(copyWithBuffer)
 const thread = new IoThread({
   ...(parent.data as IoThreadData),
   network: new NodeNetwork(),

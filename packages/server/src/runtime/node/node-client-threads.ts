@@ -1,9 +1,10 @@
 // Starts I/O threads.
 
 import { existsSync } from 'node:fs'
+import { setNativeCopy } from '@tskeeper/core'
 import type { Thread, ThreadLauncher } from '../threads.ts'
 import { hasSharedPorts } from './engine.ts'
-import { nodeThreadEngine } from './node-thread-engine.ts'
+import { copyWithBuffer, nodeThreadEngine } from './node-thread-engine.ts'
 import { startThread } from './node-threads.ts'
 
 /**
@@ -25,6 +26,7 @@ export function threadLauncher(program: URL): ThreadLauncher | null {
 }
 
 function launch(program: URL, data: unknown, receive: (message: unknown) => void): Thread {
+  setNativeCopy(copyWithBuffer)
   return startThread(program, { workerData: data, resourceLimits: SMALL }, { message: receive, end: throwFailure })
 }
 

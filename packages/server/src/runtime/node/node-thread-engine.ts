@@ -23,3 +23,13 @@ export const nodeThreadEngine: ThreadEngine = {
     }
   },
 }
+
+/**
+ * A `NativeCopy` for threads that use shared memory. `TypedArray.set` copies such memory byte by byte unless both ranges have
+ * the same alignment, which takes six times as long for 1 KiB.
+ */
+export function copyWithBuffer(source: Uint8Array, from: number, target: Uint8Array, to: number, length: number): void {
+  // `Buffer.copy` would silently truncate the range.
+  if (to + length > target.length) throw new RangeError(`${length} bytes at offset ${to} do not fit into ${target.length} bytes`)
+  Buffer.prototype.copy.call(source, target, to, from, from + length)
+}
