@@ -8,7 +8,7 @@ export interface Suite {
   readonly packages?: string
   /** A command that installs other tools. It may use micromamba. */
   readonly setUp?: string
-  /** `threads` is Node 24 with two I/O threads in each server, as users run it. Default: the Node on the PATH. */
+  /** `threads` is Node 24 with two I/O threads in each server. Default: the Node on the PATH. */
   readonly node?: 'threads' | 'newest'
 }
 
@@ -104,7 +104,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
 
 const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
 
-/** These run each night with a new seed, on each supported version of Node. Servers choose their I/O threads as they do for users. */
+/** These run each night with a new seed, on each supported version of Node. Servers have I/O threads only with TLS or `node: 'threads'`. */
 export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
   { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },
@@ -119,7 +119,14 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'recipes with 3.4 and 3.5', packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
   // This includes `scale`, which compares measured speeds and therefore does not gate a change.
   { name: 'faults', packages: NIGHTLY_PACKAGES, command: `${FAULTS} --except ensemble-pauses,ensemble-storm,ensemble-operators` },
+  {
+    name: 'faults with threads',
+    node: 'threads',
+    packages: NIGHTLY_PACKAGES,
+    command: `${FAULTS} --except ensemble-storm,ensemble-operators,ensemble-pauses,scale`,
+  },
   { name: 'long storm', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
+  { name: 'long storm with threads', node: 'threads', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
   { name: 'long pauses', packages: DISKS, command: `${FAULTS} --only ensemble-pauses` },
   { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
   { name: 'image', packages: 'iproute2 netcat-openbsd', command: 'npm run test:image' },

@@ -1,4 +1,4 @@
-// `TSKEEPER_TEST_THREADS=2` gives I/O threads to the servers that tests start, also on a machine with too few processors for them.
+// `TSKEEPER_TEST_THREADS=2` gives I/O threads to the servers that tests start, which by default need TLS and three processors.
 
 import type { Runtime } from '@tskeeper/server'
 import { hasSharedPorts } from '../../packages/server/src/runtime/node/engine.ts'

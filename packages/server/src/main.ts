@@ -11,12 +11,13 @@ import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
 import { configFromProperties, loadConfig } from './config/load-config.ts'
 import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
-import type { ServerConfig } from './config/server-config.ts'
+import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import { type LaunchArguments, parseLaunchArguments, warnOfJavaAgents } from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
 import { ConsoleLogger, type LogLevel, parseLogLevel } from './runtime/node/console-logger.ts'
-import { permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
+import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
 import { explainListening } from './runtime/node/listen-trouble.ts'
+import { countProcessors } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { ProcessOutput } from './runtime/node/process-output.ts'
 import type { Runtime } from './runtime/runtime.ts'
@@ -106,9 +107,10 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
   }
 }
 
-/** Enables I/O threads by default, because a dedicated server process may use all processors. */
+/** Applies the default of `ioThreads`. Embedded servers do not get it, because they share the processors with their program. */
 function withThreads(config: ServerConfig): ServerConfig {
-  return { ...config, ioThreads: config.ioThreads ?? usualThreadCount() }
+  const usualCount = hasSharedPorts() ? usualThreadCount(hasClientTls(config), countProcessors()) : 0
+  return { ...config, ioThreads: config.ioThreads ?? usualCount }
 }
 
 function makeLogger(launch: LaunchArguments, runtime: Runtime, usualLevel: LogLevel, descriptor: number): ConsoleLogger {

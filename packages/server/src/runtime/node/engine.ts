@@ -1,5 +1,4 @@
 import { closeSync, fdatasyncSync, openSync } from 'node:fs'
-import { countProcessors } from './machine.ts'
 
 /**
  * The most bytecode that V8 may inline into one function; the default is 920 bytes. The request path consists of many small
@@ -19,12 +18,11 @@ export function tuneEngine(): void {
 const THREADS_MAX = 4
 
 /**
- * The default number of I/O threads. It is 0 with up to two processors, which the main thread and the kernel already keep busy.
- * It is also 0, without a warning, on runtimes that do not support I/O threads.
+ * The default number of I/O threads. Passing requests between threads makes writes more expensive, so a server gets threads only
+ * if they can take over the encryption. Up to two processors are already kept busy by the main thread and the kernel.
  */
-export function usualThreadCount(): number {
-  const processorCount = countProcessors()
-  return processorCount <= 2 || !hasSharedPorts() ? 0 : Math.min(THREADS_MAX, Math.floor(processorCount / 2))
+export function usualThreadCount(hasClientTls: boolean, processorCount: number): number {
+  return hasClientTls && processorCount > 2 ? Math.min(THREADS_MAX, Math.floor(processorCount / 2)) : 0
 }
 
 /** For each major version of Node, the first minor version in which several threads can listen on one port. */
