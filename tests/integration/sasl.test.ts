@@ -110,11 +110,10 @@ test('host and realm of a name can be left out', async () => {
 
 test('a login section that cannot be used stops the start, with the file and the line', async () => {
   const start = (loginFile: string, more: Properties = {}): Promise<ServerFixture> => startServer(more, loginFile)
-  const kerberos = 'Server {\n  com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true;\n};'
-  await expect(start(kerberos)).rejects.toMatchObject({
+  await expect(start('Server {\n  com.example.Login required;\n};')).rejects.toMatchObject({
     exitCode: 2,
     cause: {
-      message: expect.stringMatching(/[\\/]jaas\.conf:2: the section Server asks for Kerberos .* not supported/) as unknown,
+      message: expect.stringMatching(/[\\/]jaas\.conf:2: the section Server names the login module .* unknown/) as unknown,
     },
   })
   await expect(start('', { 'sasl.serverconfig': 'Mine' })).rejects.toMatchObject({

@@ -37,28 +37,28 @@ export interface ClientExchange {
 
 export class GssapiServer implements ServerExchange {
   principal: string | null = null
-  readonly #helper: Helper
-  readonly #key: ServiceKey
-  #accepted: Established | null = null
+  private readonly helper: Helper
+  private readonly key: ServiceKey
+  private accepted: Established | null = null
   /** The offer, while it waits for the client's answer to the server's proof. */
-  #heldOffer: Uint8Array | null = null
+  private heldOffer: Uint8Array | null = null
 
   constructor(helper: Helper, key: ServiceKey) {
-    this.#helper = helper
-    this.#key = key
+    this.helper = helper
+    this.key = key
   }
 
   async step(received: Uint8Array | null): Promise<Uint8Array | null> {
     const token = checked(received)
-    if (this.#accepted === null) return this.#accept(token)
-    const offer = this.#heldOffer
+    if (this.accepted === null) return this.accept(token)
+    const offer = this.heldOffer
     if (offer !== null) {
       if (token.length > 0) throw new KerberosError("the client's answer to the server's proof is not empty")
-      this.#heldOffer = null
+      this.heldOffer = null
       return offer
     }
-    const { context, principal } = this.#accepted
-    const choice = await this.#helper.call('unwrap', context, token)
+    const { context, principal } = this.accepted
+    const choice = await this.helper.call('unwrap', context, token)
     if (choice.length < LAYER_HEADER.length || choice[0] !== NO_SECURITY_LAYER)
       throw new KerberosError(`${principal} asks for a SASL security layer, which ZooKeeper's protocol lacks: use TLS instead`)
     const wanted = new TextDecoder().decode(choice.subarray(LAYER_HEADER.length))
@@ -68,53 +68,53 @@ export class GssapiServer implements ServerExchange {
     return null
   }
 
-  async #accept(token: Uint8Array): Promise<Uint8Array> {
+  private async accept(token: Uint8Array): Promise<Uint8Array> {
     if (token[0] !== INITIAL_TOKEN_TAG)
       throw new KerberosError('the first token is not a Kerberos ticket: the other side must use Kerberos too, not a password')
-    const accepted = await this.#helper.call('accept', this.#key, token, LAYER_HEADER)
-    this.#accepted = accepted
+    const accepted = await this.helper.call('accept', this.key, token, LAYER_HEADER)
+    this.accepted = accepted
     if (accepted.token.length === 0) return accepted.offer
-    this.#heldOffer = accepted.offer
+    this.heldOffer = accepted.offer
     return accepted.token
   }
 }
 
 /** Like Java's client, it does not ask for mutual authentication: only the holder of the service's key can wrap the offer. */
 export class GssapiClient implements ClientExchange {
-  readonly #helper: Helper
-  readonly #credentials: Credentials
-  readonly #service: string
-  #initiated: Established | null = null
-  #hasChosen = false
+  private readonly helper: Helper
+  private readonly credentials: Credentials
+  private readonly service: string
+  private initiated: Established | null = null
+  private hasChosen = false
 
   constructor(helper: Helper, credentials: Credentials, service: string) {
-    this.#helper = helper
-    this.#credentials = credentials
-    this.#service = service
+    this.helper = helper
+    this.credentials = credentials
+    this.service = service
   }
 
   async start(): Promise<Uint8Array> {
-    this.#initiated = await this.#helper.call('initiate', this.#credentials, this.#service)
-    this.#hasChosen = false
-    return this.#initiated.token
+    this.initiated = await this.helper.call('initiate', this.credentials, this.service)
+    this.hasChosen = false
+    return this.initiated.token
   }
 
   async step(received: Uint8Array | null): Promise<Uint8Array | null> {
-    if (this.#initiated === null) throw new KerberosError('the exchange has not been started')
+    if (this.initiated === null) throw new KerberosError('the exchange has not been started')
     const token = checked(received)
-    if (this.#hasChosen) {
+    if (this.hasChosen) {
       if (token.length > 0) throw new KerberosError('the server sent a token after the end of the exchange')
       return null
     }
     if (token.length === 0)
-      throw new KerberosError(`the server did not accept the ticket for ${this.#service}, or has no Kerberos login: see its log`)
-    const { context, principal } = this.#initiated
-    const offer = await this.#helper.call('unwrap', context, token)
+      throw new KerberosError(`the server did not accept the ticket for ${this.service}, or has no Kerberos login: see its log`)
+    const { context, principal } = this.initiated
+    const offer = await this.helper.call('unwrap', context, token)
     if (offer.length !== LAYER_HEADER.length || ((offer[0] ?? 0) & NO_SECURITY_LAYER) === 0)
       throw new KerberosError('the server requires a SASL security layer, which is not supported')
     // Apache's server requires the authorization id to equal the principal.
-    const choice = await this.#helper.call('wrap', context, Buffer.concat([LAYER_HEADER, Buffer.from(principal)]))
-    this.#hasChosen = true
+    const choice = await this.helper.call('wrap', context, Buffer.concat([LAYER_HEADER, Buffer.from(principal)]))
+    this.hasChosen = true
     return choice
   }
 }

@@ -24,89 +24,89 @@ interface PendingCall {
 }
 
 export class HelperProcess {
-  readonly #configFile: string | undefined
-  readonly #pending = new Map<number, PendingCall>()
-  #child: ChildProcess | null = null
-  #startedAt = Number.NEGATIVE_INFINITY
-  #lastReplyAt = 0
-  #lastId = 0
-  #isClosed = false
+  private readonly configFile: string | undefined
+  private readonly pending = new Map<number, PendingCall>()
+  private child: ChildProcess | null = null
+  private startedAt = Number.NEGATIVE_INFINITY
+  private lastReplyAt = 0
+  private lastId = 0
+  private isClosed = false
 
   constructor(configFile: string | undefined) {
-    this.#configFile = configFile
+    this.configFile = configFile
   }
 
   /** Starts the process if necessary. Only a pending call keeps the program alive, through its timer. */
   call<Name extends keyof Calls>(name: Name, ...parameters: Parameters<Calls[Name]>): Promise<Awaited<ReturnType<Calls[Name]>>> {
     return new Promise((resolve, reject) => {
-      if (this.#isClosed) throw new KerberosError('Kerberos has been closed')
-      const child = this.#child ?? this.#start()
-      const id = ++this.#lastId
+      if (this.isClosed) throw new KerberosError('Kerberos has been closed')
+      const child = this.child ?? this.start()
+      const id = ++this.lastId
       const sentAt = performance.now()
       const timer = setTimeout(() => {
-        this.#pending.delete(id)
+        this.pending.delete(id)
         const mayWaitForKdc = name === 'initiate' || name === 'prepare'
         const silent = mayWaitForKdc ? 'the KDC' : 'the Kerberos helper process'
         reject(new KerberosError(`${silent} did not answer within ${CALL_TIMEOUT_MS / 1000} s`, true))
-        if (!mayWaitForKdc && this.#lastReplyAt < sentAt) this.#stop(child, 'the Kerberos helper process did not answer')
+        if (!mayWaitForKdc && this.lastReplyAt < sentAt) this.stop(child, 'the Kerberos helper process did not answer')
       }, CALL_TIMEOUT_MS)
-      this.#pending.set(id, { resolve, reject, timer })
+      this.pending.set(id, { resolve, reject, timer })
       child.send({ id, name, parameters } satisfies Request)
     })
   }
 
   close(): void {
-    this.#isClosed = true
-    if (this.#child !== null) this.#stop(this.#child, 'Kerberos has been closed')
+    this.isClosed = true
+    if (this.child !== null) this.stop(this.child, 'Kerberos has been closed')
   }
 
-  #start(): ChildProcess {
-    if (performance.now() - this.#startedAt < RESTART_INTERVAL_MS)
+  private start(): ChildProcess {
+    if (performance.now() - this.startedAt < RESTART_INTERVAL_MS)
       throw new KerberosError('the Kerberos helper process has just ended, and restarts with the next login', true)
-    this.#startedAt = performance.now()
+    this.startedAt = performance.now()
     const child = fork(fileURLToPath(MAIN), [], {
       // A single executable would run its own program again.
       execPath: process.getBuiltinModule?.('node:sea')?.isSea() ? 'node' : process.execPath,
       execArgv: [],
-      env: this.#environment(),
+      env: this.environment(),
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })
-    child.on('message', (reply: Reply) => this.#settle(reply))
-    child.on('error', ({ message }) => this.#stop(child, `the Kerberos helper process failed: ${message}`))
-    child.on('exit', (code, signal) => this.#stop(child, `the Kerberos helper process ended with ${signal ?? `code ${code}`}`))
+    child.on('message', (reply: Reply) => this.settle(reply))
+    child.on('error', ({ message }) => this.stop(child, `the Kerberos helper process failed: ${message}`))
+    child.on('exit', (code, signal) => this.stop(child, `the Kerberos helper process ended with ${signal ?? `code ${code}`}`))
     child.unref()
     child.channel?.unref?.()
     if (child.pid === undefined) throw new KerberosError(`cannot start ${child.spawnfile} as the Kerberos helper process`, true)
-    this.#child = child
+    this.child = child
     return child
   }
 
-  #environment(): NodeJS.ProcessEnv {
+  private environment(): NodeJS.ProcessEnv {
     // The program's NODE_OPTIONS may open a debugger port or load an agent.
     const { NODE_OPTIONS: _, ...environment } = process.env
     environment['UV_THREADPOOL_SIZE'] = String(HELPER_THREADS)
-    if (this.#configFile !== undefined) environment['KRB5_CONFIG'] = this.#configFile
+    if (this.configFile !== undefined) environment['KRB5_CONFIG'] = this.configFile
     // The replay cache is a file in TMPDIR or /var/tmp. In a container with a read-only root, only /dev/shm may be writable.
     environment['KRB5RCACHEDIR'] ??= [environment['TMPDIR'] ?? '', '/var/tmp', '/tmp', '/dev/shm'].find(isWritable)
     return environment
   }
 
-  #settle(reply: Reply): void {
-    this.#lastReplyAt = performance.now()
-    const call = this.#pending.get(reply.id)
+  private settle(reply: Reply): void {
+    this.lastReplyAt = performance.now()
+    const call = this.pending.get(reply.id)
     if (call === undefined) return
-    this.#pending.delete(reply.id)
+    this.pending.delete(reply.id)
     clearTimeout(call.timer)
     if (reply.failure === null) call.resolve(reply.result)
     else call.reject(new KerberosError(reply.failure, reply.isTemporary))
   }
 
-  #stop(child: ChildProcess, failure: string): void {
-    if (this.#child !== child) return
-    this.#child = null
+  private stop(child: ChildProcess, failure: string): void {
+    if (this.child !== child) return
+    this.child = null
     child.kill('SIGKILL')
-    for (const id of this.#pending.keys()) this.#settle({ id, failure, isTemporary: !this.#isClosed })
+    for (const id of this.pending.keys()) this.settle({ id, failure, isTemporary: !this.isClosed })
   }
 }
 

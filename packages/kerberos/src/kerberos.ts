@@ -12,24 +12,24 @@ export interface KerberosOptions {
  * Every promise rejects with a `KerberosError`, also if the library is not installed.
  */
 export class Kerberos {
-  readonly #helper: HelperProcess
+  private readonly helper: HelperProcess
 
   constructor(options: KerberosOptions = {}) {
-    this.#helper = new HelperProcess(options.configFile)
+    this.helper = new HelperProcess(options.configFile)
   }
 
   defaults(): Promise<KerberosDefaults> {
-    return this.#helper.call('defaults')
+    return this.helper.call('defaults')
   }
 
   /** Lists a keytab without its keys. The default is the system's keytab. */
   keytabEntries(keytab?: string): Promise<KeytabEntry[]> {
-    return this.#helper.call('keytabEntries', keytab)
+    return this.helper.call('keytabEntries', keytab)
   }
 
   /** Begins to accept one login. The keytab is read for each login, and the KDC is never contacted. */
   accept(key: ServiceKey): ServerExchange {
-    return new GssapiServer(this.#helper, key)
+    return new GssapiServer(this.helper, key)
   }
 
   /**
@@ -37,7 +37,7 @@ export class Kerberos {
    * `[domain_realm]` gives its host, or else in the client's. The host is not resolved.
    */
   initiate(credentials: Credentials, service: string): ClientExchange {
-    return new GssapiClient(this.#helper, credentials, service)
+    return new GssapiClient(this.helper, credentials, service)
   }
 
   /**
@@ -45,11 +45,11 @@ export class Kerberos {
    * is past half of its life, or that the service has rejected (`isRejected`). Returns the milliseconds until the next call is due.
    */
   prepare(credentials: Credentials, service: string, isRejected = false): Promise<number> {
-    return this.#helper.call('prepare', credentials, service, isRejected)
+    return this.helper.call('prepare', credentials, service, isRejected)
   }
 
   /** Ends the helper process. Pending and later calls fail. */
   close(): void {
-    this.#helper.close()
+    this.helper.close()
   }
 }

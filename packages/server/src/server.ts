@@ -57,18 +57,20 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   if (hasClientTls(config)) (await import('./connections/client-tls.ts')).checkClientKeys(config.clientTls, options.runtime.disk)
   const hasConsole = config.isConsoleEnabled && config.admin.isEnabled && options.runtime.http !== undefined
   const logger = hasConsole ? new RecentLog(options.logger, options.runtime.clock) : options.logger
-  const sasl = await saslOf(config, options)
-  const peerTls = await peerTlsOf(config, options.runtime, logger)
+  const sasl = await saslOf(config, { ...options, logger })
   const { disk, clock, random, timers } = options.runtime
-  const lock = lockDirectories({ disk, clock, config, logger })
+  let lock: ReturnType<typeof lockDirectories> = null
   let threads: IoThreads | null = null
   let tracing: Tracing | null = null
   const end = (): void => {
+    sasl?.close()
     tracing?.stop()
     threads?.stop()
     lock?.release()
   }
   try {
+    const peerTls = await peerTlsOf(config, options.runtime, logger)
+    lock = lockDirectories({ disk, clock, config, logger })
     const directories = locateDirectories(config.dataDir, config.dataLogDir)
     const server = config.isDistributed ? ownMember(config).id : 0
     const journal = config.isJournalKept
@@ -123,7 +125,7 @@ async function saslOf({ sasl, isDistributed }: ServerConfig, options: StartOptio
   }
   const { openSasl } = await import('./security/sasl/open-sasl.ts')
   try {
-    return openSasl(sasl.loginFile, settings, options)
+    return await openSasl(sasl.loginFile, settings, options)
   } catch (cause) {
     throw new StartupError('SASL cannot be used as it is configured', EXIT_BAD_CONFIG, { cause })
   }

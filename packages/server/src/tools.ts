@@ -61,4 +61,5 @@ export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPo
   return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
 }
 export { findPackage } from './runtime/node/node-packages.ts'
+export { KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

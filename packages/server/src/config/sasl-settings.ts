@@ -18,8 +18,18 @@ export interface SaslSettings {
   readonly keepsFailedClients: boolean
   readonly removesHost: boolean
   readonly removesRealm: boolean
+  readonly kerberos: KerberosSettings
   /** SASL between servers; null if it is off. */
   readonly quorum: QuorumSaslSettings | null
+}
+
+/** They are checked, and have an effect, only if a login section asks for Kerberos. */
+export interface KerberosSettings {
+  /** The absolute path of `krb5.conf`; null selects the system's file. */
+  readonly configFile: string | null
+  /** `security.auth_to_local`. */
+  readonly nameRules: string
+  readonly canonicalizesHosts: boolean
 }
 
 export interface QuorumSaslSettings {
@@ -29,13 +39,15 @@ export interface QuorumSaslSettings {
   readonly serverRequires: boolean
   readonly learnerSection: string
   readonly serverSection: string
+  /** The Kerberos principal of the other servers, in which `_HOST` stands for the host. */
+  readonly servicePrincipal: string
 }
 
 export function readSaslSettings(settings: Settings, workingDirectory: string): SaslSettings {
   const superUser = settings.text('superUser')
   const superUsers = [...settings.pattern('superUser.*').values()]
   return {
-    loginFile: readLoginFile(settings.text('java.security.auth.login.config'), workingDirectory),
+    loginFile: readJavaPath(settings.text('java.security.auth.login.config'), workingDirectory),
     serverSection: settings.textOrDefault('sasl.serverconfig'),
     isServerSectionNamed: settings.isSet('sasl.serverconfig'),
     superUsers: superUser === null ? superUsers : [superUser, ...superUsers],
@@ -44,6 +56,11 @@ export function readSaslSettings(settings: Settings, workingDirectory: string): 
     keepsFailedClients: settings.boolean('allowSaslFailedClients'),
     removesHost: settings.boolean('kerberos.removeHostFromPrincipal'),
     removesRealm: settings.boolean('kerberos.removeRealmFromPrincipal'),
+    kerberos: {
+      configFile: readJavaPath(settings.text('java.security.krb5.conf'), workingDirectory),
+      nameRules: settings.textOrDefault('security.auth_to_local'),
+      canonicalizesHosts: settings.boolean('kerberos.canonicalizeHostNames'),
+    },
     quorum: settings.boolean('quorum.auth.enableSasl') ? readQuorum(settings) : null,
   }
 }
@@ -54,11 +71,12 @@ function readQuorum(settings: Settings): QuorumSaslSettings {
     serverRequires: settings.boolean('quorum.auth.serverRequireSasl'),
     learnerSection: settings.textOrDefault('quorum.auth.learner.saslLoginContext'),
     serverSection: settings.textOrDefault('quorum.auth.server.saslLoginContext'),
+    servicePrincipal: settings.textOrDefault('quorum.auth.kerberos.servicePrincipal'),
   }
 }
 
 /** Java also accepts a `file:` URL, and a leading `=` that excludes other login files. */
-function readLoginFile(text: string | null, workingDirectory: string): string | null {
+function readJavaPath(text: string | null, workingDirectory: string): string | null {
   const path = (text ?? '').replace(/^=/, '').replace(/^file:(?:\/\/)?/, '')
   return path === '' ? null : resolvePath(workingDirectory, path)
 }

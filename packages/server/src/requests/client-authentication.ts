@@ -5,6 +5,7 @@ import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslReq
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
+import type { SaslFailure, SaslStep } from '../security/auth/sasl-authenticator.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { SessionJournal } from './session-journal.ts'
 
@@ -67,39 +68,54 @@ export class ClientAuthentication {
 
   /** Handles one token of a SASL exchange. */
   exchangeSasl(connection: ClientConnection, { xid, record }: RequestCursor): void {
-    const { logger, authentication } = this.parts
+    const { authentication } = this.parts
     if (authentication.sasl === null) {
       // Without a SASL configuration, Apache's server also answers with a null token.
       this.writeHeader(connection, xid, 0, ErrorCode.OK, NULL_TOKEN)
       return
     }
     const step = authentication.sasl.step(connection, readToken(record))
-    if (step.failure !== null) {
-      this.refuseSasl(connection, xid, step.failure)
+    if (!(step instanceof Promise)) {
+      if (!this.answerSasl(connection, xid, step)) connection.end()
       return
     }
-    if (step.identities !== null) {
-      if (!this.addIdentities(connection, step.identities)) {
-        this.refuseSasl(connection, xid, TOO_MANY_IDENTITIES)
-        return
-      }
-      logger.info(`Authentication success for scheme sasl from ${connection.name}: ${step.identities[0]?.id}`)
-    }
-    this.writeHeader(connection, xid, 0, ErrorCode.OK, step.token.length, step.token)
+    // The open slot holds back the connection's later requests, which may need the identity.
+    const slot = connection.reserveSlot()
+    void step.then((result) => {
+      if (!connection.isOpen) return
+      const isKept = this.answerSasl(connection, xid, result)
+      if (!isKept) connection.dropInput()
+      slot.close()
+      if (!isKept) connection.end()
+    })
   }
 
-  private refuseSasl(connection: ClientConnection, xid: number, reason: string): void {
+  /** Returns false if the connection must end. */
+  private answerSasl(connection: ClientConnection, xid: number, step: SaslStep): boolean {
+    if (step.failure !== null) return this.refuseSasl(connection, xid, step)
+    const { token, identities } = step
+    if (identities !== null) {
+      if (!this.addIdentities(connection, identities)) return this.refuseSasl(connection, xid, { failure: TOO_MANY_IDENTITIES })
+      this.parts.logger.info(`Authentication success for scheme sasl from ${connection.name}: ${identities[0]?.id}`)
+    }
+    this.writeHeader(connection, xid, 0, ErrorCode.OK, token?.length ?? NULL_TOKEN, token ?? NO_BYTES)
+    return true
+  }
+
+  private refuseSasl(connection: ClientConnection, xid: number, { failure, isRepeat, isTemporary }: SaslFailure): boolean {
     const { logger, metrics, authentication } = this.parts
     metrics.security.authFailures++
-    logger.warn(`Authentication failed for scheme: sasl from ${connection.name}: ${reason}`)
+    logger[isRepeat === true ? 'debug' : 'warn'](`Authentication failed for scheme: sasl from ${connection.name}: ${failure}`)
+    // Clients give up after a refusal, but reconnect after a closed connection.
+    if (isTemporary === true) return false
     if (authentication.keepsSaslFailedClients) {
       this.writeHeader(connection, xid, 0, ErrorCode.OK, NULL_TOKEN)
-      return
+      return true
     }
     const isMandatory = authentication.mandatory.schemes.includes('sasl')
     const code = isMandatory ? ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH : ErrorCode.AUTH_FAILED
     this.writeHeader(connection, xid, 0, code, NULL_TOKEN)
-    connection.end()
+    return false
   }
 
   /** Returns false, and adds nothing, if the connection would exceed its limits. */

@@ -105,9 +105,9 @@ test('a snapCount below the minimum is raised to the minimum', () => {
 })
 
 test('an unsupported feature causes a warning only if it is requested', () => {
-  expect(linesAt(load(`${MINIMAL}kerberos.canonicalizeHostNames=false\nadmin.serverPort=8081\n`).log, 'warn')).toEqual([])
-  expect(linesAt(load(`${MINIMAL}kerberos.canonicalizeHostNames=true\n`).log, 'warn')).toEqual([
-    'kerberos.canonicalizeHostNames=true in /srv/conf/zoo.cfg has no effect: Kerberos is not supported; SASL works with names and passwords.',
+  expect(linesAt(load(`${MINIMAL}testingonly.initialZxid=0\nadmin.serverPort=8081\n`).log, 'warn')).toEqual([])
+  expect(linesAt(load(`${MINIMAL}testingonly.initialZxid=5\n`).log, 'warn')).toEqual([
+    'testingonly.initialZxid=5 in /srv/conf/zoo.cfg has no effect: A leader begins with the counter 1.',
   ])
 })
 

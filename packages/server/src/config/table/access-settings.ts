@@ -1,6 +1,5 @@
 import { type ConfigEntry, type ConfigSection, type SettingOptions, setting, withoutEffect } from '../config-entry.ts'
 
-const kerberosMissing = { status: 'not yet', note: 'Kerberos is not supported; SASL works with names and passwords.' } as const
 const off = { property: true, default: 'false' } as const
 
 /** Access control, TLS, and the admin and monitoring interfaces. */
@@ -114,10 +113,14 @@ function sasl(): ConfigEntry[] {
     setting(
       'java.security.auth.login.config',
       'path',
-      "File with the SASL users, as login sections in Java's format (JAAS). Without it there is no SASL.",
+      "File with the SASL users or keytabs, as login sections in Java's format (JAAS). Without it there is no SASL.",
       { property: 'java.security.auth.login.config' },
     ),
-    setting('sasl.serverconfig', 'text', 'Name of the login section with the names and passwords of clients.', {
+    setting('java.security.krb5.conf', 'path', 'Kerberos configuration file, with the default realm and the KDCs.', {
+      property: 'java.security.krb5.conf',
+      defaultNote: '`KRB5_CONFIG`, or else `/etc/krb5.conf`',
+    }),
+    setting('sasl.serverconfig', 'text', 'Name of the login section that authenticates clients.', {
       property: true,
       default: 'Server',
     }),
@@ -142,14 +145,18 @@ function sasl(): ConfigEntry[] {
       ...off,
       ...rare,
     }),
-    setting('kerberos.canonicalizeHostNames', 'boolean', 'Look up the full name of a host before authenticating it.', {
-      ...off,
-      ...rare,
-      ...kerberosMissing,
-    }),
+    setting(
+      'kerberos.canonicalizeHostNames',
+      'boolean',
+      "Use the canonical DNS names of the members' hosts in their principals.",
+      {
+        ...off,
+        ...rare,
+        status: 'ensemble',
+      },
+    ),
     setting('security.auth_to_local', 'text', 'Rules that map Kerberos names to short names.', {
       ...rare,
-      ...kerberosMissing,
       default: 'DEFAULT',
     }),
   ]
@@ -173,22 +180,22 @@ function quorumSasl(): ConfigEntry[] {
     setting(
       'quorum.auth.learner.saslLoginContext',
       'text',
-      'Name of the login section with the name and password of this server.',
+      'Name of the login section with which this server logs in to the others.',
       { ...common, default: 'QuorumLearner' },
     ),
+    setting('quorum.auth.server.saslLoginContext', 'text', 'Name of the login section that authenticates other servers.', {
+      ...common,
+      default: 'QuorumServer',
+    }),
     setting(
-      'quorum.auth.server.saslLoginContext',
+      'quorum.auth.kerberos.servicePrincipal',
       'text',
-      'Name of the login section with the names and passwords of other servers.',
+      'Kerberos principal of the other servers. In `name/_HOST`, the host of each server replaces `_HOST`.',
       {
         ...common,
-        default: 'QuorumServer',
+        default: 'zkquorum/localhost',
       },
     ),
-    setting('quorum.auth.kerberos.servicePrincipal', 'text', 'Kerberos principal of the peers.', {
-      ...kerberosMissing,
-      default: 'zkquorum/localhost',
-    }),
     setting('quorum.cnxn.threads.size', 'integer', "Threads of Apache's peer authentication.", {
       default: '20',
       importance: 'rare',

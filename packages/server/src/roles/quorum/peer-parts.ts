@@ -114,6 +114,7 @@ export class PeerParts {
     this.limits = new MemberLimits(config)
     this.epochs = new KeptEpochs(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid)
     this.membership = this.makeMembership(member.role)
+    this.followMembers()
     this.lineage = new OwnLineage({
       window: replica.window,
       disk: runtime.disk,
@@ -220,9 +221,24 @@ export class PeerParts {
       replica,
       clock: options.runtime.clock,
       currentLeader: () => host.leaderId,
-      onChanged: (outcome) => host.configurationChanged(outcome),
-      onProposed: () => this.election.configure(this.configuration),
+      onChanged: (outcome) => {
+        this.followMembers()
+        host.configurationChanged(outcome)
+      },
+      onProposed: () => {
+        this.followMembers()
+        this.election.configure(this.configuration)
+      },
       files: configurationFiles(config, options, serverId),
+    })
+  }
+
+  /** The members of a proposed configuration may log in too, because its commit may need their acknowledgements. */
+  private followMembers(): void {
+    this.start.options.sasl?.peers?.followMembers(() => {
+      const { committed, lastSeen } = this.membership
+      const members = [...committed.membership.members.values(), ...lastSeen.membership.members.values()]
+      return members.flatMap(({ addresses }) => addresses.map(({ host }) => host))
     })
   }
 

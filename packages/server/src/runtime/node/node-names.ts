@@ -13,6 +13,18 @@ export const nodeLookUp: LookUp = (name, done) => {
   })
 }
 
+/** Like Java, it trusts the name from a reverse lookup only if that name resolves to the same address. */
+export async function canonicalName(host: string): Promise<string | null> {
+  const { lookup, lookupService } = process.getBuiltinModule('node:dns').promises
+  try {
+    const { address } = await lookup(host)
+    const { hostname } = await lookupService(address, 0)
+    return (await lookup(hostname, { all: true })).some((found) => found.address === address) ? hostname : null
+  } catch {
+    return null
+  }
+}
+
 /** The option of `net.connect` that makes it use `addresses` instead of a lookup. */
 export function lookupOption({ addresses }: ConnectOptions): { lookup?: LookupFunction } {
   const found = (addresses ?? []).map((address) => ({ address, family: isIP(address) }))

@@ -4,6 +4,7 @@ import type { HttpNetwork } from '../http.ts'
 import { processMemory } from '../process-memory.ts'
 import type { OpenFiles, Random, Runtime } from '../runtime.ts'
 import { countOpenFiles, readOpenFilesMax } from './machine.ts'
+import { canonicalName } from './node-names.ts'
 import { descriptorOf, NodeFanOut, NodeNetwork } from './node-network.ts'
 import { findPackage } from './node-packages.ts'
 import { nodeThreads } from './node-threads.ts'
@@ -22,6 +23,7 @@ export function nodeRuntime(): Runtime {
     tls: nodeTlsWhenNeeded,
     threads: nodeThreads,
     findPackage,
+    canonicalName,
     crc32: nativeCrc32,
     memory: processMemory,
     openFiles,

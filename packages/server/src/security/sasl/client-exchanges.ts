@@ -1,59 +1,66 @@
-// Authenticates clients with SASL DIGEST-MD5. Each connection has at most one exchange in progress.
+// Authenticates clients with SASL. Each connection has at most one exchange in progress.
 
 import { type Identity, superIdentity } from '@tskeeper/core'
-import { CLIENT_SERVICE, DigestMd5Server, SaslError } from '@tskeeper/protocol/sasl'
+import { SaslError } from '@tskeeper/protocol/sasl'
 import type { SaslSettings } from '../../config/sasl-settings.ts'
 import { isSameSecret } from '../auth/hash.ts'
-import type { SaslAuthenticator, SaslStep } from '../auth/sasl-authenticator.ts'
+import type { SaslAuthenticator, SaslConnection, SaslStep } from '../auth/sasl-authenticator.ts'
+import {
+  type AcceptingExchange,
+  type Acceptor,
+  attempt,
+  type RepeatedFailures,
+  TemporarySaslError,
+  type Token,
+} from './mechanism.ts'
 
-const SUPER_USER = 'super'
+export interface ClientMechanism {
+  readonly accept: Acceptor
+  /** Null if the user has no password. */
+  passwordOf(username: string): string | null
+  /** The id in ACLs of a user whom an exchange has authenticated. */
+  idOf(username: string): string
+  /** Null if every failure is logged. */
+  readonly failures: RepeatedFailures | null
+}
 
 export class ClientExchanges implements SaslAuthenticator {
-  private readonly users: ReadonlyMap<string, string>
+  private readonly mechanism: ClientMechanism
   private readonly settings: SaslSettings
-  private readonly makeNonce: () => string
   /** The exchanges in progress. The map is weak, so a closed connection needs no cleanup. */
-  private readonly exchanges = new WeakMap<object, DigestMd5Server>()
+  private readonly exchanges = new WeakMap<SaslConnection, AcceptingExchange>()
 
-  constructor(users: ReadonlyMap<string, string>, settings: SaslSettings, makeNonce: () => string) {
-    this.users = users
+  constructor(mechanism: ClientMechanism, settings: SaslSettings) {
+    this.mechanism = mechanism
     this.settings = settings
-    this.makeNonce = makeNonce
   }
 
-  step(connection: object, token: Uint8Array | null): SaslStep {
-    let exchange = this.exchanges.get(connection)
-    if (exchange === undefined) {
-      exchange = new DigestMd5Server(CLIENT_SERVICE, this.makeNonce(), (username) => this.passwordOf(username))
-      this.exchanges.set(connection, exchange)
-    }
-    try {
-      const answer = exchange.step(token)
-      const { username } = exchange
-      if (username === null) return { failure: null, token: answer, identities: null }
-      this.exchanges.delete(connection)
-      return { failure: null, token: answer, identities: this.identitiesOf(username) }
-    } catch (error) {
-      if (!(error instanceof SaslError)) throw error
-      // Discard the exchange, so that the next attempt gets a new nonce.
-      this.exchanges.delete(connection)
-      return { failure: error.message }
-    }
+  step(connection: SaslConnection, token: Token): SaslStep | Promise<SaslStep> {
+    const exchange = this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen)
+    this.exchanges.set(connection, exchange)
+    const conclude = (answer: Token | SaslError): SaslStep => this.conclude(connection, exchange.username, answer)
+    const answer = attempt(() => exchange.step(token))
+    return answer instanceof Promise ? answer.then(conclude) : conclude(answer)
   }
 
   check(user: string, password: string): readonly Identity[] | null {
-    const right = this.passwordOf(user)
-    return isSameSecret(password, right ?? '') && right !== null ? this.identitiesOf(user) : null
+    const right = this.mechanism.passwordOf(user)
+    return isSameSecret(password, right ?? '') && right !== null ? this.identitiesOf(nameOf(user, this.settings)) : null
   }
 
-  private passwordOf(username: string): string | null {
-    const { superPassword } = this.settings
-    if (username === SUPER_USER && superPassword !== null) return superPassword
-    return this.users.get(username) ?? null
+  private conclude(connection: SaslConnection, username: string | null, answer: Token | SaslError): SaslStep {
+    if (answer instanceof SaslError) {
+      // Discard the exchange, so that the next attempt gets a new nonce.
+      this.exchanges.delete(connection)
+      const isRepeat = this.mechanism.failures?.isRepeat(answer.message) ?? false
+      return { failure: answer.message, isRepeat, isTemporary: answer instanceof TemporarySaslError }
+    }
+    if (username === null) return { failure: null, token: answer, identities: null }
+    this.exchanges.delete(connection)
+    return { failure: null, token: answer, identities: this.identitiesOf(this.mechanism.idOf(username)) }
   }
 
-  private identitiesOf(username: string): readonly Identity[] {
-    const id = nameOf(username, this.settings)
+  private identitiesOf(id: string): readonly Identity[] {
     const identity: Identity = { scheme: 'sasl', id }
     return this.settings.superUsers.includes(id) ? [identity, superIdentity] : [identity]
   }

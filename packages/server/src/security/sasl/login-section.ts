@@ -1,4 +1,4 @@
-// Reads DIGEST-MD5 credentials from a login section: the users that a server accepts, or the login of a client.
+// Reads the credentials of a login section: the options of Kerberos, the users that a server accepts, or a client's password.
 
 import { type LoginFile, LoginFileError, type LoginModule } from './login-file.ts'
 
@@ -10,6 +10,43 @@ const KERBEROS_MODULE = 'Krb5LoginModule'
 export interface Login {
   readonly username: string
   readonly password: string
+}
+
+/** The options of Java's `Krb5LoginModule` that have an effect. */
+export interface KerberosLogin {
+  /** The login file, the section and the module's line, for error messages. */
+  readonly path: string
+  readonly section: string
+  readonly line: number
+  readonly principal: string | null
+  readonly usesKeytab: boolean
+  /** Null selects the system's keytab. */
+  readonly keytab: string | null
+  readonly usesTicketCache: boolean
+  /** Null selects the cache that `kinit` fills. */
+  readonly ticketCache: string | null
+}
+
+/**
+ * Returns null if the section has no Kerberos module. As in Apache's server, Kerberos takes precedence over password modules of
+ * the same section. Throws `LoginFileError` if the section is missing or has an unknown module.
+ */
+export function kerberosLoginOf(file: LoginFile, sectionName: string): KerberosLogin | null {
+  const module = modulesOf(file, sectionName).find((each) => shortNameOf(each) === KERBEROS_MODULE)
+  if (module === undefined) return null
+  const { options, line } = module
+  const isOn = (name: string): boolean => options.get(name)?.toLowerCase() === 'true'
+  const pathOf = (name: string): string | null => options.get(name)?.replace(/^file:(?:\/\/)?/i, '') ?? null
+  return {
+    path: file.path,
+    section: sectionName,
+    line,
+    principal: options.get('principal') ?? null,
+    usesKeytab: isOn('useKeyTab'),
+    keytab: pathOf('keyTab'),
+    usesTicketCache: isOn('useTicketCache'),
+    ticketCache: pathOf('ticketCache'),
+  }
 }
 
 /** The passwords by user name. Throws `LoginFileError` if the section is missing or has no user. */
@@ -37,6 +74,16 @@ export function loginOf(file: LoginFile, sectionName: string): Login {
 }
 
 function digestModules(file: LoginFile, sectionName: string): readonly LoginModule[] {
+  const kerberos = kerberosLoginOf(file, sectionName)
+  if (kerberos === null) return modulesOf(file, sectionName)
+  throw new LoginFileError(file.path, kerberos.line, `the section ${sectionName} asks for Kerberos, so it has no passwords`)
+}
+
+function shortNameOf({ className }: LoginModule): string {
+  return className.slice(className.lastIndexOf('.') + 1)
+}
+
+function modulesOf(file: LoginFile, sectionName: string): readonly LoginModule[] {
   const modules = file.sections.get(sectionName)
   if (modules === undefined) {
     const names = [...file.sections.keys()].join(', ')
@@ -46,15 +93,12 @@ function digestModules(file: LoginFile, sectionName: string): readonly LoginModu
       `there is no section ${sectionName}; the file has ${names === '' ? 'no sections' : names}`,
     )
   }
-  for (const { className, line } of modules) {
-    const name = className.slice(className.lastIndexOf('.') + 1)
-    if (PASSWORD_MODULES.has(name)) continue
-    const problem =
-      name === KERBEROS_MODULE
-        ? `the section ${sectionName} asks for Kerberos (${className}), which is not supported`
-        : `the section ${sectionName} names the login module ${className}, which is unknown`
-    const remedy = 'use names and passwords with org.apache.zookeeper.server.auth.DigestLoginModule'
-    throw new LoginFileError(file.path, line, `${problem}: ${remedy}`)
+  for (const module of modules) {
+    const name = shortNameOf(module)
+    if (PASSWORD_MODULES.has(name) || name === KERBEROS_MODULE) continue
+    const problem = `the section ${sectionName} names the login module ${module.className}, which is unknown`
+    const remedy = 'use org.apache.zookeeper.server.auth.DigestLoginModule or com.sun.security.auth.module.Krb5LoginModule'
+    throw new LoginFileError(file.path, module.line, `${problem}: ${remedy}`)
   }
   return modules
 }

@@ -1,4 +1,4 @@
 // The login file parser, exported for clients such as the shell.
 
 export { LoginFileError, parseLoginFile } from './login-file.ts'
-export { type Login, loginOf } from './login-section.ts'
+export { type KerberosLogin, kerberosLoginOf, type Login, loginOf } from './login-section.ts'

@@ -1,20 +1,36 @@
-// Sets up SASL from the login file. This module is loaded only if such a file is configured.
+// Sets up SASL from the login file, in which each section selects DIGEST-MD5 or Kerberos. This module is loaded only if such a
+// file is configured.
 
-import { NONCE_BYTES, nonceOf } from '@tskeeper/protocol/sasl'
+import { CLIENT_SERVICE, DigestMd5Client, DigestMd5Server, NONCE_BYTES, nonceOf, QUORUM_SERVICE } from '@tskeeper/protocol/sasl'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import type { SaslSettings } from '../../config/sasl-settings.ts'
-import type { Random, StartOptions } from '../../runtime/runtime.ts'
-import { ClientExchanges } from './client-exchanges.ts'
+import type { QuorumSaslSettings, SaslSettings } from '../../config/sasl-settings.ts'
+import type { StartOptions } from '../../runtime/runtime.ts'
+import { ClientExchanges, type ClientMechanism, nameOf } from './client-exchanges.ts'
+import { KerberosAcceptor } from './kerberos-acceptor.ts'
+import { KerberosMembers } from './kerberos-members.ts'
+import type { KerberosCredentials } from './kerberos-package.ts'
 import { type LoginFile, LoginFileError, parseLoginFile } from './login-file.ts'
-import { loginOf, usersOf } from './login-section.ts'
-import { PeerExchanges } from './peer-exchanges.ts'
+import { type KerberosLogin, kerberosLoginOf, type Login, loginOf, usersOf } from './login-section.ts'
+import { type Acceptor, type ConnectingExchange, RepeatedFailures } from './mechanism.ts'
+import { NameRules } from './name-rules.ts'
+import { KerberosSections } from './open-kerberos.ts'
+import { PeerExchanges, type PeerExchangesParts } from './peer-exchanges.ts'
 import type { Sasl } from './sasl.ts'
 
-/** Throws an error with the file name, and the line if known, if the login file is invalid. */
-export function openSasl(path: string, settings: SaslSettings, options: StartOptions): Sasl {
-  const file = readLoginFile(path, options.runtime.disk)
-  return { clients: clientExchanges(file, settings, options), peers: peerExchanges(file, settings, options) }
+const SUPER_USER = 'super'
+
+/** Rejects with an error that has the file name, and the line if known, if the login file is invalid. */
+export async function openSasl(path: string, settings: SaslSettings, options: StartOptions): Promise<Sasl> {
+  const setUp = new SaslSetUp(readLoginFile(path, options.runtime.disk), settings, options)
+  try {
+    const clients = await setUp.clients()
+    const peers = settings.quorum === null ? null : await setUp.peers(settings.quorum)
+    return { clients, peers, close: () => setUp.close() }
+  } catch (error) {
+    setUp.close()
+    throw error
+  }
 }
 
 function readLoginFile(path: string, disk: Disk): LoginFile {
@@ -22,32 +38,170 @@ function readLoginFile(path: string, disk: Disk): LoginFile {
   return parseLoginFile(readText(disk.readFile(path), path), path)
 }
 
-/**
- * The server section is optional, because the login file may be meant only for authentication between servers. The section is
- * required if its name was configured explicitly.
- */
-function clientExchanges(file: LoginFile, settings: SaslSettings, { runtime, logger }: StartOptions): ClientExchanges | null {
-  const { serverSection, isServerSectionNamed } = settings
-  if (!file.sections.has(serverSection) && !isServerSectionNamed) {
-    logger.info(`Clients cannot authenticate with SASL: ${file.path} has no section ${serverSection}`)
-    return null
+/** The connecting side of DIGEST-MD5 between members. */
+export function passwordExchange({ username, password }: Login, nonce: string): ConnectingExchange {
+  const client = new DigestMd5Client(username, password, QUORUM_SERVICE, nonce)
+  return {
+    start: () => new Uint8Array(0),
+    step: (token) => client.step(token),
+    refused: () => `it does not accept the user ${username}`,
   }
-  const users = usersOf(file, serverSection)
-  logger.info(`Clients can authenticate with SASL (DIGEST-MD5) as one of ${users.size} users of ${file.path}`)
-  return new ClientExchanges(users, settings, () => makeNonce(runtime.random))
 }
 
-function peerExchanges(file: LoginFile, { quorum }: SaslSettings, { runtime, logger }: StartOptions): PeerExchanges | null {
-  if (quorum === null) return null
-  const login = loginOf(file, quorum.learnerSection)
-  const users = usersOf(file, quorum.serverSection)
-  const does = quorum.learnerRequires ? 'authenticates' : 'does not authenticate'
-  const insists = quorum.serverRequires ? 'requires' : 'does not require'
-  logger.info(`This server ${does} to its peers as ${login.username} (SASL, DIGEST-MD5), and ${insists} them to authenticate`)
-  const { timers, random } = runtime
-  return new PeerExchanges({ settings: quorum, login, users, timers, logger, makeNonce: () => makeNonce(random) })
+class SaslSetUp {
+  private readonly file: LoginFile
+  private readonly settings: SaslSettings
+  private readonly options: StartOptions
+  private kerberos: KerberosSections | null = null
+  private members: KerberosMembers | null = null
+
+  constructor(file: LoginFile, settings: SaslSettings, options: StartOptions) {
+    this.file = file
+    this.settings = settings
+    this.options = options
+  }
+
+  /**
+   * The server section is optional, because the login file may be meant only for authentication between servers. The section is
+   * required if its name was configured explicitly.
+   */
+  async clients(): Promise<ClientExchanges | null> {
+    const { file, settings } = this
+    const { serverSection, isServerSectionNamed } = settings
+    if (!file.sections.has(serverSection) && !isServerSectionNamed) {
+      this.options.logger.info(`Clients cannot authenticate with SASL: ${file.path} has no section ${serverSection}`)
+      return null
+    }
+    const login = kerberosLoginOf(file, serverSection)
+    return new ClientExchanges(login === null ? this.passwordClients() : await this.kerberosClients(login), settings)
+  }
+
+  async peers(settings: QuorumSaslSettings): Promise<PeerExchanges> {
+    const { runtime, logger } = this.options
+    const learner = kerberosLoginOf(this.file, settings.learnerSection)
+    const server = kerberosLoginOf(this.file, settings.serverSection)
+    const { connect, description } =
+      learner === null ? this.passwordLearner(settings) : await this.kerberosLearner(learner, settings)
+    const accept = server === null ? this.passwordPeers(settings) : await this.kerberosPeers(server, settings)
+    const does = settings.learnerRequires ? 'authenticates' : 'does not authenticate'
+    const insists = settings.serverRequires ? 'requires' : 'does not require'
+    logger.info(`This server ${does} to its peers as ${description}, and ${insists} them to authenticate`)
+    const { members } = this
+    const failures = members === null ? null : this.newFailures()
+    return new PeerExchanges({ settings, connect, accept, members, failures, timers: runtime.timers, logger })
+  }
+
+  close(): void {
+    this.members?.close()
+    this.kerberos?.library.close()
+  }
+
+  private passwordClients(): ClientMechanism {
+    const { file, settings } = this
+    const users = usersOf(file, settings.serverSection)
+    this.options.logger.info(`Clients can authenticate with SASL (DIGEST-MD5) as one of ${users.size} users of ${file.path}`)
+    const passwordOf = (username: string): string | null => this.superPasswordOf(username) ?? users.get(username) ?? null
+    return {
+      accept: () => new DigestMd5Server(CLIENT_SERVICE, this.makeNonce(), passwordOf),
+      passwordOf,
+      idOf: (username) => nameOf(username, settings),
+      failures: null,
+    }
+  }
+
+  private async kerberosClients(login: KerberosLogin): Promise<ClientMechanism> {
+    const { settings } = this
+    const { logger } = this.options
+    const kerberos = await this.openKerberos(login)
+    const key = await kerberos.serviceKeyOf(login)
+    const rules = new NameRules(settings.kerberos.nameRules, kerberos.defaultRealm)
+    const acceptor = new KerberosAcceptor(kerberos.library, key)
+    const unmapped = this.newFailures()
+    logger.info(`Clients can authenticate with SASL (Kerberos) to ${key.principal}, with the keytab ${key.keytab}`)
+    if (kerberos.defaultRealm === null)
+      logger.warn('krb5.conf has no default_realm, so the rule DEFAULT of security.auth_to_local applies to no client')
+    return {
+      accept: (isOpen) => acceptor.begin(isOpen),
+      passwordOf: (username) => this.superPasswordOf(username),
+      idOf: (principal) => {
+        const mapped = rules.apply(principal)
+        if (mapped !== null) return nameOf(mapped, settings)
+        // The host and the realm stay, or `admin@OTHER` would get the rights of this realm's `admin`.
+        if (!unmapped.isRepeat(principal))
+          logger.warn(`No rule of security.auth_to_local gives ${principal} a short name, so its id is the whole principal`)
+        return principal
+      },
+      failures: this.newFailures(),
+    }
+  }
+
+  private passwordLearner({ learnerSection }: QuorumSaslSettings): Learner {
+    const login = loginOf(this.file, learnerSection)
+    return { connect: () => passwordExchange(login, this.makeNonce()), description: `${login.username} (SASL, DIGEST-MD5)` }
+  }
+
+  private async kerberosLearner(login: KerberosLogin, settings: QuorumSaslSettings): Promise<Learner> {
+    const { servicePrincipal, learnerRequires } = settings
+    if (!/^[^/@\s]+\/[^/@\s]+(?:@[^/@\s]+)?$/.test(servicePrincipal))
+      throw new Error(`quorum.auth.kerberos.servicePrincipal is "${servicePrincipal}": write service/_HOST or service/host`)
+    const kerberos = await this.openKerberos(login)
+    const credentials = await kerberos.credentialsOf(login)
+    const members = this.openMembers(kerberos, settings, learnerRequires ? credentials : null)
+    const description = `${credentials.principal ?? 'the principal of its ticket cache'} (SASL, Kerberos)`
+    return { connect: (host) => members.connect(credentials, host), description }
+  }
+
+  private passwordPeers({ serverSection }: QuorumSaslSettings): Acceptor {
+    const users = usersOf(this.file, serverSection)
+    return () => new DigestMd5Server(QUORUM_SERVICE, this.makeNonce(), (username) => users.get(username) ?? null)
+  }
+
+  private async kerberosPeers(login: KerberosLogin, settings: QuorumSaslSettings): Promise<Acceptor> {
+    const kerberos = await this.openKerberos(login)
+    const acceptor = new KerberosAcceptor(kerberos.library, await kerberos.serviceKeyOf(login))
+    const members = this.openMembers(kerberos, settings, null)
+    return (isOpen) => acceptor.begin(isOpen, (principal) => members.authorize(principal))
+  }
+
+  private async openKerberos(login: KerberosLogin): Promise<KerberosSections> {
+    this.kerberos ??= await KerberosSections.open(login, this.settings.kerberos, this.options.runtime)
+    return this.kerberos
+  }
+
+  /** The learner's section is read first, so its credentials are known when the object is created. */
+  private openMembers(
+    { library }: KerberosSections,
+    { servicePrincipal }: QuorumSaslSettings,
+    credentials: KerberosCredentials | null,
+  ): KerberosMembers {
+    const { runtime, logger } = this.options
+    const canonicalName = this.settings.kerberos.canonicalizesHosts ? runtime.canonicalName : null
+    this.members ??= new KerberosMembers({
+      library,
+      credentials,
+      servicePrincipal,
+      canonicalName,
+      timers: runtime.timers,
+      logger,
+    })
+    return this.members
+  }
+
+  private superPasswordOf(username: string): string | null {
+    return username === SUPER_USER ? this.settings.superPassword : null
+  }
+
+  private newFailures(): RepeatedFailures {
+    return new RepeatedFailures(() => this.options.runtime.clock.monotonicMs())
+  }
+
+  private makeNonce(): string {
+    return nonceOf(this.options.runtime.random.secretBytes(NONCE_BYTES))
+  }
 }
 
-function makeNonce(random: Random): string {
-  return nonceOf(random.secretBytes(NONCE_BYTES))
+interface Learner {
+  readonly connect: PeerExchangesParts['connect']
+  /** The user and the mechanism, for the log. */
+  readonly description: string
 }

@@ -4,6 +4,8 @@ import type { NetworkConnection } from '../../runtime/network.ts'
 export interface PeerOutcome {
   /** Why the peer was rejected, in which case the connection is closed. Null on success. */
   readonly failure: string | null
+  /** True if the same failure has been logged recently. */
+  readonly isRepeat?: boolean
   /** The bytes received after the authentication, for the connection's next handler. */
   readonly rest: Uint8Array
   /** True if the peer has closed the connection. `rest` may still hold a complete message. */
@@ -15,8 +17,10 @@ export interface PeerOutcome {
  * `done` is called once, possibly synchronously, and must install a new handler on the connection.
  */
 export interface PeerAuthentication {
-  /** Authenticates an outgoing connection. */
-  connected(connection: NetworkConnection, timeoutMs: number, done: (outcome: PeerOutcome) => void): void
+  /** Sets the source of the members' hosts, which Kerberos needs. It is called again when they may have changed. */
+  followMembers(hostsOf: () => readonly string[]): void
+  /** Authenticates an outgoing connection to the member at `host`. */
+  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerOutcome) => void): void
   /** Authenticates an incoming connection. `first` holds the bytes already received. */
   accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerOutcome) => void): void
 }

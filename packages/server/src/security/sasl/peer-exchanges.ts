@@ -1,26 +1,29 @@
-// Authenticates ensemble members to each other with SASL DIGEST-MD5. The connecting side authenticates only with
-// `learnerRequireSasl`, and the accepting side rejects unauthenticated peers only with `serverRequireSasl`. SASL can therefore be
-// turned on in three rolling restarts: enable it, then use it, then require it.
+// Authenticates ensemble members to each other with SASL. The connecting side authenticates only with `learnerRequireSasl`, and
+// the accepting side rejects unauthenticated peers only with `serverRequireSasl`. SASL can therefore be turned on in three rolling
+// restarts: enable it, then use it, then require it.
 
 import type { Logger } from '@tskeeper/protocol/basics'
-import { DigestMd5Client, DigestMd5Server, QUORUM_SERVICE, SaslError } from '@tskeeper/protocol/sasl'
+import { SaslError } from '@tskeeper/protocol/sasl'
 import { QuorumAuthStatus } from '@tskeeper/protocol/server'
 import type { QuorumSaslSettings } from '../../config/sasl-settings.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
-import type { Login } from './login-section.ts'
+import type { KerberosMembers } from './kerberos-members.ts'
+import { type Acceptor, attempt, type ConnectingExchange, type RepeatedFailures, type Token } from './mechanism.ts'
 import type { PeerAuthentication, PeerOutcome } from './peer-authentication.ts'
 import { PeerPackets } from './peer-packets.ts'
 
 export interface PeerExchangesParts {
-  readonly settings: QuorumSaslSettings
-  /** This server's credentials. */
-  readonly login: Login
-  /** The accepted peer users and their passwords. */
-  readonly users: ReadonlyMap<string, string>
+  readonly settings: Pick<QuorumSaslSettings, 'learnerRequires' | 'serverRequires'>
+  /** Starts this server's login to the member at `host`. */
+  readonly connect: (host: string) => ConnectingExchange
+  readonly accept: Acceptor
+  /** Null without Kerberos. */
+  readonly members: KerberosMembers | null
+  /** Null if every failure is logged. */
+  readonly failures: RepeatedFailures | null
   readonly timers: Timers
   readonly logger: Logger
-  readonly makeNonce: () => string
 }
 
 const NO_BYTES = new Uint8Array(0)
@@ -32,64 +35,97 @@ export class PeerExchanges implements PeerAuthentication {
     this.parts = parts
   }
 
-  connected(connection: NetworkConnection, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
-    const { settings, login, timers, makeNonce } = this.parts
+  followMembers(hostsOf: () => readonly string[]): void {
+    this.parts.members?.follow(hostsOf)
+  }
+
+  connected(connection: NetworkConnection, host: string, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
+    const { settings, connect, timers } = this.parts
     if (!settings.learnerRequires) {
       done({ failure: null, rest: NO_BYTES, isEnded: false })
       return
     }
-    const client = new DigestMd5Client(login.username, login.password, QUORUM_SERVICE, makeNonce())
+    const exchange = connect(host)
     const fail = (reason: string): void => {
       packets.stop()
       connection.destroy()
-      done({ failure: `SASL with the other server failed: ${reason}`, rest: NO_BYTES, isEnded: true })
+      done({ ...this.failure(`SASL with the other server failed: ${reason}`), rest: NO_BYTES, isEnded: true })
     }
     const packets = new PeerPackets(connection, timers, timeoutMs, {
       received: ({ status, token }) => {
-        if (status === QuorumAuthStatus.error) return fail(`it does not accept the user ${login.username}`)
-        const answer = attempt(() => client.step(token))
-        if (typeof answer === 'string') fail(answer)
-        else if (!client.isComplete) packets.send(QuorumAuthStatus.inProgress, answer)
-        else done({ failure: null, rest: packets.stop(), isEnded: false })
+        if (status === QuorumAuthStatus.error) return fail(exchange.refused())
+        run(
+          packets,
+          () => exchange.step(token),
+          fail,
+          (answer) => {
+            if (answer !== null) packets.send(QuorumAuthStatus.inProgress, answer)
+            else if (status === QuorumAuthStatus.success) done({ failure: null, rest: packets.stop(), isEnded: false })
+            else fail('it did not confirm the login')
+          },
+        )
       },
       missing: fail,
     })
-    packets.send(QuorumAuthStatus.inProgress, NO_BYTES)
+    run(
+      packets,
+      () => exchange.start(),
+      fail,
+      (token) => packets.send(QuorumAuthStatus.inProgress, token),
+    )
   }
 
   accepted(connection: NetworkConnection, first: Uint8Array, timeoutMs: number, done: (outcome: PeerOutcome) => void): void {
-    const { settings, users, timers, makeNonce, logger } = this.parts
-    const server = new DigestMd5Server(QUORUM_SERVICE, makeNonce(), (username) => users.get(username) ?? null)
+    const { settings, accept, timers, logger } = this.parts
+    const exchange = accept(() => !packets.isOver)
     const fail = (reason: string, isEnded: boolean): void => {
       const rest = packets.stop()
-      if (settings.serverRequires) connection.destroy()
-      else logger.debug(`The server at ${connection.remoteAddress} is accepted without SASL: ${reason}`)
-      done({ failure: settings.serverRequires ? `SASL is required here: ${reason}` : null, rest, isEnded })
+      if (settings.serverRequires) {
+        connection.destroy()
+        done({ ...this.failure(`SASL is required here: ${reason}`), rest, isEnded })
+        return
+      }
+      logger.debug(`The server at ${connection.remoteAddress} is accepted without SASL: ${reason}`)
+      done({ failure: null, rest, isEnded })
     }
-    const packets = new PeerPackets(connection, timers, timeoutMs, {
-      received: ({ token }) => {
-        const answer = attempt(() => server.step(token))
-        if (typeof answer === 'string') {
-          packets.send(QuorumAuthStatus.error, NO_BYTES)
-          fail(answer, false)
-        } else if (server.username === null) packets.send(QuorumAuthStatus.inProgress, answer)
-        else {
-          packets.send(QuorumAuthStatus.success, answer)
-          done({ failure: null, rest: packets.stop(), isEnded: false })
-        }
-      },
+    const refuse = (reason: string): void => {
+      packets.send(QuorumAuthStatus.error, NO_BYTES)
+      // The other server gives up after a refusal, and only this log has the cause.
+      if (!settings.serverRequires && !this.failure(reason).isRepeat)
+        logger.warn(`The SASL login of the server at ${connection.remoteAddress} failed: ${reason}`)
+      fail(reason, false)
+    }
+    const packets: PeerPackets = new PeerPackets(connection, timers, timeoutMs, {
+      received: ({ token }) =>
+        run(
+          packets,
+          () => exchange.step(token),
+          refuse,
+          (answer) => {
+            const isComplete = exchange.username !== null
+            packets.send(isComplete ? QuorumAuthStatus.success : QuorumAuthStatus.inProgress, answer)
+            if (isComplete) done({ failure: null, rest: packets.stop(), isEnded: false })
+          },
+        ),
       missing: fail,
     })
     packets.take(first)
   }
+
+  private failure(failure: string): { failure: string; isRepeat: boolean } {
+    return { failure, isRepeat: this.parts.failures?.isRepeat(failure) ?? false }
+  }
 }
 
-/** Runs a SASL step. Returns its result, or the error message as a string. */
-function attempt<Answer>(step: () => Answer): Answer | string {
-  try {
-    return step()
-  } catch (error) {
-    if (error instanceof SaslError) return error.message
-    throw error
-  }
+/** Runs a step, and calls `fail` or `next` with its result unless the exchange has ended meanwhile. */
+function run(
+  packets: PeerPackets,
+  step: () => Token | Promise<Token>,
+  fail: (reason: string) => void,
+  next: (answer: Token) => void,
+): void {
+  const conclude = (answer: Token | SaslError): void => (answer instanceof SaslError ? fail(answer.message) : next(answer))
+  const answer = attempt(step)
+  if (answer instanceof Promise) packets.holdUntil(answer, conclude)
+  else conclude(answer)
 }

@@ -27,12 +27,18 @@ export class PeerPackets implements ConnectionHandler {
   private readonly events: PeerPacketsEvents
   private readonly timer: TimerHandle
   private bytes = new Uint8Array(0)
-  private isOver = false
+  /** True while a step of this side is pending. */
+  private isHeld = false
+  /** True after `stop`. */
+  isOver = false
 
   constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, events: PeerPacketsEvents) {
     this.connection = connection
     this.events = events
-    this.timer = timers.after(timeoutMs, () => this.miss(`no data for ${timeoutMs} ms`, false))
+    this.timer = timers.after(timeoutMs, () => {
+      const late = `Kerberos on this server took more than ${timeoutMs} ms: check that the KDC answers`
+      this.miss(this.isHeld ? late : `no data for ${timeoutMs} ms`, false)
+    })
     connection.handler = this
   }
 
@@ -41,6 +47,16 @@ export class PeerPackets implements ConnectionHandler {
     writeQuorumAuthPacket(out, { magic: QUORUM_AUTH_MAGIC, status, token })
     const bytes = out.toBytes()
     this.connection.write(bytes, bytes.length)
+  }
+
+  /** Processes no packet until `step` has settled. Then it calls `conclude`, unless `stop` was called meanwhile. */
+  holdUntil<Result>(step: Promise<Result>, conclude: (result: Result) => void): void {
+    this.isHeld = true
+    void step.then((result) => {
+      this.isHeld = false
+      if (!this.isOver) conclude(result)
+      this.takePackets()
+    })
   }
 
   /** Stops reading and returns the bytes that were received but not consumed. */
@@ -56,7 +72,9 @@ export class PeerPackets implements ConnectionHandler {
     joined.set(this.bytes)
     joined.set(bytes, this.bytes.length)
     this.bytes = joined
-    while (!this.isOver && this.takePacket());
+    if (this.isHeld && joined.length > HEADER_SIZE + TOKEN_BYTES_MAX)
+      this.miss('it sent data before its login was complete', false)
+    this.takePackets()
   }
 
   onData(bytes: Uint8Array, _view: DataView, length: number): void {
@@ -71,6 +89,10 @@ export class PeerPackets implements ConnectionHandler {
 
   onClose(error: Error | null): void {
     this.miss(error === null ? 'the connection was closed' : error.message, true)
+  }
+
+  private takePackets(): void {
+    while (!this.isOver && !this.isHeld && this.takePacket());
   }
 
   /** Processes one packet. Returns false if no complete packet is buffered. */

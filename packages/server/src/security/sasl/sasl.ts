@@ -7,4 +7,6 @@ export interface Sasl {
   readonly clients: SaslAuthenticator | null
   /** Null if SASL is off between servers. */
   readonly peers: PeerAuthentication | null
+  /** Stops the renewal of Kerberos tickets and the library's process. */
+  close(): void
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/login-file.ts'
-import { loginOf, usersOf } from '../../../src/security/sasl/login-section.ts'
+import { kerberosLoginOf, loginOf, usersOf } from '../../../src/security/sasl/login-section.ts'
 
 const DIGEST = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 
@@ -43,11 +43,25 @@ test('the client section gives the user name and password', () => {
   expect(loginOf(file, 'Client')).toEqual({ username: 'bob', password: 'a b' })
 })
 
+test('a Kerberos section gives its options, and a password section gives none', () => {
+  const text = `Client { ${DIGEST} optional username=a password=b;
+    com.sun.security.auth.module.Krb5LoginModule required useTicketCache=TRUE ticketCache="FILE:/tmp/c" principal="a/b@C" debug=true; };`
+  expect(kerberosLoginOf(parseLoginFile(text, 'client.conf'), 'Client')).toEqual({
+    path: 'client.conf',
+    section: 'Client',
+    line: 2,
+    principal: 'a/b@C',
+    usesKeytab: false,
+    keytab: null,
+    usesTicketCache: true,
+    ticketCache: '/tmp/c',
+  })
+  expect(kerberosLoginOf(file, 'Kerberos')).toMatchObject({ usesKeytab: true, keytab: '/etc/x', usesTicketCache: false })
+  expect(kerberosLoginOf(file, 'Server')).toBeNull()
+})
+
 test.each([
-  [
-    'Kerberos',
-    'jaas.conf:15: the section Kerberos asks for Kerberos (com.sun.security.auth.module.Krb5LoginModule), which is not supported',
-  ],
+  ['Kerberos', 'jaas.conf:15: the section Kerberos asks for Kerberos, so it has no passwords'],
   ['Other', 'jaas.conf:19: the section Other names the login module com.example.Login, which is unknown'],
   ['Empty', 'jaas.conf:18: the section Empty names no user'],
   ['Missing', 'jaas.conf: there is no section Missing; the file has Server, Client, QuorumServer, Kerberos, Empty, Other'],

@@ -1,13 +1,14 @@
 // Pairs of servers with different SASL settings, on election connections and on learner connections.
 
+import { DigestMd5Server, QUORUM_SERVICE } from '@tskeeper/protocol/sasl'
 import { ByteWriter, type ElectionAddress } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
-import type { QuorumSaslSettings } from '../../../src/config/sasl-settings.ts'
 import { ElectionLinks } from '../../../src/roles/quorum/election/election-links.ts'
 import { ElectionListener } from '../../../src/roles/quorum/election/election-listener.ts'
 import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
+import { passwordExchange } from '../../../src/security/sasl/open-sasl.ts'
 import { PeerExchanges } from '../../../src/security/sasl/peer-exchanges.ts'
 import { MemoryWorld } from '../../roles/quorum/memory-world.ts'
 
@@ -20,20 +21,19 @@ type Setup = 'off' | 'on' | 'learner' | 'server' | 'wrong'
 
 function exchangesOf(setup: Setup, world: MemoryWorld, logger: RecordingLogger): PeerExchanges | null {
   if (setup === 'off') return null
-  const settings: QuorumSaslSettings = {
+  const settings = {
     learnerRequires: setup !== 'on',
     serverRequires: setup === 'server' || setup === 'wrong',
-    learnerSection: '',
-    serverSection: '',
   }
   let nonces = 0
   return new PeerExchanges({
     settings,
-    login: { username: 'peer', password: setup === 'wrong' ? 'x' : 'secret' },
-    users: new Map([['peer', 'secret']]),
+    connect: () => passwordExchange({ username: 'peer', password: setup === 'wrong' ? 'x' : 'secret' }, `n${nonces++}`),
+    accept: () => new DigestMd5Server(QUORUM_SERVICE, `n${nonces++}`, (username) => (username === 'peer' ? 'secret' : null)),
+    members: null,
+    failures: null,
     timers: world.runtime.timers,
     logger,
-    makeNonce: () => `n${nonces++}`,
   })
 }
 

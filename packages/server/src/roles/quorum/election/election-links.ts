@@ -187,7 +187,7 @@ export class ElectionLinks {
       if (this.isClosed) connection.destroy()
       else if (outcome.failure === null) this.welcome(connection, handshake, outcome)
       else
-        this.logger.warn(
+        this.logger[outcome.isRepeat === true ? 'debug' : 'warn'](
           `An election connection from ${connection.remoteAddress} (server ${handshake.serverId}) was closed: ${outcome.failure}`,
         )
     })
@@ -235,7 +235,7 @@ export class ElectionLinks {
     peer.attempt = this.runtime.network.connect(options, ignoringHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {
-        this.dialled(peer, connection)
+        this.dialled(peer, connection, address.host)
         return
       }
       const { serverId } = peer
@@ -249,7 +249,7 @@ export class ElectionLinks {
     })
   }
 
-  private dialled(peer: Peer, connection: NetworkConnection): void {
+  private dialled(peer: Peer, connection: NetworkConnection, dialledHost: string): void {
     const handshake = new ByteWriter(64)
     const { serverId, ownAddresses, isMultiAddressEnabled } = this.options
     writeElectionHandshake(handshake, serverId, ownAddresses, isMultiAddressEnabled)
@@ -262,12 +262,18 @@ export class ElectionLinks {
       return
     }
     peer.attempt = { cancel: () => connection.destroy() }
-    authentication.connected(connection, handshakeTimeoutMs, ({ failure, rest }) => {
+    // The address that a server announces may be spelled differently from the host in its principal.
+    const hosts = this.options.addressesOf(peer.serverId).map(({ host }) => host)
+    const host = hosts.includes(dialledHost) ? dialledHost : (hosts[0] ?? dialledHost)
+    authentication.connected(connection, host, handshakeTimeoutMs, ({ failure, isRepeat, rest }) => {
       peer.attempt = null
       if (this.isClosed) connection.destroy()
       // If authentication took place, the peer has already read the handshake. Otherwise the peer will read it later.
       else if (failure === null) this.stay(peer, connection, true, rest)
-      else this.logger.warn(`Cannot establish an election connection with server ${peer.serverId}: ${failure}`)
+      else
+        this.logger[isRepeat === true ? 'debug' : 'warn'](
+          `Cannot establish an election connection with server ${peer.serverId}: ${failure}`,
+        )
     })
   }
 

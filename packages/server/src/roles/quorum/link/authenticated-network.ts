@@ -30,8 +30,9 @@ export class AuthenticatedNetwork implements Network {
     ready: (error: Error | null, port: number) => void,
   ): Listener {
     let isClosed = false
-    const take = (connection: NetworkConnection, { failure, rest, isEnded }: PeerOutcome): void => {
-      if (failure !== null) this.logger.warn(`A server at ${connection.remoteAddress} was refused: ${failure}`)
+    const take = (connection: NetworkConnection, { failure, isRepeat, rest, isEnded }: PeerOutcome): void => {
+      if (failure !== null)
+        this.logger[isRepeat === true ? 'debug' : 'warn'](`A server at ${connection.remoteAddress} was refused: ${failure}`)
       else if (isClosed || isEnded) connection.destroy()
       else {
         accept(connection)
@@ -65,7 +66,7 @@ export class AuthenticatedNetwork implements Network {
         return
       }
       opened = connection
-      this.authentication.connected(connection, this.timeoutMs, ({ failure, rest }) => {
+      this.authentication.connected(connection, options.host, this.timeoutMs, ({ failure, rest }) => {
         if (isCancelled) return
         if (failure !== null) {
           ready(new Error(failure), null)

@@ -1,0 +1,81 @@
+// Accepts Kerberos logins. Steps wait here instead of in the library's process, so that those of closed connections can be dropped,
+// and so that a crowd on one port does not delay the logins on another.
+
+import { boundedText, copyText } from '@tskeeper/history/bounded-text'
+import { SaslError } from '@tskeeper/protocol/sasl'
+import type { KerberosLibrary, ServiceKey } from './kerberos-package.ts'
+import { type AcceptingExchange, TemporarySaslError, type Token } from './mechanism.ts'
+
+const RUNNING_MAX = 16
+const TOKEN_BYTES_MAX = 64 * 1024
+/** The memory of the waiting steps. It suffices for more than 10,000 clients with ordinary tickets. */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024
+const STEP_OVERHEAD_BYTES = 1024
+/** A reason may quote a name from the token, which the client chooses. */
+const REASON_LENGTH_MAX = 1000
+
+export class KerberosAcceptor {
+  private readonly library: KerberosLibrary
+  private readonly key: ServiceKey
+  /** The functions that start the waiting steps, oldest first. */
+  private readonly waiting = new Set<() => void>()
+  private waitingBytes = 0
+  private running = 0
+
+  constructor(library: KerberosLibrary, key: ServiceKey) {
+    this.library = library
+    this.key = key
+  }
+
+  /** `authorize` may refuse a proven principal, by rejecting with a `SaslError`. */
+  begin(isOpen: () => boolean, authorize?: (principal: string) => Promise<void>): AcceptingExchange {
+    const exchange = this.library.accept(this.key)
+    const accepting = {
+      username: null as string | null,
+      step: async (received: Token): Promise<Token> => {
+        const length = received?.length ?? 0
+        if (length > TOKEN_BYTES_MAX) throw new SaslError(`the token is longer than ${TOKEN_BYTES_MAX} bytes`)
+        // The caller's buffer is reused after this call.
+        const token = received === null ? null : new Uint8Array(received)
+        await this.turn(length + STEP_OVERHEAD_BYTES)
+        let answer: Token
+        try {
+          if (!isOpen()) throw new SaslError('the connection was closed')
+          answer = await exchange.step(token).catch(throwSaslError)
+        } finally {
+          this.startNext()
+        }
+        if (exchange.principal !== null) await authorize?.(exchange.principal)
+        accepting.username = exchange.principal
+        return answer
+      },
+    }
+    return accepting
+  }
+
+  private async turn(bytes: number): Promise<void> {
+    if (this.running < RUNNING_MAX) {
+      this.running++
+      return
+    }
+    if (this.waitingBytes + bytes > WAITING_BYTES_MAX) throw new TemporarySaslError('too many Kerberos logins are waiting')
+    this.waitingBytes += bytes
+    await new Promise<void>((resolve) => this.waiting.add(resolve))
+    this.waitingBytes -= bytes
+  }
+
+  private startNext(): void {
+    const [next] = this.waiting
+    if (next === undefined) this.running--
+    else {
+      this.waiting.delete(next)
+      next()
+    }
+  }
+}
+
+/** Converts an error of the library. */
+export function throwSaslError(error: Error & { readonly isTemporary?: boolean }): never {
+  const reason = copyText(boundedText(error.message, REASON_LENGTH_MAX))
+  throw error.isTemporary === true ? new TemporarySaslError(reason) : new SaslError(reason)
+}

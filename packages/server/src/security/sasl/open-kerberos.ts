@@ -1,0 +1,81 @@
+// Loads the Kerberos package, and checks the Kerberos sections of a login file against their keytabs. It does not contact the KDC.
+
+import type { KerberosSettings } from '../../config/sasl-settings.ts'
+import type { Runtime } from '../../runtime/runtime.ts'
+import {
+  KERBEROS_MISSING,
+  KERBEROS_PACKAGE,
+  type KerberosCredentials,
+  type KerberosLibrary,
+  type KerberosPackage,
+  type ServiceKey,
+} from './kerberos-package.ts'
+import { LoginFileError } from './login-file.ts'
+import type { KerberosLogin } from './login-section.ts'
+
+export class KerberosSections {
+  readonly library: KerberosLibrary
+  readonly defaultRealm: string | null
+  private readonly defaultKeytab: string
+
+  /** `first` is the section that errors name. */
+  static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosSections> {
+    const url = runtime.findPackage?.(KERBEROS_PACKAGE) ?? null
+    if (url === null) throw errorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
+    // The library would ignore a missing file.
+    if (configFile !== null && !runtime.disk.exists(configFile))
+      throw new Error(`${configFile}: there is no such file (java.security.krb5.conf)`)
+    const { Kerberos } = (await import(url)) as KerberosPackage
+    const library = new Kerberos({ configFile: configFile ?? undefined })
+    try {
+      return new KerberosSections(library, await library.defaults())
+    } catch (error) {
+      library.close()
+      throw errorAt(first, `asks for Kerberos: ${(error as Error).message}`)
+    }
+  }
+
+  constructor(library: KerberosLibrary, defaults: Awaited<ReturnType<KerberosLibrary['defaults']>>) {
+    this.library = library
+    this.defaultRealm = defaults.realm
+    this.defaultKeytab = defaults.keytab
+  }
+
+  /** The key of a section that accepts logins. */
+  async serviceKeyOf(login: KerberosLogin): Promise<ServiceKey> {
+    if (!login.usesKeytab) throw errorAt(login, 'accepts logins, so it needs useKeyTab=true and keyTab="/path/to/keytab"')
+    if (!/^[^/@]+\/[^/@]+(?:@[^/@]+)?$/.test(login.principal ?? ''))
+      throw errorAt(
+        login,
+        `has ${login.principal === null ? 'no principal' : `the principal "${login.principal}"`}: write principal="service/host@REALM"`,
+      )
+    return this.keyOf(login)
+  }
+
+  /** The credentials of a section that logs in. A keytab is preferred to a ticket cache, because it does not expire. */
+  async credentialsOf(login: KerberosLogin): Promise<KerberosCredentials> {
+    if (login.usesKeytab) return this.keyOf(login)
+    if (login.usesTicketCache) return { principal: login.principal ?? undefined, ticketCache: login.ticketCache ?? undefined }
+    throw errorAt(login, 'has no credentials: it needs useKeyTab=true or useTicketCache=true')
+  }
+
+  private async keyOf(login: KerberosLogin): Promise<ServiceKey> {
+    const name = login.principal
+    if (name === null) throw errorAt(login, 'has no principal: write principal="service/host@REALM"')
+    if (!name.includes('@') && this.defaultRealm === null)
+      throw errorAt(login, `has the principal "${name}" without a realm: add @REALM, or set default_realm in krb5.conf`)
+    const principal = name.includes('@') ? name : `${name}@${this.defaultRealm}`
+    const keytab = login.keytab ?? this.defaultKeytab
+    const entries = await this.library.keytabEntries(keytab).catch((error: Error) => {
+      throw errorAt(login, `cannot be used: ${error.message}`)
+    })
+    const found = new Set(entries.map((entry) => entry.principal))
+    if (found.has(principal)) return { principal, keytab }
+    const others = found.size === 0 ? 'no keys' : `keys only for ${[...found].join(', ')}`
+    throw errorAt(login, `has the principal ${principal}, but the keytab ${keytab} has ${others}`)
+  }
+}
+
+function errorAt({ path, line, section }: KerberosLogin, problem: string): LoginFileError {
+  return new LoginFileError(path, line, `the section ${section} ${problem}`)
+}
