@@ -1,5 +1,5 @@
 /**
- * The deliberate differences between the answers of our server and of Apache's 3.8.0, which the suites compare it with.
+ * The deliberate differences between the answers of our server and of Apache's: Debian's 3.8.0, or the one of `--apache`.
  * docs/using/divergence.md has all of them, too. If a difference no longer shows, the run fails, so the table stays correct.
  */
 export interface ExpectedDifference {
@@ -7,37 +7,46 @@ export interface ExpectedDifference {
   /** The name of the case without its row numbers. */
   readonly caseName: string
   readonly reason: string
-  /** The newest 3.9 answers like our server. */
-  readonly isGoneInNewest?: boolean
+  /** The release lines of Apache's server that differ. Default: all. */
+  readonly lines?: readonly ('3.8' | '3.9' | '3.10')[]
 }
 
 export const expectedDifferences: readonly ExpectedDifference[] = [
-  // Our server follows 3.9.5, and 3.8.0 is older.
-  { suite: 'protocol', caseName: 'exists without READ permission', reason: 'exists needs READ since 3.9.2' },
+  // Our server follows Apache's newest release.
+  { suite: 'protocol', caseName: 'exists without READ permission', lines: ['3.8'], reason: 'exists needs READ since 3.9.2' },
   {
     suite: 'protocol',
     caseName: 'the zxid in the header of an event',
+    lines: ['3.8'],
     reason: 'events carry the zxid of the change since 3.9.0',
   },
-  { suite: 'protocol', caseName: 'check outside a multi', reason: 'a bare check is refused since 3.9.3; 3.8.0 never answers it' },
-  { suite: 'protocol', caseName: 'an IPv6 address in an ACL', reason: 'accepted since 3.9.4' },
+  {
+    suite: 'protocol',
+    caseName: 'check outside a multi',
+    lines: ['3.8'],
+    reason: 'a bare check is refused since 3.9.3; 3.8.0 never answers it',
+  },
+  { suite: 'protocol', caseName: 'an IPv6 address in an ACL', lines: ['3.8'], reason: 'accepted since 3.9.4' },
   {
     suite: 'protocol',
     caseName: 'persistent and recursive watches of one session on the same node',
+    lines: ['3.8'],
     reason: 'both coexist since 3.9; in 3.8.0 the second replaces the first',
   },
   {
     suite: 'protocol',
     caseName: 'removing types 4 and 5, and what types 1 and 2 mean for persistent watches',
+    lines: ['3.8'],
     reason: 'the types of persistent watches came with 3.9',
   },
   {
     suite: 'protocol',
     caseName: 'a create with flags out of range inside a multi',
+    lines: ['3.8'],
     reason: 'the whole multi is refused since 3.9.0',
   },
-  { suite: 'protocol', caseName: 'create2 inside a multi', reason: 'answered with a Stat since 3.9' },
-  { suite: 'protocol', caseName: 'malformed quota limits', reason: 'refused since 3.10.0' },
+  { suite: 'protocol', caseName: 'create2 inside a multi', lines: ['3.8'], reason: 'answered with a Stat since 3.9' },
+  { suite: 'protocol', caseName: 'malformed quota limits', lines: ['3.8', '3.9'], reason: 'refused since 3.10.0' },
   // Our server is stricter, more tolerant or more exact.
   {
     suite: 'protocol',
@@ -54,8 +63,19 @@ export const expectedDifferences: readonly ExpectedDifference[] = [
     caseName: 'createContainer with the flags of another node type',
     reason: 'refused; Apache stores a container and predicts the digest of another node',
   },
+  {
+    suite: 'protocol',
+    caseName: 'records with trailing bytes, unusual booleans and unusual counts',
+    lines: ['3.9', '3.10'],
+    reason: 'a write with an unreadable record has its own zxid; Apache logs it with the previous one',
+  },
   { suite: 'protocol', caseName: 'a null ACL inside a multi', reason: 'the whole multi is refused' },
-  { suite: 'protocol', caseName: 'a null path inside a multi', reason: 'the failure consumes a zxid like any other' },
+  {
+    suite: 'protocol',
+    caseName: 'a null path inside a multi',
+    lines: ['3.8'],
+    reason: 'the failure consumes a zxid like any other',
+  },
   { suite: 'protocol', caseName: 'a null id in an ACL', reason: 'an invalid ACL and not a marshalling error' },
   { suite: 'protocol', caseName: 'watches on a null path', reason: 'refused in every mode' },
   {
@@ -72,7 +92,7 @@ export const expectedDifferences: readonly ExpectedDifference[] = [
     suite: 'sasl',
     caseName: 'an unknown user with the password of the previous user',
     reason: 'refused; Apache checks the password of the last user that it looked up, and accepts the claimed name',
-    isGoneInNewest: true,
+    lines: ['3.8'],
   },
   // Lines of zoo.cfg with which our server starts and Apache's does not.
   { suite: 'configuration', caseName: 'nio.sessionlessCnxnTimeout=0', reason: 'the default applies' },

@@ -14,7 +14,6 @@ import {
   wholeFrom,
 } from '../../packages/bench/src/command-line.ts'
 import type { ServerTarget } from '../support/server-process.ts'
-import { otherClassPath } from '../support/server-process.ts'
 import { APACHE_LINES, fetchApacheRelease } from './apache-release.ts'
 import { expectedDifferences } from './expected-differences.ts'
 import { type CaseResult, canonicalJson, type Suite } from './suite.ts'
@@ -223,6 +222,7 @@ async function runSuiteOn(suite: Suite, target: ServerTarget, tally: Tally): Pro
 /** Compares the results of cases that passed on both servers. The report already has the failed ones. */
 function compareResults(suite: Suite, apache: readonly CaseResult[], ours: readonly CaseResult[], tally: Tally): void {
   const oursByName = new Map(ours.map((result) => [result.name, result]))
+  const differences = expectedDifferences.filter((entry) => entry.lines?.includes(apacheLine ?? '3.8') ?? true)
   const differing = new Set<string>()
   for (const theirs of apache) {
     const mine = oursByName.get(theirs.name)
@@ -239,12 +239,11 @@ function compareResults(suite: Suite, apache: readonly CaseResult[], ours: reado
     }
     const bareName = withoutRows(theirs.name)
     differing.add(bareName)
-    const expected = expectedDifferences.find((entry) => entry.suite === suite.name && entry.caseName === bareName)
+    const expected = differences.find((entry) => entry.suite === suite.name && entry.caseName === bareName)
     if (expected === undefined) printLine(tally, 'both', suite, false, theirs.name, firstDifference(theirText, myText))
     else printLine(tally, 'both', suite, true, `${theirs.name} (differs as expected: ${expected.reason})`, '')
   }
-  for (const entry of expectedDifferences) {
-    if (entry.isGoneInNewest === true && otherClassPath() !== null) continue
+  for (const entry of differences) {
     if (entry.suite !== suite.name || differing.has(entry.caseName) || !casePattern.test(entry.caseName)) continue
     printLine(tally, 'both', suite, false, entry.caseName, 'the servers were expected to differ, but agree')
   }

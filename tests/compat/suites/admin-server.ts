@@ -13,6 +13,7 @@ import { dumpTree } from '../../support/tree.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { check, checkEqual, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
+import { withOneMemoryName } from './protocol/four-letter-words.ts'
 
 const HOST = '127.0.0.1'
 const ROOT = { Authorization: 'digest root:secret' }
@@ -173,7 +174,9 @@ async function runAdminServer(context: SuiteContext): Promise<void> {
       const text = await admin.command('connections')
       check(text.includes(`"session_id" : ${client.sessionId},`), `the session ${client.sessionId} is not in ${text}`)
     })
-    await runCase(context, 'the keys of the environment command', async () => namesOf(await admin.command('environment')))
+    await runCase(context, 'the keys of the environment command', async () =>
+      withOneMemoryName(namesOf(await admin.command('environment'))),
+    )
     await runCase(context, 'the keys and types of the monitor command', async () => monitorNames(await admin.command('monitor')))
     await runCase(context, 'unknown methods and paths', async () => {
       const asked = [

@@ -114,10 +114,7 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     name: 'A203: the platform-independent keys of envi',
     play: async (stage) => {
       const keys = (await ask(stage, 'envi')).split('\n').map((line) => line.replace(/=.*/, ''))
-      stage.note(
-        'keys',
-        keys.filter((key) => !/^(java|node)\.|^$/.test(key)),
-      )
+      stage.note('keys', withOneMemoryName(keys.filter((key) => !/^(java|node)\.|^$/.test(key))))
     },
   },
   {
@@ -165,3 +162,8 @@ const basicMonitorKeys: readonly string[] = [
   'zk_last_client_response_size',
   'zk_min_client_response_size',
 ]
+
+/** Apache's 3.10 has renamed `os.memory.*` to `jvm.memory.*`. Our server has both names. */
+export function withOneMemoryName(keys: readonly string[]): string[] {
+  return [...new Set(keys.map((key) => key.replace(/^jvm\.memory\./, 'os.memory.')))]
+}
