@@ -116,6 +116,12 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
     packages: NIGHTLY_PACKAGES,
     command: `${COMPAT} --only configuration,mixed,admin-server,tls,sasl --apache 3.9`,
   },
+  {
+    name: 'compatibility with 3.10',
+    packages: NIGHTLY_PACKAGES,
+    command: `${COMPAT} --except mixed,configuration --apache 3.10`,
+  },
+  { name: 'mixed ensembles with 3.10', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --only mixed --apache 3.10` },
   { name: 'recipes with 3.4 and 3.5', packages: NIGHTLY_PACKAGES, command: 'npm run test:old-servers' },
   // This includes `scale`, which compares measured speeds and therefore does not gate a change.
   { name: 'faults', packages: NIGHTLY_PACKAGES, command: `${FAULTS} --except ensemble-pauses,ensemble-storm,ensemble-operators` },

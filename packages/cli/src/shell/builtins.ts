@@ -95,7 +95,7 @@ export const builtins: readonly Builtin[] = [
     run: printWatches,
   },
   quit,
-  // Apache's releases after 3.9.5 also have this name.
+  // Apache's 3.10 also has this name.
   { ...quit, name: 'exit', isExtra: true },
   {
     name: 'redo',

@@ -2,7 +2,7 @@
 //
 //   server.<id>=<host>:<quorumPort>:<electionPort>[:<role>] { "|" the same again } [ ";" [<clientHost>:] <clientPort> ] [ ";" [<clientHost>:] <secureClientPort> ]
 //
-// Apache's server up to 3.9.5 rejects a line with a secure client port. If there is one, the plaintext client port may be empty.
+// Apache's server before 3.10 rejects a line with a secure client port. If there is one, the plaintext client port may be empty.
 //
 // Spaces inside the parts are errors. An IPv6 host is written in brackets. The canonical form has the role once, after the last address,
 // and always includes the client host.

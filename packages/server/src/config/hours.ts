@@ -3,7 +3,7 @@ import { INTEGER_MAX, INTEGER_MIN, parseWholeNumber } from '@tskeeper/core'
 const HOURS_OF_UNIT: Readonly<Record<string, number>> = { ms: 1 / 3_600_000, s: 1 / 3600, m: 1 / 60, h: 1, d: 24 }
 
 /**
- * Parses a duration into hours. A bare number means hours; Apache's releases after 3.9.5 also accept a unit, as in `30m`. Throws
+ * Parses a duration into hours. A bare number means hours; Apache's 3.10 also accepts a unit, as in `30m`. Throws
  * a `ConfigError` that names `origin`.
  */
 export function hoursOf(text: string, origin: string): number {
