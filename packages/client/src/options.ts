@@ -41,6 +41,12 @@ export interface ClientOptions {
    */
   readonly renewSession?: boolean
   /**
+   * Whether calls that are in flight when the connection breaks continue once the session has resumed. A write then settles with
+   * its real result, and is sent again only if it was not applied. A read is sent again. A write whose outcome the server cannot
+   * know still rejects with `CONNECTION_LOSS`, as it always does with Apache's servers. False by default.
+   */
+  readonly retryWrites?: boolean
+  /**
    * Without a logger, the client reports errors as warnings of the platform (on Node, of `process`) and drops all other messages.
    * `silentLogger` drops all messages.
    */

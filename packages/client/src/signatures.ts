@@ -117,6 +117,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
   maxReplyBytes: positive,
   requestTimeoutMs: positive,
   renewSession: truthyFlag,
+  retryWrites: flag,
   logger: rules.logger,
   runtime: rule('a runtime such as nodeRuntime()', (value) =>
     ['clock', 'timers', 'random'].every((part) => part in Object(value)),

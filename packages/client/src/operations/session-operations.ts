@@ -1,6 +1,6 @@
 // Internal requests that the session sends on its own.
 
-import { CONFIRMED_SYNC_PATH, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
+import { CONFIRMED_SYNC_PATH, encodeResumePoint, LINEARIZABLE_SYNC_PATH, Op } from '@tskeeper/protocol'
 import { TransactionError } from '../errors.ts'
 import type { Operation } from '../session/request.ts'
 import { type MissedEvents, readMissedEvents } from '../watch/missed-events.ts'
@@ -82,6 +82,35 @@ export const setWatches2: Operation<SetWatchesBody, MissedEvents | null> = {
     writePaths(out, request.body.batch['persistent-recursive'])
   },
   decode: (input, { body }) => (body.relativeZxid < 0n ? readMissedEvents(input) : null),
+}
+
+/** One answer to `askOutcomes`. `write-outcomes.ts` in the protocol package describes the fields. */
+export interface Outcomes {
+  readonly isComplete: boolean
+  /** Null if this is the last answer. */
+  readonly restAfter: bigint | null
+  readonly list: readonly { readonly xid: number; readonly wireCode: number; readonly body: Uint8Array | null }[]
+}
+
+/** Asks for the results of the session's writes after a zxid. The result is null if the server does not report them. */
+export const askOutcomes: Operation<bigint, Outcomes | null> = {
+  op: Op.setWatches,
+  name: 'setWatches',
+  isWrite: false,
+  watchPlace: null,
+  resultIfMissing: undefined,
+  encode: (out, { body }) => {
+    out.writeLong(encodeResumePoint(body))
+    for (let list = 0; list < 3; list++) writePaths(out, [])
+  },
+  decode: (input) => {
+    if (input.remaining() === 0) return null
+    const isComplete = input.readBoolean()
+    const rest = input.readLong()
+    const list = []
+    while (input.remaining() > 0) list.push({ xid: input.readInt(), wireCode: input.readInt(), body: input.readBuffer() })
+    return { isComplete, restAfter: rest < 0n ? null : rest, list }
+  },
 }
 
 /** One step of a SASL exchange; the result is the server's token. */

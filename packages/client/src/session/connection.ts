@@ -1,6 +1,16 @@
 // One connection to one server: the handshake, requests, replies, pings and the read timeout. Reconnecting is the session's job.
 
-import { ByteReader, type ByteWriter, DecodeError, ErrorCode, Op, REPLY_HEADER_SIZE, Xid } from '@tskeeper/protocol'
+import {
+  ByteReader,
+  type ByteWriter,
+  DecodeError,
+  ErrorCode,
+  KEPT_XID_MAX,
+  KEPT_XID_MIN,
+  Op,
+  REPLY_HEADER_SIZE,
+  Xid,
+} from '@tskeeper/protocol'
 import { Ring } from '@tskeeper/protocol/basics'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { errorFromWire, isZooKeeperError, ZooKeeperError } from '../errors.ts'
@@ -41,11 +51,35 @@ export interface ConnectionContext {
   readonly requestBytesMax: number
   readonly replyBytesMax: number
   readonly lastZxid: LastZxid
-  /** The last xid used. Numbering continues across connections. */
-  readonly xids: { last: number }
+  readonly xids: Xids
 }
 
-const XID_MAX = 0x7ffffffe
+/** The last xid used, and the range of xids. Numbering continues across connections. */
+interface Xids {
+  last: number
+  readonly min: number
+  readonly max: number
+}
+
+export function plainXids(): Xids {
+  return { last: 0, min: 1, max: 0x7ffffffe }
+}
+
+/**
+ * Xids for which servers keep the outcomes of writes. The first is random, so that two programs that share a session by mistake
+ * are unlikely to get each other's outcomes.
+ */
+export function keptXids({ random }: ClientRuntime): Xids {
+  return { last: KEPT_XID_MIN + Math.floor(random.next() * (KEPT_XID_MAX - KEPT_XID_MIN)), min: KEPT_XID_MIN, max: KEPT_XID_MAX }
+}
+
+/** A repeatable request that had no reply when its connection closed. */
+export interface Unanswered {
+  readonly request: AnyRequest
+  /** Whether it is a write that a server may have received. */
+  readonly isInDoubt: boolean
+}
+
 const FRAME_AND_HEADER_SIZE = 12
 
 type Phase = 'opening' | 'handshake' | 'ready' | 'closed'
@@ -86,6 +120,10 @@ export class Connection implements TransportHandler {
   #lastSentMs = 0
   #lastHeardMs = 0
   #pingSentMs = -1
+  /** The server's zxid in the last reply to a ping. */
+  #pingZxid = 0
+  /** The zxid of the last successful repeatable write. Unanswered writes can only have higher ones. */
+  lastWriteZxid = 0
   /**
    * Marks one batch of requests at a time: `#markEnd` is its end index and `#markMs` its send time. The reply to the batch's last
    * request proves that the server heard from the client at `#markMs` or later.
@@ -149,13 +187,32 @@ export class Connection implements TransportHandler {
     return this.#writtenCount - this.#pending.size
   }
 
-  /** Fails all requests that await a reply. Each error says whether a server may have received the request. */
-  abandonPending(code: AbandonCode, cause: Error | null): void {
+  /**
+   * Returns the repeatable requests that await a reply, and fails the others. The result includes writes whose callers have
+   * given up, because their outcomes show how far the server got.
+   */
+  takeUnanswered(cause: Error): Unanswered[] {
+    const taken: Unanswered[] = []
+    // An old server that closes the connection after an unknown operation keeps no outcomes.
+    for (let index = 0; this.unknown === null && index < this.#pending.size; index++) {
+      const request = this.#pending.at(index)
+      if (!request.isRepeatable) continue
+      const isInDoubt = request.operation.isWrite && this.#firstPending + index < this.#sentEnd
+      if (!isInDoubt && request.status === RequestStatus.written) request.status = RequestStatus.waiting
+      taken.push({ request, isInDoubt })
+    }
+    this.abandonPending('CONNECTION_LOSS', cause, taken.length > 0)
+    return taken
+  }
+
+  /** Fails the requests that await a reply. Each error says whether a server may have received the request. */
+  abandonPending(code: AbandonCode, cause: Error | null, sparesRepeatable = false): void {
     const pending = this.#pending
     if (this.unknown !== null) this.#owner.onUnknownOperation(this.unknown)
     let sentCount = Math.max(0, this.#sentEnd - this.#firstPending)
     for (let request = pending.shift(); request !== null; request = pending.shift(), sentCount -= 1) {
-      if (request.status === RequestStatus.settled || request === this.unknown) continue
+      if (request.status === RequestStatus.settled || request === this.unknown || (sparesRepeatable && request.isRepeatable))
+        continue
       if (this.unknown !== null && request.operation.substitute !== undefined) this.#owner.onUnknownOperation(request)
       else request.abandon(code, sentCount > 0, cause)
     }
@@ -181,7 +238,11 @@ export class Connection implements TransportHandler {
       return
     }
     out.view.setInt32(start, length)
-    request.encoded = null
+    if (request.isRepeatable && request.operation.isWrite) {
+      // The caller may modify its data before the write is sent again.
+      request.encoded ??= out.bytes.slice(start + FRAME_AND_HEADER_SIZE, out.position)
+      request.sentAfterZxid = Math.max(this.#context.lastZxid.number, this.#pingZxid)
+    } else request.encoded = null
     request.xid = xid
     request.status = RequestStatus.written
     this.#pending.push(request)
@@ -204,7 +265,7 @@ export class Connection implements TransportHandler {
 
   #beginRequest(out: ByteWriter, op: number): number {
     const { xids } = this.#context
-    const xid = xids.last >= XID_MAX ? 1 : xids.last + 1
+    const xid = xids.last >= xids.max ? xids.min : xids.last + 1
     xids.last = xid
     const start = out.position
     out.ensure(FRAME_AND_HEADER_SIZE)
@@ -300,9 +361,16 @@ export class Connection implements TransportHandler {
     }
     this.#context.lastZxid.note(view, start + 4)
     if (this.#firstPending >= this.#markEnd && this.#markEnd >= 0) this.#confirmMark()
+    if (wireCode === 0 && request.isRepeatable && request.operation.isWrite)
+      this.lastWriteZxid = Number(view.getBigInt64(start + 4))
+    this.deliver(request, wireCode, this.#input)
+  }
+
+  /** Settles a request with the error code and the body of its reply. */
+  deliver(request: AnyRequest, wireCode: number, body: ByteReader): void {
     // The request already timed out or was aborted, so its reply is discarded.
     if (request.status === RequestStatus.settled) return
-    if (wireCode === 0) this.#settle(request)
+    if (wireCode === 0) this.#settle(request, body)
     else this.#settleRefused(request, wireCode)
   }
 
@@ -318,10 +386,10 @@ export class Connection implements TransportHandler {
     return false
   }
 
-  #settle(request: AnyRequest): void {
+  #settle(request: AnyRequest, body: ByteReader): void {
     let result: unknown
     try {
-      result = request.operation.decode(this.#input, request)
+      result = request.operation.decode(body, request)
     } catch (error) {
       if (isZooKeeperError(error)) return request.fail(error)
       request.abandon('CONNECTION_LOSS', true, error instanceof Error ? error : null)
@@ -360,6 +428,7 @@ export class Connection implements TransportHandler {
   }
 
   #confirmPing(zxid: bigint): void {
+    this.#pingZxid = Number(zxid)
     this.#owner.onPing(zxid)
     if (this.#pingSentMs < 0) return
     this.#owner.onConfirmed(this.#pingSentMs)

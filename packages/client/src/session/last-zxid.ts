@@ -12,6 +12,11 @@ export class LastZxid {
     return BigInt(this.#high) * TWO_TO_32 + BigInt(this.#low)
   }
 
+  /** The zxid as a number, which is exact for all zxids of tskeeper's servers. */
+  get number(): number {
+    return this.#high * 2 ** 32 + this.#low
+  }
+
   /** Forgets the zxid, after the ensemble's data was rolled back. */
   reset(): void {
     this.#high = 0

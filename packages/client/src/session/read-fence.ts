@@ -67,7 +67,7 @@ export class ReadFence {
     }
     // If the fence fails, so do its reads. The connection then ignores their replies and does not register their watches.
     const failed = (error: ZooKeeperError): void => {
-      for (const read of reads.splice(0)) if (read.status !== RequestStatus.settled) read.fail(unconfirmed(read, error))
+      for (const read of reads.splice(0)) if (read.status === RequestStatus.written) read.fail(unconfirmed(read, error))
     }
     this.#connection.send(ownRequest(operation, undefined, passed, failed))
   }

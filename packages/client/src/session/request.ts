@@ -66,7 +66,11 @@ export class Request<Body, Result> implements RequestContent<Body> {
   /** Whether it is a read that needs a fence before it: see `ReadFence`. */
   isLinearizable = false
   status: RequestStatus = RequestStatus.waiting
-  /** The encoded body, while the request waits for a connection. */
+  /** Whether the request continues on the next connection if this one is lost: see `LostRequests`. */
+  isRepeatable = false
+  /** For a repeatable write: a zxid that its server had applied when the write was sent, or 0. */
+  sentAfterZxid = 0
+  /** The encoded body, while the request waits for a connection. A repeatable write keeps it until it settles. */
   encoded: Uint8Array | null = null
   /** Called once when the request settles, to remove timers and listeners. */
   onSettled: ((error: ZooKeeperError | null) => void) | null = null

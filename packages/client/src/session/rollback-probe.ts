@@ -9,7 +9,7 @@ import { sync } from '../operations/read-operations.ts'
 import { closeSession } from '../operations/session-operations.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
 import type { TransportTarget } from '../transport/transport.ts'
-import { Connection, type ConnectionOwner } from './connection.ts'
+import { Connection, type ConnectionOwner, plainXids } from './connection.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, ownRequest, Request } from './request.ts'
@@ -32,7 +32,7 @@ export class RollbackProbe implements ConnectionOwner {
       requestBytesMax: BYTES_MAX,
       replyBytesMax: BYTES_MAX,
       lastZxid: this.#lastZxid,
-      xids: { last: 0 },
+      xids: plainXids(),
     }
     this.#connection = new Connection(context, this, target, {
       lastZxid: 0n,

@@ -1,5 +1,6 @@
-import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol'
+import { FRAME_LENGTH_MAX_DEFAULT, OUTCOMES_BYTES_MAX } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
+import { ZooKeeperError } from '../errors.ts'
 import type { AuthCredentials, ClientOptions, SessionCredentials } from '../options.ts'
 import { type RetryPolicy, retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
@@ -30,12 +31,21 @@ export interface SessionSettings {
   readonly maxReplyBytes: number
   readonly requestTimeoutMs: number | null
   readonly renewSession: boolean
+  readonly retryWrites: boolean
   readonly tls: TlsOptions | null
 }
 
 /** Fills in the defaults. */
 export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): SessionSettings {
   const { session } = options
+  const retryWrites = options.retryWrites ?? false
+  const maxReplyBytes = options.maxReplyBytes ?? REPLY_BYTES_MAX
+  if (retryWrites && maxReplyBytes < OUTCOMES_BYTES_MAX) {
+    throw new ZooKeeperError(
+      'BAD_ARGUMENTS',
+      `options.maxReplyBytes is ${maxReplyBytes}, but retryWrites needs at least ${OUTCOMES_BYTES_MAX}`,
+    )
+  }
   return {
     runtime,
     logger: options.logger ?? warningLogger(runtime),
@@ -47,9 +57,10 @@ export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): Se
     sasl: options.sasl ?? null,
     retry: options.retry ?? retries.none,
     maxPacketBytes: options.maxPacketBytes ?? FRAME_LENGTH_MAX_DEFAULT,
-    maxReplyBytes: options.maxReplyBytes ?? REPLY_BYTES_MAX,
+    maxReplyBytes,
     requestTimeoutMs: options.requestTimeoutMs ?? null,
     renewSession: options.renewSession ?? false,
+    retryWrites,
     tls: options.tls ?? null,
   }
 }

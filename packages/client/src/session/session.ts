@@ -5,10 +5,10 @@
 //      |                        +-> refused: expired (final, or a new session)        |
 //      +---- pause, next server <------------- connection lost: suspended <-----------+
 //
-// Requests that were sent before a connection was lost fail with CONNECTION_LOSS, because their outcome is unknown. Requests made without
-// a connection wait for the next one. They fail, too, if the session may be gone and another attempt has failed.
+// Requests that were sent before a connection was lost fail with CONNECTION_LOSS, because their outcome is unknown, unless
+// `retryWrites` is set: see `lost-requests.ts`. Requests made without a connection wait for the next one. They fail, too, if the session may be gone and another attempt has failed.
 
-import type { ByteReader } from '@tskeeper/protocol'
+import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
@@ -24,9 +24,10 @@ import { WatchDispatcher } from '../watch/watch-dispatcher.ts'
 import type { WatchFn } from '../watch/watch-event.ts'
 import { AuthList } from './auth-list.ts'
 import { ConnectErrors } from './connect-errors.ts'
-import { Connection, type ConnectionContext, type ConnectionOwner } from './connection.ts'
+import { Connection, type ConnectionContext, type ConnectionOwner, keptXids, plainXids } from './connection.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
+import { LostRequests } from './lost-requests.ts'
 import { ReadFence } from './read-fence.ts'
 import { type AnyRequest, limitRequest, type Operation, ownRequest, Request, RequestStatus } from './request.ts'
 import { RollbackProbe } from './rollback-probe.ts'
@@ -61,6 +62,10 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
   readonly #waiting: WaitingRequests
+  readonly #lost = new LostRequests((repeated) => {
+    this.#waiting.prepend(repeated)
+    this.#sendWaiting()
+  })
   readonly #connectErrors: ConnectErrors
   #state: ClientState = 'connecting'
   #sessionId: bigint
@@ -111,7 +116,7 @@ export class Session implements ConnectionOwner, ServerUser {
       requestBytesMax: settings.maxPacketBytes,
       replyBytesMax: settings.maxReplyBytes,
       lastZxid: new LastZxid(),
-      xids: { last: 0 },
+      xids: settings.retryWrites ? keptXids(settings.runtime) : plainXids(),
     }
   }
 
@@ -184,6 +189,7 @@ export class Session implements ConnectionOwner, ServerUser {
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
+      if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
       const deadlineMs = deadlineOf(options.deadlineMs ?? this.settings.requestTimeoutMs)
@@ -196,9 +202,9 @@ export class Session implements ConnectionOwner, ServerUser {
     })
   }
 
-  /** Returns false if the request must wait, either for a connection or behind a linearizable read. */
+  /** Returns false if the request must wait: for a connection, or behind lost requests or a linearizable read. */
   #trySend(request: AnyRequest): boolean {
-    if (this.#ready === null || this.#fence?.admit(request) !== true) return false
+    if (this.#ready === null || !this.#lost.isEmpty || this.#fence?.admit(request) !== true) return false
     this.#ready.send(request)
     return true
   }
@@ -281,12 +287,17 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#isReconnecting = connection.unknown !== null
       if (!this.#isReconnecting) this.#suspend(error)
     } else if (this.#isReconnecting) this.#suspend(error)
-    connection.abandonPending('CONNECTION_LOSS', error)
+    this.#lost.takeFrom(connection, error, this.#sessionId === this.settings.session?.id)
+    // A listener of the state may have closed the client.
+    if (this.#isOver) this.#lost.abandon()
     if (this.#closing !== null) return this.#finish('closed', error)
     // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
     if (this.#search.tryNextAddress(connection)) return
     const hasWaitedTooLong = !wasEstablished && this.#hasWaitedTooLong()
-    if (hasWaitedTooLong) this.#waiting.abandon('CONNECTION_LOSS', error)
+    if (hasWaitedTooLong) {
+      this.#lost.abandon()
+      this.#waiting.abandon('CONNECTION_LOSS', error)
+    }
     const isListTried = hasWaitedTooLong || this.#search.isListTried
     if (isListTried && connection.wasTurnedAway && connection.target !== null && this.lastZxid > 0n) {
       this.#probeForRollback(connection.target)
@@ -325,7 +336,9 @@ export class Session implements ConnectionOwner, ServerUser {
     const waitedMs = this.#runtime.clock.monotonicMs() - this.#startedMs
     if (this.#negotiatedTimeoutMs === 0) return waitedMs >= this.settings.sessionTimeoutMs
     // While logins fail, each handshake keeps the session alive, so it never becomes suspect.
-    return this.#liveness.isSuspect || waitedMs >= this.#negotiatedTimeoutMs
+    if (waitedMs >= this.#negotiatedTimeoutMs) return true
+    // A silent server is noticed only after two thirds of the timeout, so `retryWrites` waits on: a suspect session is often alive.
+    return this.#liveness.isSuspect && !this.settings.retryWrites
   }
 
   // ---- handshake and authentication
@@ -376,6 +389,7 @@ export class Session implements ConnectionOwner, ServerUser {
     })
     this.#renewal = new WatchRenewal(this.watches, this.settings, grant.isReadOnly)
     this.#renewal.start(connection)
+    this.#lost.recover(connection)
     this.#sendWaiting()
     isQueueSent = true
     proceed()
@@ -449,6 +463,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#liveness.end()
     this.#search.startOver()
     this.#become('expired', cause)
+    this.#lost.abandon()
     this.#waiting.abandon('SESSION_EXPIRED', cause)
     this.watches.endOneShots()
     this.#sessionId = 0n
@@ -468,6 +483,7 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#rollbackProbe?.stop()
       this.#liveness.end()
       this.#become(state, cause)
+      this.#lost.abandon()
       connection?.abandonPending(FINAL_CODES[state], cause)
       this.#waiting.abandon(FINAL_CODES[state], cause)
       this.#auth.failAll(this.#overError('addAuth'))

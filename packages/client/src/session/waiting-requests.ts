@@ -27,6 +27,11 @@ export class WaitingRequests {
     this.#requests.push(request)
   }
 
+  /** Queues requests of a lost connection, ahead of all that were made since. */
+  prepend(requests: readonly AnyRequest[]): void {
+    this.#requests = requests.concat(this.#requests)
+  }
+
   /** Offers the requests to `trySend` in order. Those that it declines stay queued. */
   send(trySend: (request: AnyRequest) => boolean): void {
     for (const request of this.#take()) if (!trySend(request)) this.#requests.push(request)

@@ -1,7 +1,9 @@
-// One page of `RecentChanges`. Each record describes one change, as a persistent watch would report it:
+// One page of `RecentChanges`. A record describes one change, as a persistent watch would report it:
 //
 //    0 int length of the record    4 int EventType    8 double zxid    16 int ACL id    20 int ACL id of the parent
 //   24 string path | buffer data, Stat (unless the node was deleted, or its data is too long)
+//
+// A record of the type `OUTCOME` has the result of a write instead: see write-outcomes.ts.
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { AclList } from '../acl/acl-table.ts'
@@ -9,9 +11,14 @@ import { hashEnd, hashStep } from '../lib/path-hash.ts'
 
 export const ChangeField = { LENGTH: 0, TYPE: 4, ZXID: 8, ACL_ID: 16, PARENT_ACL_ID: 20, PATH_LENGTH: 24, PATH: 28 } as const
 
+/** No `EventType` has this number. */
+export const OUTCOME = -2
+
 /** Enough for a record with the longest path. */
 export const CHANGE_PAGE_BYTES: number = 128 * 1024
 
+/** The estimated memory of an ACL entry, without its strings. */
+const ACL_ENTRY_BYTES = 100
 const FILTER_BITS = 1 << 16
 const SLASH = 0x2f
 
@@ -21,7 +28,9 @@ export class ChangePage {
   readonly acls: Map<number, AclList> = new Map()
   /** The estimated memory of `acls`, which counts towards the page's size. */
   aclBytes = 0
+  /** The zxids of the newest change and the newest outcome. */
   lastZxid = 0
+  lastOutcomeZxid = 0
   /**
    * A Bloom filter of the paths and their ancestors. After an election thousands of clients search the same pages, and most pages
    * have nothing for them. The first search fills the filter, so writes do not pay for it.
@@ -35,6 +44,16 @@ export class ChangePage {
     this.aclBytes = 0
     this.filter = null
     this.filteredEnd = 0
+  }
+
+  isOutcome(at: number): boolean {
+    return this.records.view.getInt32(at + ChangeField.TYPE) === OUTCOME
+  }
+
+  keepAcl(id: number, list: AclList): void {
+    if (this.acls.has(id)) return
+    this.acls.set(id, list)
+    for (const entry of list) this.aclBytes += ACL_ENTRY_BYTES + entry.id.length
   }
 
   /** Returns false if no record concerns a node at or below a path with one of these hashes. */
@@ -67,7 +86,7 @@ export class ChangePage {
       setBit(filter, hash >>> 16)
     }
     for (; this.filteredEnd < records.position; this.filteredEnd += records.view.getInt32(this.filteredEnd))
-      this.eachPrefix(this.filteredEnd, seed, add)
+      if (!this.isOutcome(this.filteredEnd)) this.eachPrefix(this.filteredEnd, seed, add)
     return filter
   }
 }

@@ -19,6 +19,7 @@ import { MultiApplier } from './multi-applier.ts'
 import { RecentChanges } from './recent-changes.ts'
 import { endSession } from './session-end.ts'
 import { TreeChanges } from './tree-changes.ts'
+import { WriteOutcomes } from './write-outcomes.ts'
 
 export interface DatabaseOptions {
   /** Seed of the path hashes, from the runtime's random numbers. */
@@ -63,6 +64,7 @@ export class Database {
   readonly tree: DataTree
   readonly changes: TreeChanges
   readonly recent: RecentChanges
+  readonly outcomes: WriteOutcomes = new WriteOutcomes(this)
   readonly acls: AclTable = new AclTable()
   readonly watches: WatchTable
   readonly options: DatabaseOptions
@@ -105,6 +107,8 @@ export class Database {
   /** Holds the results of a multi. */
   readonly multi: MultiApplier
 
+  /** Whether `outcomes` keeps the result of the transaction that is being applied. */
+  private isOutcomeKept = false
   private readonly reader = new ByteReader(new Uint8Array(0))
   private readonly applier: ChangeApplier
 
@@ -151,10 +155,17 @@ export class Database {
     return this.restoredWithoutAcl
   }
 
+  /**
+   * Transactions after this zxid had their original effects on this tree. Earlier ones may have been replayed over a fuzzy
+   * snapshot, or undone by a restore.
+   */
+  get exactAfter(): number {
+    return Math.max(this.comparableFrom - 1, this.restoredAt)
+  }
+
   /** Whether `recent` can give this session every change after `zxid`. */
   hasChangesAfter(zxid: number, sessionId: bigint): boolean {
-    // Transactions replayed over a fuzzy snapshot do not have their original effects.
-    if (zxid < this.comparableFrom - 1 || zxid < this.restoredAt || zxid > this.lastZxid) return false
+    if (zxid < this.exactAfter || zxid > this.lastZxid) return false
     return this.sessions.has(sessionId) && this.recent.covers(zxid, sessionId)
   }
 
@@ -282,6 +293,7 @@ export class Database {
     this.appliedZxid = reader.readNumber()
     const timeMs = reader.readNumber()
     this.type = reader.readInt()
+    this.isOutcomeKept = this.outcomes.begin(view, start)
     return timeMs
   }
 
@@ -293,6 +305,7 @@ export class Database {
       this.lastZxid = zxid
       this.lastTransactionZxid = zxid
     }
+    if (this.isOutcomeKept) this.outcomes.record(reader.view, this.applier.transactionStart)
     this.checkDigest(zxid, reader, reader.end)
     this.observer?.applied(this, previousZxid, reader.bytes, reader.view, this.applier.transactionStart, reader.end)
   }
@@ -360,6 +373,37 @@ export class Database {
   /** Appends the path of the last create. The transaction's bytes must still be in place. */
   writeCreatedPath(out: ByteWriter): void {
     this.applier.writeCreatedPath(out)
+  }
+
+  /** Appends the body of the reply to the last transaction, whose request had the operation `op` and no error in its header. */
+  writeResult(op: number, out: ByteWriter): void {
+    const { nodes } = this.tree
+    switch (op) {
+      case Op.create:
+        this.writeCreatedPath(out)
+        return
+      case Op.create2:
+      case Op.createContainer:
+      case Op.createTTL:
+        this.writeCreatedPath(out)
+        nodes.writeStat(this.node, out)
+        return
+      case Op.setData:
+      case Op.setACL:
+        nodes.writeStat(this.node, out)
+        return
+      case Op.reconfig:
+        nodes.writeData(this.node, out)
+        nodes.writeStat(this.node, out)
+        return
+      case Op.multi:
+        assert(this.multi.results !== null, 'the results of a multi must be collected for its reply')
+        out.writeBytes(this.multi.results.written())
+        out.writeInt(Op.error)
+        out.writeBoolean(true)
+        out.writeInt(-1)
+        return
+    }
   }
 
   // --- digests ---------------------------------------------------------------------------------

@@ -4,9 +4,11 @@
 //
 // Recording adds a tenth to the cost of a small write. A standalone server knows all watches, so it records nothing while no
 // session has a persistent watch.
+//
+// `WriteOutcomes` keeps its records in the same pages.
 
 import { EventType } from '@tskeeper/protocol/server'
-import { OPEN_ACL_ID } from '../acl/acl-table.ts'
+import { type AclList, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, copyBytes } from '../lib/byte-area.ts'
 import { ACL_ID, DATA_LENGTH, PARENT, STAT_BYTES } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
@@ -16,13 +18,15 @@ import { CHANGE_PAGE_BYTES, ChangeField, ChangePage } from './change-page.ts'
 const DATA_BYTES_MAX = 16 * 1024
 /** If a session ends with more ephemeral nodes than this, their deletion is not recorded. Clients that missed it see a gap. */
 const OWNED_COUNT_MAX = 5_000
-/** The estimated memory of an ACL entry, without its strings. */
-const ACL_ENTRY_BYTES = 100
 
 export class RecentChanges {
   /** The oldest first. */
   readonly pages: ChangePage[] = []
   readonly pageCountMax: number
+  /** The pages contain every outcome after this zxid. Infinity while `completeAfter` is. */
+  outcomesAfter = 0
+  /** If set, `record` adds the ACL of the parent of each created node, unless it is the open one. */
+  parentAcls: Map<number, AclList> | null = null
   /** The pages contain every change after this zxid. Infinity while the tree may be ahead of its zxid by an unknown amount. */
   private completeAfter = 0
   /** The zxids at which the open sessions began, except for those from a snapshot. */
@@ -60,17 +64,29 @@ export class RecentChanges {
    * watched them.
    */
   covers(zxid: number, sessionId: bigint): boolean {
-    return this.pageCountMax > 0 && zxid >= this.completeAfter && zxid >= (this.sessionStarts.get(sessionId) ?? 0)
+    return this.pageCountMax > 0 && zxid >= this.completeAfter && zxid >= this.startOf(sessionId)
   }
 
-  /** Marks the changes up to `zxid` as missing or unreliable. */
+  /** The zxid at which the session began, or 0 if it is from a snapshot. */
+  startOf(sessionId: bigint): number {
+    return this.sessionStarts.get(sessionId) ?? 0
+  }
+
+  /** Marks the changes and outcomes up to `zxid` as missing or unreliable. */
   forgetUpTo(zxid: number): void {
+    this.forgetChangesUpTo(zxid)
+    if (zxid > this.outcomesAfter) this.outcomesAfter = zxid
+  }
+
+  /** Marks only the changes up to `zxid` as missing. */
+  forgetChangesUpTo(zxid: number): void {
     if (zxid > this.completeAfter) this.completeAfter = zxid
   }
 
   /** Reports that the tree is exactly at `zxid`, with no parts of later transactions. */
   settle(zxid: number): void {
     if (this.completeAfter === Number.POSITIVE_INFINITY) this.completeAfter = zxid
+    if (this.outcomesAfter === Number.POSITIVE_INFINITY) this.outcomesAfter = zxid
   }
 
   sessionBegan(sessionId: bigint, zxid: number): void {
@@ -82,7 +98,7 @@ export class RecentChanges {
     const { ephemerals, belowEphemeralCount } = this.tree
     const ownedCount = ephemerals.get(sessionId)?.size ?? 0
     // The children of ephemeral nodes, which exist only in replay over a fuzzy snapshot, are removed without a record.
-    if (ownedCount > OWNED_COUNT_MAX || (ownedCount > 0 && belowEphemeralCount > 0)) this.forgetUpTo(zxid)
+    if (ownedCount > OWNED_COUNT_MAX || (ownedCount > 0 && belowEphemeralCount > 0)) this.forgetChangesUpTo(zxid)
     this.sessionStarts.delete(sessionId)
     if (this.askers?.delete(sessionId) === true) this.askersChanged()
   }
@@ -90,7 +106,11 @@ export class RecentChanges {
   /** Call it after a node was created or changed, or before it is deleted. */
   record(type: number, node: number, path: ByteArea, start: number, length: number, zxid: number): void {
     if (this.isRecording) this.append(type, node, path, start, length, zxid)
-    else this.forgetUpTo(zxid)
+    else this.forgetChangesUpTo(zxid)
+    if (this.parentAcls === null || type !== EventType.nodeCreated) return
+    const { nodes, acls } = this.tree
+    const id = nodes.getInt(nodes.getInt(node, PARENT), ACL_ID)
+    if (id !== OPEN_ACL_ID) this.parentAcls.set(id, acls.list(id))
   }
 
   /** Returns false if the transaction is already marked as missing, so that recording its changes is useless. */
@@ -99,15 +119,15 @@ export class RecentChanges {
   }
 
   private append(type: number, node: number, path: ByteArea, start: number, length: number, zxid: number): void {
-    const { nodes } = this.tree
+    const { nodes, acls } = this.tree
     const dataLength = nodes.getInt(node, DATA_LENGTH)
     const hasValue = type !== EventType.nodeDeleted && dataLength <= DATA_BYTES_MAX
     const size = ChangeField.PATH + length + (hasValue ? 4 + dataLength + STAT_BYTES : 0)
     const page = this.pageWithRoom(size)
     const aclId = nodes.getInt(node, ACL_ID)
     const parentAclId = type === EventType.nodeDataChanged ? OPEN_ACL_ID : nodes.getInt(nodes.getInt(node, PARENT), ACL_ID)
-    if (aclId !== OPEN_ACL_ID) this.keepAcl(page, aclId)
-    if (parentAclId !== OPEN_ACL_ID) this.keepAcl(page, parentAclId)
+    if (aclId !== OPEN_ACL_ID) page.keepAcl(aclId, acls.list(aclId))
+    if (parentAclId !== OPEN_ACL_ID) page.keepAcl(parentAclId, acls.list(parentAclId))
     const out = page.records
     const { view, position: at } = out
     view.setInt32(at + ChangeField.LENGTH, size)
@@ -124,21 +144,16 @@ export class RecentChanges {
     nodes.writeStat(node, out)
   }
 
-  private pageWithRoom(size: number): ChangePage {
+  /** The page for a new record of `size` bytes. If the buffer is full, its oldest page is reused. */
+  pageWithRoom(size: number): ChangePage {
     const { newest, pages } = this
     if (newest !== null && newest.records.position + newest.aclBytes + size <= CHANGE_PAGE_BYTES) return newest
     const page = (pages.length === this.pageCountMax ? pages.shift() : null) ?? new ChangePage()
-    this.forgetUpTo(page.lastZxid)
+    this.forgetChangesUpTo(page.lastZxid)
+    if (page.lastOutcomeZxid > this.outcomesAfter) this.outcomesAfter = page.lastOutcomeZxid
     page.clear()
     pages.push(page)
     this.newest = page
     return page
-  }
-
-  private keepAcl(page: ChangePage, id: number): void {
-    if (page.acls.has(id)) return
-    const list = this.tree.acls.list(id)
-    page.acls.set(id, list)
-    for (const entry of list) page.aclBytes += ACL_ENTRY_BYTES + entry.id.length
   }
 }

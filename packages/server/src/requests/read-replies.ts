@@ -36,8 +36,10 @@ export class ReadReplies {
       start = beginReply(out)
       request.rewind()
       // Watches that are set in slices can miss events meanwhile, so the client is told that its events have a gap.
-      if (op === Op.setWatches2 && code === ErrorCode.OK && !this.reads.long.isDue)
-        this.resumption.answer(connection, request.record, out, nowMs)
+      if (code === ErrorCode.OK && !this.reads.long.isDue) {
+        if (op === Op.setWatches2) this.resumption.writeEvents(connection, request.record, out, nowMs)
+        else this.resumption.writeOutcomes(connection, request.record, out)
+      }
     } else if (code !== ErrorCode.OK) out.position = start + REPLY_HEADER_SIZE
     const zxid = this.lastZxid()
     const size = endReply(out, start, op === Op.ping ? Xid.ping : xid, zxid, code)

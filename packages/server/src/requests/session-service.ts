@@ -237,6 +237,10 @@ export class SessionService {
 
   private ask(authority: SessionAuthority, connection: ClientConnection, sessionId: bigint, timeoutMs: number): void {
     connection.state = ConnectionState.CONNECTING
+    // The question makes the leader accept the session's writes from this server again. An old connection must not add any by then:
+    // its client may have sent them again through another server.
+    const session = this.parts.tracker.get(sessionId)
+    if (session !== null) this.closeOldConnection(session, connection)
     const question = { connection, timeoutMs, askedMs: this.parts.clock.monotonicMs() }
     const asking = this.questions.get(sessionId)
     if (asking === undefined) this.questions.set(sessionId, [question])
@@ -249,8 +253,10 @@ export class SessionService {
     const asking = this.questions.get(sessionId)
     const question = asking?.shift()
     if (asking?.length === 0) this.questions.delete(sessionId)
-    if (question === undefined || !question.connection.isOpen) return
+    if (question === undefined) return
     const { connection, timeoutMs, askedMs } = question
+    if (!isValid || !connection.isOpen) this.detachIfUnused(sessionId)
+    if (!connection.isOpen) return
     if (!isValid) {
       this.refuse(connection)
       return
@@ -269,12 +275,7 @@ export class SessionService {
    * lease before the connection opens.
    */
   private takeUp(connection: ClientConnection, session: Session<ClientConnection>, confirmedMs = Number.NEGATIVE_INFINITY): void {
-    const previous = session.attachment
-    if (previous !== null && previous !== connection) {
-      this.parts.logger.info(`Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`)
-      previous.session = null
-      previous.destroy()
-    }
+    this.closeOldConnection(session, connection)
     session.attachment = connection
     connection.session = session
     this.parts.leases.begin(session, confirmedMs)
@@ -289,6 +290,20 @@ export class SessionService {
     // The session may have unfinished writes from older connections. Its new requests have to come after those.
     connection.state = ConnectionState.CONNECTING
     writes.whenApplied(() => this.caughtUp(connection, session))
+  }
+
+  private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
+    const previous = session.attachment
+    if (previous === null || previous === connection) return
+    this.parts.logger.info(`Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`)
+    session.attachment = null
+    previous.session = null
+    previous.destroy()
+  }
+
+  private detachIfUnused(sessionId: bigint): void {
+    const session = this.parts.tracker.get(sessionId)
+    if (session?.attachment === null) this.detached(session)
   }
 
   /** Called once the writes that were in progress when the connection resumed the session have all been applied. */

@@ -1,7 +1,7 @@
-// Handles a setWatches2 that asks for missed events, by adding those events to its reply. See `watch-resumption.ts` in the
-// protocol package for the format.
+// Answers the questions of a client that has resumed its session: which events its watches missed, and what became of its
+// unanswered writes. `watch-resumption.ts` and `write-outcomes.ts` in the protocol package have the formats.
 
-import { type AclSchemes, type Database, isAllowed, MissedEvents, type ResumedWatches } from '@tskeeper/core'
+import { type AclList, type AclSchemes, type Database, isAllowed, MissedEvents, type ResumedWatches } from '@tskeeper/core'
 import { type ByteReader, type ByteWriter, decodeResumePoint, Perm } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 
@@ -18,12 +18,15 @@ export class WatchResumption {
   private readonly database: Database
   private readonly schemes: AclSchemes
   private readonly isAclSkipped: boolean
+  private readonly knowsOutcomes: boolean
   /** The connections that have used their free pages. */
   private readonly served = new WeakSet<ClientConnection>()
   private pageCredit = 0
   private creditedMs = Number.NEGATIVE_INFINITY
 
-  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean) {
+  /** `knowsOutcomes` is false if a write from a session's old connection could still be applied after the session has moved here. */
+  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: boolean) {
+    this.knowsOutcomes = knowsOutcomes
     this.database = database
     this.schemes = schemes
     this.isAclSkipped = isAclSkipped
@@ -31,12 +34,20 @@ export class WatchResumption {
     database.recent.settle(database.lastZxid)
   }
 
-  /** `input` is at the record of a valid request. Its watches have just been set, so no event can be lost in between. */
-  answer(connection: ClientConnection, input: ByteReader, out: ByteWriter, nowMs: number): void {
+  /** `input` is at the record of a valid setWatches. Writes nothing unless that asks for outcomes. */
+  writeOutcomes({ session, identities }: ClientConnection, input: ByteReader, out: ByteWriter): void {
+    const since = decodeResumePoint(input.readLong())
+    if (since === null || session === null || !this.knowsOutcomes || !hasNoOneShotWatches(input)) return
+    const mayKnowChildren = (acl: AclList): boolean =>
+      isAllowed(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
+    this.database.outcomes.answer(session.id, Number(since), mayKnowChildren, out)
+  }
+
+  /** `input` is at the record of a valid setWatches2. Its watches have just been set, so no event can be lost in between. */
+  writeEvents(connection: ClientConnection, input: ByteReader, out: ByteWriter, nowMs: number): void {
     const { session, identities } = connection
     const since = decodeResumePoint(input.readLong())
-    if (since === null || session === null) return
-    for (let list = 0; list < 3; list++) if (input.readInt() !== 0) return
+    if (since === null || session === null || !hasNoOneShotWatches(input)) return
     const watches: ResumedWatches = {
       sessionId: session.id,
       since: Number(since),
@@ -53,6 +64,10 @@ export class WatchResumption {
     events.write(this.pageCredit + freePages)
     this.pageCredit -= Math.max(0, events.pageCount - freePages)
   }
+}
+
+function hasNoOneShotWatches(input: ByteReader): boolean {
+  return input.readInt() === 0 && input.readInt() === 0 && input.readInt() === 0
 }
 
 function readPaths(input: ByteReader): string[] {

@@ -177,7 +177,7 @@ export class Replica {
       database.changes.deleteOwned(owner, database.lastZxid)
       // These deletions have no zxid of their own. A client that has seen `lastZxid` may have missed them, so it must not resume
       // from that zxid.
-      database.recent.forgetUpTo(database.lastZxid + 1)
+      database.recent.forgetChangesUpTo(database.lastZxid + 1)
     }
     database.keepRestoredDigest()
   }

@@ -59,6 +59,11 @@ export interface ServingStackParts<Writes extends WritePath> {
   /** The sessions that only this server knows; null if local sessions are disabled. */
   readonly local: LocalSessions | null
   readonly isReadOnly: boolean
+  /**
+   * The leader sees an observer master and its observers as one server. If the master is Apache's, nothing stops the old writes of
+   * a session that moves between them.
+   */
+  readonly isBehindObserverMaster?: boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
   readonly syncsOf: ((writes: Writes) => SyncPath) | null
   /** Creates the write path, which applies committed transactions with the given stage. */
@@ -160,7 +165,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       ),
       writes: this.writes,
       sessions: this.sessions,
-      resumption: new WatchResumption(database, authentication.schemes, skipAcl),
+      resumption: new WatchResumption(database, authentication.schemes, skipAcl, parts.isBehindObserverMaster !== true),
       local: parts.local,
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
       words: parts.words,

@@ -41,7 +41,7 @@ export class WriteReplies {
     }
     const out = connection.replies()
     const start = beginReply(out)
-    if (code === ErrorCode.OK) this.writeBody(op, out)
+    if (code === ErrorCode.OK) database.writeResult(op, out)
     this.finish(connection, request, out, start, code, nowMs)
   }
 
@@ -78,35 +78,5 @@ export class WriteReplies {
     connection.statistics.replied(lastOp, xid, lastZxid, nowMs - arrivedMs, nowMs)
     connection.writeAnswered()
     countReply(this.metrics, size)
-  }
-
-  private writeBody(op: number, out: ByteWriter): void {
-    const { database } = this
-    const { nodes } = database.tree
-    switch (op) {
-      case Op.create:
-        database.writeCreatedPath(out)
-        return
-      case Op.create2:
-      case Op.createContainer:
-      case Op.createTTL:
-        database.writeCreatedPath(out)
-        nodes.writeStat(database.node, out)
-        return
-      case Op.setData:
-      case Op.setACL:
-        nodes.writeStat(database.node, out)
-        return
-      case Op.reconfig:
-        nodes.writeData(database.node, out)
-        nodes.writeStat(database.node, out)
-        return
-      case Op.multi:
-        out.writeBytes(this.multiResults.written())
-        out.writeInt(Op.error)
-        out.writeBoolean(true)
-        out.writeInt(-1)
-        return
-    }
   }
 }

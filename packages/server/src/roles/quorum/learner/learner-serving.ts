@@ -36,6 +36,7 @@ export class LearnerServing {
       syncsOf: (writes) => writes,
       local: localSessionsOf(parts),
       isReadOnly: false,
+      isBehindObserverMaster: isObserver && config.quorum.observerMasterPort !== null,
       outstandingLimit: outstandingLimitOf(parts),
       makeWrites: (commits) => new ForwardedRequests(upstream, commits, runtime.clock, metrics.slowRequests),
     })

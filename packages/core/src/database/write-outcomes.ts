@@ -1,0 +1,139 @@
+// Keeps the replies to the writes of clients that ask for it, so that any member can repeat a reply that was lost with its connection.
+// The protocol's `write-outcomes.ts` has the question and its answer. The records are in the pages of `RecentChanges`:
+//
+//    0 int length of the record    4 int OUTCOME    8 double zxid    16 long session id    24 int xid    28 int error code
+//   32 int count | ids of the ACLs that protect the created paths | buffer body of the reply
+
+import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protocol/server'
+import type { AclList } from '../acl/acl-table.ts'
+import { writeSlice } from '../lib/byte-area.ts'
+import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, OUTCOME } from './change-page.ts'
+import type { Database } from './database.ts'
+
+const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
+
+/** One answer searches at most this many pages, so that a question cannot keep the server busy. */
+const PAGES_PER_ANSWER = 16
+
+export class WriteOutcomes {
+  private readonly database: Database
+  private readonly body = new ByteWriter(256)
+  /** Receives the results of a multi whose client is not connected to this server. */
+  private readonly multiResults = new ByteWriter(256)
+  private readonly parentAcls = new Map<number, AclList>()
+
+  constructor(database: Database) {
+    this.database = database
+  }
+
+  /** Call it before the transaction at `start` is applied. Returns true if `record` must be called afterwards. */
+  begin(view: DataView, start: number): boolean {
+    if (!isKeptXid(txnCxid(view, start))) return false
+    const { recent, multi, type } = this.database
+    if (recent.pageCountMax === 0 || type === Op.createSession || type === Op.closeSession || type === Op.reconfig) return false
+    recent.parentAcls = this.parentAcls
+    this.multiResults.reset()
+    multi.results ??= this.multiResults
+    return true
+  }
+
+  /** Records the result of the transaction at `start`, which has just been applied. */
+  record(view: DataView, start: number): void {
+    const { database, body, parentAcls } = this
+    const { recent, multi, type } = database
+    // A multi reports its errors in the body. A create2 may be logged as a create, so every create gets a Stat.
+    const code = type === Op.multi ? ErrorCode.OK : database.code
+    body.reset()
+    if (code === ErrorCode.OK) database.writeResult(type === Op.create ? Op.create2 : type, body)
+    // The leader did not execute a write that came through the session's old server. Without a record, the client sends it again.
+    if (database.code !== ErrorCode.SESSION_MOVED) this.append(view, start, code)
+    if (multi.results === this.multiResults) multi.results = null
+    recent.parentAcls = null
+    if (parentAcls.size > 0) parentAcls.clear()
+  }
+
+  private append(txn: DataView, start: number, code: number): void {
+    const { database, body, parentAcls } = this
+    const fullSize = OutcomeField.ACL_IDS + 4 * parentAcls.size + 4 + body.position
+    const hasBody = fullSize <= CHANGE_PAGE_BYTES
+    const size = hasBody ? fullSize : OutcomeField.ACL_IDS + 4
+    const page = database.recent.pageWithRoom(size)
+    const out = page.records
+    const { view, position: at } = out
+    view.setInt32(at + ChangeField.LENGTH, size)
+    view.setInt32(at + ChangeField.TYPE, OUTCOME)
+    view.setFloat64(at + ChangeField.ZXID, database.appliedZxid)
+    view.setInt32(at + OutcomeField.SESSION, txn.getInt32(start))
+    view.setInt32(at + OutcomeField.SESSION + 4, txn.getInt32(start + 4))
+    view.setInt32(at + OutcomeField.XID, txnCxid(txn, start))
+    view.setInt32(at + OutcomeField.CODE, code)
+    view.setInt32(at + OutcomeField.ACL_COUNT, hasBody ? parentAcls.size : 0)
+    out.position = at + OutcomeField.ACL_IDS
+    if (database.appliedZxid > page.lastOutcomeZxid) page.lastOutcomeZxid = database.appliedZxid
+    if (!hasBody) {
+      out.writeInt(-1)
+      return
+    }
+    if (parentAcls.size > 0) for (const [id, list] of parentAcls) keepAcl(page, id, list)
+    out.writeInt(body.position)
+    writeSlice(out, body, 0, body.position)
+  }
+
+  /**
+   * Writes the answer to a session's question for its outcomes after `since`. A session's password follows from its id, so the
+   * caller may be a stranger. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
+   */
+  answer(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
+    const { database } = this
+    const { recent } = database
+    if (recent.pageCountMax === 0 || !database.sessions.has(sessionId) || since > database.lastZxid) return
+    const keptAfter = Math.max(recent.outcomesAfter, database.exactAfter)
+    out.writeBoolean(Math.max(since, recent.startOf(sessionId)) >= keptAfter)
+    const restAt = out.position
+    out.writeNumber(-1)
+    const after = Math.max(since, keptAfter)
+    const pages = recent.pages.filter((page) => page.lastOutcomeZxid > after)
+    for (const [index, page] of pages.entries()) {
+      const isAnyWritten = writeOutcomes(page, sessionId, after, mayKnowChildren, out)
+      if (index + 1 === pages.length || (!isAnyWritten && index + 1 < PAGES_PER_ANSWER)) continue
+      out.view.setBigInt64(restAt, BigInt(page.lastOutcomeZxid))
+      return
+    }
+  }
+}
+
+function keepAcl(page: ChangePage, id: number, list: AclList): void {
+  page.keepAcl(id, list)
+  page.records.writeInt(id)
+}
+
+/** Writes the session's outcomes after `since` that are in this page. Returns false if there are none. */
+function writeOutcomes(
+  page: ChangePage,
+  sessionId: bigint,
+  since: number,
+  mayKnow: (acl: AclList) => boolean,
+  out: ByteWriter,
+): boolean {
+  const { records } = page
+  const { view } = records
+  const begin = out.position
+  const verdicts = new Map<number, boolean>()
+  const mayKnowAcl = (id: number): boolean => {
+    if (!verdicts.has(id)) verdicts.set(id, mayKnow(page.acls.get(id) as AclList))
+    return verdicts.get(id) === true
+  }
+  for (let at = 0, end = 0; at < records.position; at = end) {
+    end = at + view.getInt32(at + ChangeField.LENGTH)
+    if (!page.isOutcome(at) || view.getFloat64(at + ChangeField.ZXID) <= since) continue
+    if (view.getBigInt64(at + OutcomeField.SESSION) !== sessionId) continue
+    out.writeInt(view.getInt32(at + OutcomeField.XID))
+    out.writeInt(view.getInt32(at + OutcomeField.CODE))
+    const bodyAt = at + OutcomeField.ACL_IDS + 4 * view.getInt32(at + OutcomeField.ACL_COUNT)
+    let isShown = true
+    for (let idAt = at + OutcomeField.ACL_IDS; isShown && idAt < bodyAt; idAt += 4) isShown = mayKnowAcl(view.getInt32(idAt))
+    if (isShown) writeSlice(out, records, bodyAt, end - bodyAt)
+    else out.writeInt(-1)
+  }
+  return out.position > begin
+}

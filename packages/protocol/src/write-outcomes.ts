@@ -1,0 +1,25 @@
+// tskeeper's extension by which a client learns the results of writes whose replies were lost with a connection.
+//
+// A client that wants this takes its xids from a reserved range. A transaction carries the xid of its request, so every member can
+// tell which results to keep, even while it replays its log.
+//
+// The question is a valid setWatches without watches. Its `relativeZxid` is `encodeResumePoint(zxid)`, and asks for the results of the
+// session's transactions after that zxid. Other servers answer without a body, and so does a tskeeper server that cannot know. Otherwise
+// the body of the reply is:
+//
+//   boolean isComplete | long zxid with which to ask for the rest, or -1 | outcomes, oldest first, to the end of the frame
+//   outcome: int xid | int error code | buffer body of the lost reply, or null if the server does not have it or may not show it
+//
+// `isComplete` is false if the server no longer has some results from before the first outcome.
+
+/** The reserved xids. Other clients count up from 1, or from the Unix time in seconds, which is above this range. */
+export const KEPT_XID_MIN = 0x20000000
+export const KEPT_XID_MAX = 0x3fffffff
+
+/** No reply with outcomes is longer than this. */
+export const OUTCOMES_BYTES_MAX: number = 256 * 1024
+
+/** Whether servers keep the result of the write with this xid. */
+export function isKeptXid(xid: number): boolean {
+  return xid >= KEPT_XID_MIN && xid <= KEPT_XID_MAX
+}
