@@ -1,26 +1,32 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { fetchJars } from '../compat/apache-release.ts'
 import { SHORT_LIVED_JAVA_FLAGS } from '../support/java-flags.ts'
+import { KerberosRealm } from '../support/kerberos-realm.ts'
 import type { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { freePort } from '../support/server-process.ts'
 import { Programs } from './programs.ts'
 import { creationsOf, look, migrateAndKillLeaders, startApacheEnsemble } from './troubled-ensemble.ts'
 
 const BROKERS = ['1', '2', '3']
+const SERVICE = 'zookeeper/localhost'
+const KAFKA = 'kafka/localhost'
 
 test.each([
-  ['3.9.1', 'kafka-3.9'],
-  ['2.8.2', 'kafka-2.8'],
-])('Kafka %s loses no session, topic or message, and replaces a dead controller', async (version, folder) => {
+  ['3.9.1', 'no login', 'kafka-3.9'],
+  ['3.9.1', 'Kerberos', 'kafka-3.9'],
+  ['2.8.2', 'no login', 'kafka-2.8'],
+])('Kafka %s with %s loses no session, topic or message, and replaces a dead controller', async (version, login, folder) => {
   const jars = fetchJars(join(import.meta.dirname, folder, 'pom.xml'), `kafka-${version}`, `kafka_2.13-${version}.jar`)
   if ('problem' in jars) throw new Error(jars.problem)
   const java = [...SHORT_LIVED_JAVA_FLAGS, '-Xmx512m', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', jars.classPath]
-  await using ensemble = await startApacheEnsemble()
+  await using realm = login === 'Kerberos' ? await KerberosRealm.start({ principals: [SERVICE, KAFKA] }) : null
+  await using ensemble = await startApacheEnsemble(realm === null ? {} : serverProperties(realm))
   await using programs = new Programs('SIGKILL')
   const addresses: string[] = []
-  for (const id of BROKERS) addresses.push(await startBroker(programs, ensemble, java, id))
+  for (const id of BROKERS) addresses.push(await startBroker(programs, ensemble, java, id, realm))
   const ephemerals = ['/kafka/controller', ...BROKERS.map((id) => `/kafka/brokers/ids/${id}`)]
   await programs.until('all brokers register', async () => !(await creationsOf(ensemble, ephemerals)).includes(null))
   const registered = await creationsOf(ensemble, ephemerals)
@@ -50,12 +56,41 @@ test.each([
   const topics = await (await ensemble.connect(1)).getChildren('/kafka/brokers/topics')
   expect(topics).toEqual(expect.arrayContaining(reported('created')))
   expect((await meaning('/brokers/topics/orders/partitions/0/state'))?.['in sync']?.split(', ').sort()).toEqual(others)
+  if (realm !== null) {
+    const anonymous = await ensemble.connect(1)
+    // The controller wrote this node on our servers, with an ACL for the identity that it has proved.
+    expect((await anonymous.getAcl('/kafka/controller')).acl).toContainEqual({ perms: 31, scheme: 'sasl', id: 'kafka' })
+    await expect(anonymous.delete('/kafka/controller')).rejects.toMatchObject({ code: ErrorCode.NO_AUTH })
+  }
   await ensemble.checkTrees()
   console.log(`Kafka ${version} has all of ${reported('sent').length} messages and ${reported('created').length} topics`)
 })
 
+function loginProperties(realm: KerberosRealm, section: string, principal: string): Record<string, string> {
+  return {
+    'java.security.auth.login.config': realm.writeLoginFile(section, { [section]: principal }),
+    'java.security.krb5.conf': realm.configFile,
+  }
+}
+
+/** Kafka's ACLs need one id for all brokers, so the servers drop the host and the realm. */
+function serverProperties(realm: KerberosRealm): Record<string, string> {
+  return {
+    ...loginProperties(realm, 'Server', SERVICE),
+    'zookeeper.authProvider.1': 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider',
+    'zookeeper.kerberos.removeHostFromPrincipal': 'true',
+    'zookeeper.kerberos.removeRealmFromPrincipal': 'true',
+  }
+}
+
 /** Returns the broker's address. */
-async function startBroker(programs: Programs, ensemble: ProcessEnsemble, java: readonly string[], id: string): Promise<string> {
+async function startBroker(
+  programs: Programs,
+  ensemble: ProcessEnsemble,
+  java: readonly string[],
+  id: string,
+  realm: KerberosRealm | null,
+): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`
   const name = `broker-${id}`
   const lines = [
@@ -63,8 +98,11 @@ async function startBroker(programs: Programs, ensemble: ProcessEnsemble, java: 
     `listeners=PLAINTEXT://${address}`,
     `log.dirs=${join(programs.directory, name)}`,
     `zookeeper.connect=${ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(',')}/kafka`,
+    `zookeeper.set.acl=${realm !== null}`,
   ]
+  const properties = realm === null ? {} : { ...loginProperties(realm, 'Client', KAFKA), 'zookeeper.server.principal': SERVICE }
+  const flags = Object.entries(properties).map(([key, value]) => `-D${key}=${value}`)
   writeFileSync(join(programs.directory, `${name}.properties`), lines.join('\n'))
-  programs.start(name, 'java', [...java, 'kafka.Kafka', `${name}.properties`])
+  programs.start(name, 'java', [...java, ...flags, 'kafka.Kafka', `${name}.properties`])
   return address
 }

@@ -7,10 +7,13 @@ import { RawReplyError, type RawStat } from '../support/raw-client.ts'
 
 const KILL_COUNT = 3
 
-export function startApacheEnsemble(): Promise<ProcessEnsemble> {
+export function startApacheEnsemble(properties: Readonly<Record<string, string>> = {}): Promise<ProcessEnsemble> {
   // Keep the default tick, because a shorter one would cap the session timeouts that the applications request.
   const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, extendedTypesEnabled: null }
-  return ProcessEnsemble.start([{ target: 'apache' }, { target: 'apache' }, { target: 'apache' }], { config })
+  return ProcessEnsemble.start([{ target: 'apache' }, { target: 'apache' }, { target: 'apache' }], {
+    config,
+    systemProperties: () => properties,
+  })
 }
 
 /** `progress` resolves when the application has done new work that needs the ensemble. */
