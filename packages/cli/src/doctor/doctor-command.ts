@@ -11,6 +11,7 @@ import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
 import { diagnosed, type EnsembleFacts } from './facts.ts'
 import type { Finding, Severity } from './finding.ts'
+import { examineKeytabs } from './keytabs.ts'
 import { type HostPort, type KnownPlace, type Place, placesOf } from './member-places.ts'
 import { type OwnFile, readOwnFile, usualConfigPath } from './own-file.ts'
 
@@ -24,7 +25,7 @@ const SYNTAX = {
   command: 'tskeeper doctor',
   operands: '[HOST:PORT,...]',
   description:
-    'Checks an ensemble, and explains each problem and its remedy. It changes nothing, and contacts only the members.\n' +
+    'Checks an ensemble, and explains each problem and its remedy. It changes nothing, and contacts only the members and, to check a local keytab, the KDC.\n' +
     'HOST:PORT is the client port of a member (default port: 2181). One member is enough to find the others. ' +
     "Without any, the members are taken from this machine's zoo.cfg.\n" +
     'Exit code: 0 if all checks pass, 1 for warnings, 2 for errors, 3 if the checks could not run.',
@@ -44,6 +45,12 @@ const SYNTAX = {
 
 type DoctorArguments = CommandLine<typeof SYNTAX>
 
+interface Examination {
+  readonly facts: EnsembleFacts
+  /** The problems of the local server's keytabs. Null if that server does not use Kerberos. */
+  readonly keytabs: readonly Finding[] | null
+}
+
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
   try {
     const given = readCommandLine(SYNTAX, args, environment)
@@ -55,7 +62,7 @@ export async function runDoctor(args: readonly string[], environment: Environmen
   }
 }
 
-async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<EnsembleFacts> {
+async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
   const servers = listItems(positionals).map(clientAddress)
   if (servers.length > 0 && values.admin !== undefined)
     throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
@@ -71,7 +78,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     known: own === null ? [] : knownFrom(own),
     areAdminsNamed: admins !== null,
   })
-  return { ...asked, file: own?.facts ?? null }
+  const keytabs = path === null ? null : await examineKeytabs(path, environment)
+  return { facts: { ...asked, file: own?.facts ?? null }, keytabs }
 }
 
 /** The addresses of the server in the local configuration file. */
@@ -102,10 +110,14 @@ function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
   return [{ id: myId, host, clientPort, adminPort: config.admin.isEnabled ? config.admin.port : null }]
 }
 
-function report(facts: EnsembleFacts, { values }: DoctorArguments, environment: Environment): number {
+function report({ facts, keytabs }: Examination, { values }: DoctorArguments, environment: Environment): number {
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
-  const checks = checksSecurity ? [...CHECKS, ...securityChecks(facts)] : CHECKS
+  const checks = [
+    ...CHECKS,
+    ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
+    ...(checksSecurity ? securityChecks(facts) : []),
+  ]
   const results = checks
     .filter(({ needsDiagnosis }) => isExamined || !needsDiagnosis)
     .map(({ name, run }) => ({

@@ -1,0 +1,162 @@
+// Examines the keytabs of the local server's login file, through the system's Kerberos library.
+
+import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import type { Kerberos } from '@tskeeper/kerberos'
+import { silentLogger } from '@tskeeper/protocol/basics'
+import { loadConfig, parseLaunchArguments } from '@tskeeper/server/config'
+import { kerberosLoginOf, parseLoginFile } from '@tskeeper/server/logins'
+import { KERBEROS_MISSING } from '@tskeeper/server/tools'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { readText } from '@tskeeper/storage/disk/text-file'
+import type { Environment } from '../environment.ts'
+import { loadKerberos } from '../kerberos-package.ts'
+import type { Finding } from './finding.ts'
+
+const KDC_TIMEOUT_MS = 10_000
+const READABLE_BY_ALL = 0o004
+
+interface Key {
+  readonly principal: string
+  /** Null for the system's keytab. */
+  readonly keytab: string | null
+}
+
+interface KerberosUse {
+  readonly configFile: string | null
+  readonly keys: readonly Key[]
+}
+
+/** Returns null if the server with this configuration file does not use Kerberos. */
+export async function examineKeytabs(configPath: string, environment: Environment): Promise<readonly Finding[] | null> {
+  const use = kerberosUse(configPath, environment)
+  if (use === null) return null
+  const found = await loadKerberos()
+  if (found === null) return [cannotStart(KERBEROS_MISSING, 'Install the package before you restart the server.')]
+  const kerberos = new found.Kerberos({ configFile: use.configFile ?? undefined })
+  try {
+    const { realm, keytab: systemKeytab } = await kerberos.defaults()
+    const keys = use.keys.map(({ principal, keytab }) => ({
+      principal: principal.includes('@') || realm === null ? principal : `${principal}@${realm}`,
+      keytab: (keytab ?? systemKeytab).replace(/^(?:WR)?FILE:/, ''),
+    }))
+    const findings: Finding[] = []
+    for (const keytab of new Set(keys.map((key) => key.keytab))) {
+      const principals = new Set(keys.filter((key) => key.keytab === keytab).map((key) => key.principal))
+      findings.push(...(await examineKeytab(kerberos, resolve(environment.workingDirectory, keytab), principals)))
+    }
+    return findings
+  } catch (error) {
+    if (!(error instanceof found.KerberosError)) throw error
+    return [cannotStart(error.message, 'Correct this before you restart the server.')]
+  } finally {
+    kerberos.close()
+  }
+}
+
+function kerberosUse(configPath: string, { variables, workingDirectory }: Environment): KerberosUse | null {
+  // The login file is usually named in SERVER_JVMFLAGS, and not in zoo.cfg.
+  const { properties } = parseLaunchArguments([], variables)
+  try {
+    const { sasl } = loadConfig(configPath, { disk: new NodeDisk(), logger: silentLogger, workingDirectory, properties })
+    if (sasl.loginFile === null) return null
+    const file = parseLoginFile(readText(readFileSync(sasl.loginFile), sasl.loginFile), sasl.loginFile)
+    const sections = [
+      sasl.serverSection,
+      ...(sasl.quorum === null ? [] : [sasl.quorum.serverSection, sasl.quorum.learnerSection]),
+    ]
+    const logins = sections.filter((name) => file.sections.has(name)).flatMap((name) => kerberosLoginOf(file, name) ?? [])
+    const keys = logins.flatMap(({ usesKeytab, principal, keytab }) =>
+      usesKeytab && principal !== null ? [{ principal, keytab }] : [],
+    )
+    return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys }
+  } catch {
+    // Without a readable configuration and login file, nothing shows that the server uses Kerberos.
+    return null
+  }
+}
+
+async function examineKeytab(kerberos: Kerberos, keytab: string, principals: ReadonlySet<string>): Promise<Finding[]> {
+  try {
+    accessSync(keytab, constants.R_OK)
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException
+    if (code !== 'EACCES')
+      return [cannotStart(`The keytab ${keytab} cannot be read (${code}).`, 'Correct keyTab in the login file.')]
+    return [
+      {
+        severity: 'warning',
+        problem: `This user may not read the keytab ${keytab}.`,
+        meaning: "The keytab was not checked. If the server's user may not read it either, Kerberos logins fail.",
+        remedy: "Run this command as the server's user, who must own the keytab.",
+      },
+    ]
+  }
+  const findings: Finding[] = []
+  if (process.platform !== 'win32' && (statSync(keytab).mode & READABLE_BY_ALL) !== 0) {
+    findings.push({
+      severity: 'warning',
+      problem: `Every user of this machine can read the keytab ${keytab}.`,
+      meaning: 'With its keys, those users can impersonate the server, and log in to it under any name.',
+      remedy: "Make the server's user the owner of the file, and run chmod 600 on it. Then change the keys.",
+    })
+  }
+  const entries = await kerberos.keytabEntries(keytab)
+  for (const principal of principals) {
+    const versions = new Set(entries.filter((entry) => entry.principal === principal).map(({ version }) => version))
+    if (versions.size > 0) findings.push(...(await compareWithKdc(kerberos, { principal, keytab }, [...versions])))
+    else {
+      const others = [...new Set(entries.map((entry) => entry.principal))].join(', ')
+      const problem = `The keytab ${keytab} has no key for ${principal}. ${others === '' ? 'It is empty' : `It has keys for ${others}`}.`
+      findings.push(cannotStart(problem, 'Correct principal in the login file, or export its key to the keytab.'))
+    }
+  }
+  return findings
+}
+
+/** Logs the principal in to itself. The KDC checks the key, and the acceptor checks the key version of the new ticket. */
+async function compareWithKdc(
+  kerberos: Kerberos,
+  key: { readonly principal: string; readonly keytab: string },
+  versions: readonly number[],
+): Promise<Finding[]> {
+  const login = async (): Promise<null> => {
+    await kerberos.accept(key).step(await kerberos.initiate(key, key.principal).start())
+    return null
+  }
+  const silence: Failure = { message: `no answer within ${KDC_TIMEOUT_MS / 1000} s`, isTemporary: true }
+  const failure = await Promise.race([
+    login().catch((error: Failure) => error),
+    setTimeout(KDC_TIMEOUT_MS, silence, { ref: false }),
+  ])
+  if (failure === null) return []
+  const subject = `The key of ${key.principal} in ${key.keytab} (version ${versions.join(', ')})`
+  if (failure.isTemporary) {
+    return [
+      {
+        severity: 'warning',
+        problem: `${subject} could not be compared with the KDC's: ${failure.message}`,
+        meaning: 'The server accepts existing tickets. Clients and members that need a new ticket cannot log in without the KDC.',
+        remedy: 'Check the KDC and its address in krb5.conf.',
+      },
+    ]
+  }
+  return [
+    {
+      severity: 'error',
+      problem: `${subject} does not work: ${failure.message}`,
+      meaning: 'Logins with new tickets probably fail. Existing connections are not affected.',
+      remedy: 'Compare the key versions of `klist -k` and `kvno`. The server uses a corrected keytab without a restart.',
+    },
+  ]
+}
+
+interface Failure {
+  readonly message: string
+  readonly isTemporary: boolean
+}
+
+function cannotStart(problem: string, remedy: string): Finding {
+  return { severity: 'error', problem, meaning: 'Kerberos logins fail, and the server will not start again.', remedy }
+}
