@@ -141,8 +141,8 @@ test('doctor reports an exposed keytab, a missing principal and an outdated key'
   chmodSync(keytab, 0o644)
   realm.rotateKey(principal, join(realm.directory, 'elsewhere.keytab'))
   expect(await examine()).toEqual([
-    `warning: Every user of this machine can read the keytab ${keytab}.`,
     expect.stringMatching(/^error: .* \(version 2\) does not work: /),
+    `warning: Every user of this machine can read the keytab ${keytab}.`,
   ])
   copyFileSync(realm.keytabOf('app'), keytab)
   expect(await examine()).toEqual([

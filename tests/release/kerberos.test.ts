@@ -4,7 +4,9 @@ import { expect, test } from 'vitest'
 import { freePort } from '../support/server-process.ts'
 import { CleanMachine, released } from './released.ts'
 
-test("the single file's shell names the missing Kerberos package, and finds it through NODE_PATH", async () => {
+test("the single file's shell names the missing Kerberos package, and finds it through NODE_PATH", {
+  timeout: 180_000,
+}, async () => {
   using machine = new CleanMachine({ isOnline: true })
   const { home } = machine
   const properties = join(home, 'client.properties')

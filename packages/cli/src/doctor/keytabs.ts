@@ -21,6 +21,8 @@ interface Key {
   readonly principal: string
   /** Null for the system's keytab. */
   readonly keytab: string | null
+  /** False with `isInitiator=false`: Active Directory, for example, gives no tickets to a service's name. */
+  readonly canLogIn: boolean
 }
 
 interface KerberosUse {
@@ -37,13 +39,14 @@ export async function examineKeytabs(configPath: string, environment: Environmen
   const kerberos = new found.Kerberos({ configFile: use.configFile ?? undefined })
   try {
     const { realm, keytab: systemKeytab } = await kerberos.defaults()
-    const keys = use.keys.map(({ principal, keytab }) => ({
+    const keys = use.keys.map(({ principal, keytab, canLogIn }) => ({
+      canLogIn,
       principal: principal.includes('@') || realm === null ? principal : `${principal}@${realm}`,
       keytab: (keytab ?? systemKeytab).replace(/^(?:WR)?FILE:/, ''),
     }))
     const findings: Finding[] = []
     for (const keytab of new Set(keys.map((key) => key.keytab))) {
-      const principals = new Set(keys.filter((key) => key.keytab === keytab).map((key) => key.principal))
+      const principals = new Map(keys.filter((key) => key.keytab === keytab).map((key) => [key.principal, key.canLogIn]))
       findings.push(...(await examineKeytab(kerberos, resolve(environment.workingDirectory, keytab), principals)))
     }
     return findings
@@ -67,9 +70,10 @@ function kerberosUse(configPath: string, { variables, workingDirectory }: Enviro
       ...(sasl.quorum === null ? [] : [sasl.quorum.serverSection, sasl.quorum.learnerSection]),
     ]
     const logins = sections.filter((name) => file.sections.has(name)).flatMap((name) => kerberosLoginOf(file, name) ?? [])
-    const keys = logins.flatMap(({ usesKeytab, principal, keytab }) =>
-      usesKeytab && principal !== null ? [{ principal, keytab }] : [],
-    )
+    const keys = logins.flatMap(({ section, usesKeytab, principal, keytab }) => {
+      const canLogIn = !file.sections.get(section)?.some(({ options }) => options.get('isInitiator')?.toLowerCase() === 'false')
+      return usesKeytab && principal !== null ? [{ principal, keytab, canLogIn }] : []
+    })
     return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys }
   } catch {
     // Without a readable configuration and login file, nothing shows that the server uses Kerberos.
@@ -77,7 +81,8 @@ function kerberosUse(configPath: string, { variables, workingDirectory }: Enviro
   }
 }
 
-async function examineKeytab(kerberos: Kerberos, keytab: string, principals: ReadonlySet<string>): Promise<Finding[]> {
+/** `principals` maps each name to whether it can log in to the KDC. */
+async function examineKeytab(kerberos: Kerberos, keytab: string, principals: ReadonlyMap<string, boolean>): Promise<Finding[]> {
   try {
     accessSync(keytab, constants.R_OK)
   } catch (error) {
@@ -103,14 +108,13 @@ async function examineKeytab(kerberos: Kerberos, keytab: string, principals: Rea
     })
   }
   const entries = await kerberos.keytabEntries(keytab)
-  for (const principal of principals) {
+  for (const [principal, canLogIn] of principals) {
     const versions = new Set(entries.filter((entry) => entry.principal === principal).map(({ version }) => version))
-    if (versions.size > 0) findings.push(...(await compareWithKdc(kerberos, { principal, keytab }, [...versions])))
-    else {
+    if (versions.size === 0) {
       const others = [...new Set(entries.map((entry) => entry.principal))].join(', ')
       const problem = `The keytab ${keytab} has no key for ${principal}. ${others === '' ? 'It is empty' : `It has keys for ${others}`}.`
       findings.push(cannotStart(problem, 'Correct principal in the login file, or export its key to the keytab.'))
-    }
+    } else if (canLogIn) findings.push(...(await compareWithKdc(kerberos, { principal, keytab }, [...versions])))
   }
   return findings
 }
