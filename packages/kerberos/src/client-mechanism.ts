@@ -1,7 +1,6 @@
 // The SASL mechanism for `@tskeeper/client`. The types repeat the client's, so that this package does not depend on it.
 
 import { lookup, lookupService } from 'node:dns/promises'
-import { isIP } from 'node:net'
 import type { Credentials } from './calls.ts'
 import type { ClientExchange } from './exchanges.ts'
 import { Kerberos, type KerberosOptions } from './kerberos.ts'
@@ -114,8 +113,7 @@ function servicePrincipals(options: KerberosLoginOptions): (server: Server) => P
   const { serverPrincipal, serviceName = 'zookeeper', serverRealm, canonicalizeHostName = true } = options
   const lookups = new Map<string, Promise<string | null>>()
   const hostOf = async ({ host, address, port }: Server): Promise<string> => {
-    // Java looks up the name of an address even without canonicalization.
-    if (!canonicalizeHostName && isIP(host) === 0) return host
+    if (!canonicalizeHostName) return host
     const name =
       lookups.get(address) ??
       confirmedName(address, port).finally(() => setTimeout(() => lookups.delete(address), NAME_LIFE_MS).unref())
