@@ -20,6 +20,7 @@ export interface ChangeSuite extends Suite {
 
 const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
+const KERBEROS = `${APACHE} krb5-kdc krb5-admin-server krb5-user python3-kazoo python3-pure-sasl python3-kerberos`
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
@@ -70,6 +71,14 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   { stage: 3, lane: 2, name: 'tools and random requests', packages: CLIENTS, command: `${COMPAT} --only ${TOOLS}` },
   { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm` },
   { stage: 3, lane: 2, name: 'secure ensembles', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only ensemble,tls` },
+  {
+    stage: 3,
+    lane: 2,
+    name: 'Kerberos',
+    node: 'threads',
+    packages: KERBEROS,
+    command: 'npx vitest run --config tests/kerberos/vitest.config.ts --exclude long-life.test.ts',
+  },
   { stage: 3, lane: 3, name: 'protocol', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
   {
     stage: 3,
@@ -135,6 +144,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long storm with threads', node: 'threads', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
   { name: 'long pauses', packages: DISKS, command: `${FAULTS} --only ensemble-pauses` },
   { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
+  { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
   { name: 'image', packages: 'iproute2 netcat-openbsd', command: 'npm run test:image' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   { name: 'applications', packages: `${NIGHTLY_PACKAGES} postgresql-15 python3-venv`, command: 'npm run test:applications' },

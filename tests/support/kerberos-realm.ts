@@ -98,6 +98,9 @@ export class KerberosRealm implements AsyncDisposable {
     const env = { ...process.env, ...this.environment }
     const kdc = spawn(pathOf('krb5kdc'), ['-n'], { env, stdio: ['ignore', 'ignore', 'pipe'] })
     this.kdc = kdc
+    const kill = (): boolean => kdc.kill('SIGKILL')
+    process.once('exit', kill)
+    kdc.once('exit', () => process.off('exit', kill))
     let log = ''
     kdc.stderr.on('data', (text) => {
       log += text

@@ -70,7 +70,8 @@ export class HelperProcess {
       execArgv: [],
       env: this.environment(),
       serialization: 'advanced',
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      // An inherited pipe would become blocking for the parent too.
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     })
     child.on('message', (reply: Reply) => this.settle(reply))
     child.on('error', ({ message }) => this.stop(child, `the Kerberos helper process failed: ${message}`))

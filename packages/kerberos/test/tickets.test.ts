@@ -1,0 +1,77 @@
+import { expect, test } from 'vitest'
+import type { Store } from '../src/helper/gssapi.ts'
+import { Tickets } from '../src/helper/tickets.ts'
+
+const BOB = { principal: 'bob', keytab: '/bob.keytab' }
+const SERVICE = 'zk/host'
+
+/** A fake library whose tickets live for 100 s. A token is the name of the cache that it came from. */
+function setUp() {
+  const state = { nowMs: 0, requests: 0, caches: new Set<string>(), kdc: async (): Promise<void> => {} }
+  const initiate = async (_: string | undefined, store: Store, serviceOf: (client: string) => string) => {
+    const cache = store['ccache'] ?? ''
+    if (store['client_keytab'] !== undefined) {
+      state.requests++
+      state.caches.add(cache)
+      await state.kdc()
+    }
+    const token = Buffer.from(cache)
+    return { principal: 'bob@HOME', service: serviceOf('bob@HOME'), seconds: 100, token, context: token }
+  }
+  const krb5 = {
+    realmOfHost: async () => null,
+    destroyCache: (cache: string) => void state.caches.delete(cache),
+    keytabEntries: () => [{ principal: 'bob@HOME', version: 1, encryptionType: 18 }],
+  }
+  const tickets = new Tickets({ initiate }, krb5, () => state.nowMs)
+  const logIn = async (): Promise<string> => Buffer.from((await tickets.initiate(BOB, SERVICE)).token).toString()
+  return { state, tickets, logIn }
+}
+
+test('concurrent logins share one ticket, which is replaced after half of its life', async () => {
+  const { state, tickets, logIn } = setUp()
+  const [first] = await Promise.all([logIn(), logIn()])
+  state.nowMs = 49_000
+  expect([await tickets.prepare(BOB, SERVICE, false), state.requests]).toEqual([1000, 1])
+  state.nowMs = 50_000
+  expect(await tickets.prepare(BOB, SERVICE, false)).toBe(50_000)
+  const second = await logIn()
+  expect(second).not.toBe(first)
+  expect([...state.caches]).toEqual([second])
+})
+
+test('a valid ticket serves logins while its renewal waits for the KDC', async () => {
+  const { state, logIn } = setUp()
+  const first = await logIn()
+  state.kdc = () => new Promise(() => {})
+  state.nowMs = 90_000
+  expect([await logIn(), await logIn(), state.requests]).toEqual([first, first, 2])
+})
+
+test('a failed renewal keeps the old ticket until it expires, and leaves no cache behind', async () => {
+  const { state, tickets, logIn } = setUp()
+  const first = await logIn()
+  state.kdc = () => Promise.reject(new Error('no KDC'))
+  state.nowMs = 60_000
+  await expect(tickets.prepare(BOB, SERVICE, false)).rejects.toThrow('no KDC')
+  expect(await logIn()).toBe(first)
+  state.nowMs = 100_000
+  await expect(logIn()).rejects.toThrow('no KDC')
+  expect([...state.caches]).toEqual([first])
+})
+
+test('a rejected ticket is replaced, but not before it is two seconds old', async () => {
+  const { state, tickets } = setUp()
+  await tickets.prepare(BOB, SERVICE, false)
+  await tickets.prepare(BOB, SERVICE, true)
+  expect(state.requests).toBe(1)
+  state.nowMs = 2000
+  await tickets.prepare(BOB, SERVICE, true)
+  expect(state.requests).toBe(2)
+})
+
+test("a principal that the keytab lacks is refused with the keytab's principals", async () => {
+  await expect(setUp().tickets.initiate({ ...BOB, principal: 'bo' }, SERVICE)).rejects.toThrow(
+    'no key for bo, only for: bob@HOME',
+  )
+})
