@@ -56,7 +56,7 @@ test('a KDC that does not answer delays neither writes nor a stop', async () => 
   realm.pauseKdc()
   await ensemble.stop(follower)
   const restarted = await ensemble.launch(follower)
-  await untilLogged(restarted, /Kerberos on this server took more than \d+ ms: check that the KDC answers/)
+  await untilLogged(restarted, /waited for a ticket: check that the KDC answers/)
   await (await ensemble.connect(leader)).create('/written', '')
   expect((await restarted.stop(5000)).signal).not.toBe('SIGKILL')
 })

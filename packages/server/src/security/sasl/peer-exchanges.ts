@@ -46,6 +46,8 @@ export class PeerExchanges implements PeerAuthentication {
       return
     }
     const exchange = connect(host)
+    // Only Kerberos can delay the first token.
+    let isStarted = false
     const fail = (reason: string): void => {
       packets.stop()
       connection.destroy()
@@ -65,13 +67,17 @@ export class PeerExchanges implements PeerAuthentication {
           },
         )
       },
-      missing: fail,
+      missing: (reason) =>
+        fail(isStarted ? reason : `${reason} while this server waited for a ticket: check that the KDC answers`),
     })
     run(
       packets,
       () => exchange.start(),
       fail,
-      (token) => packets.send(QuorumAuthStatus.inProgress, token),
+      (token) => {
+        isStarted = true
+        packets.send(QuorumAuthStatus.inProgress, token)
+      },
     )
   }
 

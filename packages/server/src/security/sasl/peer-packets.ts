@@ -35,10 +35,7 @@ export class PeerPackets implements ConnectionHandler {
   constructor(connection: NetworkConnection, timers: Timers, timeoutMs: number, events: PeerPacketsEvents) {
     this.connection = connection
     this.events = events
-    this.timer = timers.after(timeoutMs, () => {
-      const late = `Kerberos on this server took more than ${timeoutMs} ms: check that the KDC answers`
-      this.miss(this.isHeld ? late : `no data for ${timeoutMs} ms`, false)
-    })
+    this.timer = timers.after(timeoutMs, () => this.miss(`no data for ${timeoutMs} ms`, false))
     connection.handler = this
   }
 
