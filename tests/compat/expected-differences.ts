@@ -108,7 +108,7 @@ export const expectedDifferences: readonly ExpectedDifference[] = [
   { suite: 'configuration', caseName: 'server.-1=127.0.0.1:%Q:%E', reason: 'ids must not be negative' },
   // Differences in the audit log.
   { suite: 'audit', caseName: 'a sequential node in a transaction', reason: 'the node type is logged, too' },
-  { suite: 'audit', caseName: 'nodes with a time to live', reason: 'Apache does not log them' },
+  { suite: 'audit', caseName: 'nodes with a time to live', lines: ['3.8'], reason: 'Apache does not log them' },
   {
     suite: 'audit',
     caseName: 'line breaks and tabs in a path',

@@ -112,12 +112,12 @@ test('A195: without enforceQuota a hard limit is reported and refuses nothing', 
   expect(server.logger.linesWith('hard').length).toBeGreaterThan(0)
 })
 
-test('unparsable limits refuse the writes that they would limit, and a removed quota refuses nothing', async () => {
+test('malformed limits are refused, and a removed quota refuses nothing', async () => {
   await using server = await ServerFixture.start({ enforceQuota: true })
   const client = await server.connect()
   await client.create('/q')
-  await setQuota(client, '/q', 'count=many')
-  expect(await outcome(client.create('/q/a'))).toBe('MARSHALLINGERROR')
+  await setQuota(client, '/q', '')
+  expect(await outcome(client.setData('/zookeeper/quota/q/zookeeper_limits', 'count=many'))).toBe('BADARGUMENTS')
   await client.setData('/zookeeper/quota/q/zookeeper_limits', 'count=1,bytes=-1=;countHardLimit=1')
   expect(await outcome(client.create('/q/a'))).toBe('QUOTAEXCEEDED')
   await client.delete('/zookeeper/quota/q/zookeeper_limits')

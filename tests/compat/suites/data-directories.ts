@@ -8,7 +8,13 @@ import { NodeDisk } from '../../../packages/storage/src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../../packages/storage/src/snapshot/snapshot-writer.ts'
 import { emptyTree, ListSource, sampleStat, writerOptions } from '../../../packages/storage/test/snapshot/sample-snapshot.ts'
 import { openAcl, RawClient } from '../../support/raw-client.ts'
-import { fourLetterWord, type ServerConfig, type ServerProcess, type ServerTarget } from '../../support/server-process.ts'
+import {
+  fourLetterWord,
+  otherClassPath,
+  type ServerConfig,
+  type ServerProcess,
+  type ServerTarget,
+} from '../../support/server-process.ts'
 import { type DumpedNode, dumpTree } from '../../support/tree.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { CheckError, canonicalJson, check, runCase, type Suite, type SuiteContext } from '../suite.ts'
@@ -107,7 +113,7 @@ async function stopped(context: SuiteContext, config: ServerConfig, snapshotSuff
 }
 
 /**
- * Apache's 3.9.5 goes from -2 to -1, our server to 0. A server that replays the log, or follows, takes the version from the
+ * Apache's server before 3.10 goes from -2 to -1, ours to 0. A server that replays the log, or follows, takes the version from the
  * transaction.
  */
 async function wrapAround(context: SuiteContext): Promise<void> {
@@ -130,7 +136,7 @@ async function wrapAround(context: SuiteContext): Promise<void> {
   await server.stop()
   const { nodes } = await openInBoth(context, context.target, directory, {}, null)
   const found = nodes.find(({ path }) => path === '/old')?.stat
-  const wanted = context.target === 'ours' ? 0 : -1
+  const wanted = context.target === 'ours' || otherClassPath()?.includes('apache-3.10') ? 0 : -1
   check(found?.version === wanted && found.aversion === wanted, `the versions are ${found?.version} and ${found?.aversion}`)
 }
 

@@ -28,7 +28,7 @@ const RESTRICTIONS = anyOf(
 /** Keys about TLS or logins that are common in flags and files, and that restrict nothing on Apache's server either. */
 const HARMLESS = anyOf(
   // Settings of Java clients, which share JVMFLAGS with the server.
-  String.raw`client\.secure|sasl\.client(config|\..+)?|ssl\.(client\.enable|endpoint\.identification\.algorithm)`,
+  String.raw`client\.secure|sasl\.client(config|\..+)?|ssl\.(client\.enable|key\.password|endpoint\.identification\.algorithm)`,
   // The renewal of Kerberos tickets, the choice of a TLS library, and logging.
   String.raw`jaasLoginRenew|requireKerberosConfig|kerberos\.\w+Ms|ssl\.quorum\.sslProvider|(.+\.)?log(ger)?(\..+)?`,
   // Keys from widespread guides and from releases before 3.5.
@@ -55,7 +55,7 @@ function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, setting
   const refusal = (remedy: string): ConfigError =>
     new ConfigError(`${origin} would have no effect, and the server could admit more clients than you intend`, remedy)
 
-  if (nearest !== null && meant !== null && meant.status !== 'no effect' && isTypo(key, nearest)) {
+  if (nearest !== null && meant !== null && isTypo(key, nearest)) {
     const effective = settings.given(meant.key) ?? meant.defaultText ?? ''
     if (!isProtection || !isInUse(meant.key, config) || effective.toLowerCase() === text.toLowerCase()) return
     const place = isFromFile ? '' : ' in the configuration file'

@@ -114,6 +114,8 @@ const OTHER_VALUES: Readonly<Record<string, string>> = {
   'admin.bindFailure': 'warn',
   'metricsProvider.className': 'org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider',
   'metricsProvider.exportJvmInfo': 'false',
+  'ssl.client.keyStore.type': 'PEM',
+  'ssl.server.trustStore.type': 'PEM',
   'metricsProvider.ssl.keyStore.type': 'PEM',
   'metricsProvider.ssl.trustStore.type': 'PEM',
   'metricsProvider.ssl.need.client.auth': 'false',

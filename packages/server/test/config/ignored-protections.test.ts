@@ -50,7 +50,7 @@ test.each([
 
 test.each([
   ['TLS', 'ssl.clientauth=need'],
-  ['TLS', 'ssl.clientauth=none ssl.hostnameverification=false ssl.keystore.type=PEM'],
+  ['TLS', 'ssl.clientauth=none ssl.hostnameverification=false ssl.keystore.type=PEM ssl.sslprovider=JDK ssl.key.password=x'],
   ['TLS', 'ssl.trustStore.location=/a zookeeper.ssl.trustStore.location=/a'],
   ['TLS', 'ssl.trustStore.location=/a -Djavax.net.ssl.trustStore=/b'],
   ['TLS', '-Dzookeeper.client.secure=true -Dzookeeper.sasl.client=false -Dzookeeper.sasl.clientconfig=Other'],
