@@ -6,6 +6,7 @@ import { fetchJars } from '../compat/apache-release.ts'
 import { SHORT_LIVED_JAVA_FLAGS } from '../support/java-flags.ts'
 import { KerberosRealm } from '../support/kerberos-realm.ts'
 import type { ProcessEnsemble } from '../support/process-ensemble.ts'
+import { RawClient } from '../support/raw-client.ts'
 import { freePort } from '../support/server-process.ts'
 import { Programs } from './programs.ts'
 import { creationsOf, look, migrateAndKillLeaders, startApacheEnsemble } from './troubled-ensemble.ts'
@@ -57,10 +58,11 @@ test.each([
   expect(topics).toEqual(expect.arrayContaining(reported('created')))
   expect((await meaning('/brokers/topics/orders/partitions/0/state'))?.['in sync']?.split(', ').sort()).toEqual(others)
   if (realm !== null) {
-    const anonymous = await ensemble.connect(1)
+    const anonymous = await RawClient.connect('127.0.0.1', ensemble.portsOf(1).client)
     // The controller wrote this node on our servers, with an ACL for the identity that it has proved.
     expect((await anonymous.getAcl('/kafka/controller')).acl).toContainEqual({ perms: 31, scheme: 'sasl', id: 'kafka' })
     await expect(anonymous.delete('/kafka/controller')).rejects.toMatchObject({ code: ErrorCode.NO_AUTH })
+    await anonymous.close()
   }
   await ensemble.checkTrees()
   console.log(`Kafka ${version} has all of ${reported('sent').length} messages and ${reported('created').length} topics`)
