@@ -102,7 +102,8 @@ async function startBroker(
     `zookeeper.connect=${ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(',')}/kafka`,
     `zookeeper.set.acl=${realm !== null}`,
   ]
-  const properties = realm === null ? {} : { ...loginProperties(realm, 'Client', KAFKA), 'zookeeper.server.principal': SERVICE }
+  const properties: Record<string, string> =
+    realm === null ? {} : { ...loginProperties(realm, 'Client', KAFKA), 'zookeeper.server.principal': SERVICE }
   const flags = Object.entries(properties).map(([key, value]) => `-D${key}=${value}`)
   writeFileSync(join(programs.directory, `${name}.properties`), lines.join('\n'))
   programs.start(name, 'java', [...java, ...flags, 'kafka.Kafka', `${name}.properties`])
