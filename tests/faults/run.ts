@@ -26,6 +26,7 @@ import { manySuite } from './many.ts'
 import { modelSuite } from './model.ts'
 import { nonReaderSuite } from './non-reader.ts'
 import { recoverySuite } from './recovery.ts'
+import { retriedWritesSuite } from './retried-writes.ts'
 import { scaleSuite } from './scale.ts'
 import { silentSuite } from './silent.ts'
 import { type FaultCase, type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
@@ -46,6 +47,7 @@ const suites: readonly FaultSuite[] = [
   ensemblePausesSuite,
   ensembleStormSuite,
   ensembleOperatorsSuite,
+  retriedWritesSuite,
   recoverySuite,
   scaleSuite,
 ]

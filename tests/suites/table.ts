@@ -106,7 +106,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'pauses and links',
     packages: DISKS,
-    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,scale,${CRASHES},${LIMITS}`,
+    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,retried-writes,scale,${CRASHES},${LIMITS}`,
   },
   { stage: 4, lane: 1, name: 'migration', packages: APACHE, command: 'npm run --silent demo:migrate' },
 ]

@@ -3,6 +3,7 @@
  * reuses the xids of those requests.
  */
 
+import { connect, isZooKeeperError } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
 import { LinkProxies } from '../../support/link-proxy.ts'
 import { SAMPLE_TIMES, takeOverLocks } from '../../support/lock-takeover.ts'
@@ -10,6 +11,7 @@ import { ProcessEnsemble } from '../../support/process-ensemble.ts'
 import type { RawClient } from '../../support/raw-client.ts'
 import { SessionRefusedError } from '../../support/raw-client.ts'
 import { fourLetterWord, freePort } from '../../support/server-process.ts'
+import { TcpProxy } from '../../support/tcp-proxy.ts'
 import { check, checkEqual, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
 import { letLastLead, planOf } from './mixed-plans.ts'
@@ -46,6 +48,11 @@ export const mixedSessionsSuite: Suite = {
     }
     await runCase(context, 'aaaO: an Apache observer master that lags behind our observer learns of every session', () =>
       moveAheadOfMaster(),
+    )
+    await runCase(
+      context,
+      "ooa: with retryWrites, our members repeat a lost reply under Apache's leader, and Apache's does not",
+      () => loseReplies(),
     )
     // In both mixes the next leader's follower is our server. An Apache follower gives up if a proxy accepts its connection
     // before the leader listens.
@@ -90,6 +97,50 @@ async function moveAheadOfMaster(): Promise<unknown> {
   await ensemble.checkTrees()
   for (const client of clients) await client.close()
   return { sessions: clients.length }
+}
+
+async function loseReplies(): Promise<unknown> {
+  await using ensemble = await startMix('ooa')
+  for (const [from, to] of [
+    [1, 1],
+    [1, 2],
+    [3, 2],
+    [3, 3],
+    [1, 3],
+  ] as const) {
+    const parent = `/from-${from}-to-${to}`
+    const expected =
+      ensemble.targets.get(to) === 'ours'
+        ? { outcomes: [`${parent}/n-0000000000`, `${parent}/n-0000000001`], nodeCount: 2 }
+        : { outcomes: ['unknown', 'unknown'], nodeCount: 1 }
+    checkEqual(await loseReply(ensemble, from, to, parent), expected, `a session that moves from server ${from} to server ${to}`)
+  }
+  return null
+}
+
+/** Sends two creates. The reply to the first is lost, and the second never arrives. */
+async function loseReply(ensemble: ProcessEnsemble, from: number, to: number, parent: string): Promise<unknown> {
+  await using first = await TcpProxy.start(ensemble.portsOf(from).client)
+  await using second = await TcpProxy.start(ensemble.portsOf(to).client)
+  second.block()
+  await using zk = await connect(`${first.address},${second.address}`, { retryWrites: true })
+  await using reader = await connect(`127.0.0.1:${ensemble.portsOf(from).client}`)
+  const create = (): Promise<string> =>
+    zk
+      .create(`${parent}/n-`, '', { mode: 'persistent-sequential' })
+      .catch((error: unknown) =>
+        isZooKeeperError(error, 'CONNECTION_LOSS') && error.mayHaveBeenApplied ? 'unknown' : String(error),
+      )
+  await zk.create(parent)
+  first.swallowsReplies = true
+  const applied = create()
+  await ensemble.eventually('the first create is applied', () => reader.exists(`${parent}/n-0000000000`))
+  first.stall()
+  const unsent = create()
+  await new Promise((resolve) => setImmediate(resolve))
+  first.block()
+  second.unblock()
+  return { outcomes: await Promise.all([applied, unsent]), nodeCount: (await zk.children(parent)).length }
 }
 
 async function cutOffLeader(mix: string): Promise<unknown> {

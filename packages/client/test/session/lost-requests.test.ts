@@ -1,0 +1,348 @@
+import {
+  ByteWriter,
+  CONFIRMED_SYNC_PATH,
+  decodeResumePoint,
+  ErrorCode,
+  isKeptXid,
+  LINEARIZABLE_SYNC_PATH,
+  Op,
+  OUTCOMES_BYTES_MAX,
+} from '@tskeeper/protocol'
+import { expect, test } from 'vitest'
+import type { ClientOptions } from '../../src/portable.ts'
+import { nodeBody, type Received, writeStatOf } from '../fake-server.ts'
+import { type Outcome, outcomeOf, VirtualWorld } from '../virtual-world.ts'
+
+const UNKNOWN = { code: 'CONNECTION_LOSS', mayHaveBeenApplied: true }
+const NOT_APPLIED = { code: 'CONNECTION_LOSS', mayHaveBeenApplied: false }
+
+type Body = (out: ByteWriter) => void
+/** A request, the error code of its lost reply, and the body of that reply. */
+type Kept = readonly [request: Received, code: number, body: Body | null]
+
+function version(version: number): Body {
+  return (out) => writeStatOf(out, { version })
+}
+
+function bytesOf(body: Body): Uint8Array {
+  const out = new ByteWriter()
+  body(out)
+  return out.toBytes()
+}
+
+async function stage(options: ClientOptions = {}) {
+  const world = new VirtualWorld()
+  const server = world.server('a:2181')
+  server.answersSetWatches = false
+  const zk = world.client('a:2181', { retryWrites: true, ...options })
+  await Promise.all([zk.connect(), world.run(10)])
+
+  /** The requests that the present connection has received. */
+  const received = async () => {
+    await world.settle()
+    return server.last.received
+  }
+  const newest = async (op: number) => {
+    const request = (await received()).at(-1) as Received
+    expect(request?.op).toBe(op)
+    return request
+  }
+  const reply = async (op: number, body?: Body, code = 0, zxid = 5n) => {
+    server.last.reply(await newest(op), zxid, body, code)
+    await world.settle()
+  }
+  const cut = async () => {
+    await world.settle()
+    server.last.breakOff()
+    await world.settle()
+  }
+  const untilConnected = async () => {
+    for (let step = 0; step < 500 && zk.state !== 'connected'; step++) await world.run(20)
+    expect(zk.state).toBe('connected')
+  }
+  const reconnect = async () => {
+    await cut()
+    await untilConnected()
+  }
+  const passFence = () =>
+    reply(Op.multi, (out) => {
+      for (const type of [Op.check, -1]) {
+        out.writeInt(type)
+        out.writeBoolean(type === -1)
+        out.writeInt(type === -1 ? -1 : 0)
+      }
+    })
+  /** Answers the question for outcomes, and returns the zxid in that question. */
+  const answer = async (list: readonly Kept[], { isComplete = true, restAfter = -1n } = {}) => {
+    const since = decodeResumePoint((await newest(Op.setWatches)).body.readLong())
+    await reply(Op.setWatches, (out) => {
+      out.writeBoolean(isComplete)
+      out.writeLong(restAfter)
+      for (const [{ xid }, code, body] of list) {
+        out.writeInt(xid)
+        out.writeInt(code)
+        out.writeBuffer(body === null ? null : bytesOf(body))
+      }
+    })
+    return since
+  }
+  /** Sends a `set` for each path, and returns the calls with the requests that the server has received. */
+  const setAll = async (...paths: string[]) => {
+    const calls = paths.map((path) => outcomeOf(zk.set(path, 'x')))
+    return { calls, sent: (await received()).slice(-paths.length) as [Received, Received, Received] }
+  }
+  /** The paths of the reads and writes on the present connection. It consumes the bodies of the requests. */
+  const paths = async () =>
+    (await received()).filter(({ op }) => op === Op.setData || op === Op.getData).map(({ body }) => body.readString())
+  return { world, server, zk, received, reply, cut, untilConnected, reconnect, passFence, answer, setAll, paths }
+}
+
+function results(calls: readonly Outcome<unknown>[]) {
+  return calls.map(({ isSettled, value, error }) => (isSettled ? (error ?? value) : 'pending'))
+}
+
+test('only a client with retryWrites uses the reserved xids, and without it a lost write rejects at once', async () => {
+  const [plain, retrying] = [await stage({ retryWrites: false }), await stage()]
+  const [old, kept] = [await plain.setAll('/a'), await retrying.setAll('/a')]
+  expect([old.sent[0].xid, isKeptXid(kept.sent[0].xid)]).toEqual([1, true])
+  await plain.cut()
+  await retrying.cut()
+  expect(results([...old.calls, ...kept.calls])).toMatchObject([UNKNOWN, 'pending'])
+})
+
+test('applied writes get their results, and the others are sent again before newer calls', async () => {
+  const { zk, received, reconnect, passFence, answer, setAll, paths } = await stage()
+  const { calls, sent } = await setAll('/a', '/b', '/c', '/d')
+  await reconnect()
+  outcomeOf(zk.set('/newer', ''))
+  expect((await received()).map(({ op }) => op)).toEqual([Op.multi])
+  await passFence()
+  await answer([
+    [sent[0], 0, version(7)],
+    [sent[1], ErrorCode.BAD_VERSION, () => undefined],
+  ])
+  const refused = { code: 'BAD_VERSION', path: '/b', mayHaveBeenApplied: false }
+  expect(results(calls)).toMatchObject([{ version: 7 }, refused, 'pending', 'pending'])
+  expect(await paths()).toEqual(['/c', '/d', '/newer'])
+})
+
+test('a write that is sent again has its original data, even if the caller has modified the buffer', async () => {
+  const { zk, received, reconnect, passFence, answer, reply } = await stage()
+  const data = Uint8Array.of(1, 2, 3)
+  const call = outcomeOf(zk.set('/a', data))
+  for (let round = 0; round < 2; round++) {
+    data.fill(9)
+    await reconnect()
+    await passFence()
+    await answer([])
+    const { body } = (await received()).at(-1) as Received
+    expect([body.readString(), body.readBuffer()]).toEqual(['/a', Uint8Array.of(1, 2, 3)])
+  }
+  await reply(Op.setData, version(1))
+  expect(call.value).toMatchObject({ version: 1 })
+})
+
+test('reads are sent again without a fence', async () => {
+  const { zk, received, reconnect, reply } = await stage()
+  const read = outcomeOf(zk.get('/a'))
+  await reconnect()
+  expect(await received()).toHaveLength(1)
+  await reply(Op.getData, nodeBody('value'))
+  expect(read.value?.text()).toBe('value')
+})
+
+test('a linearizable read gets a new fence on the new connection', async () => {
+  const { world, server, zk, received, reconnect, reply } = await stage()
+  const read = outcomeOf(zk.get('/a', { linearizable: true }))
+  const confirmed: Body = (out) => out.writeString(CONFIRMED_SYNC_PATH)
+  await reply(Op.sync, confirmed)
+  await reconnect()
+  await reply(Op.sync, confirmed)
+  const [, fence, get] = (await received()) as [Received, Received, Received]
+  expect([fence.body.readString(), get.op, read.isSettled]).toEqual([LINEARIZABLE_SYNC_PATH, Op.getData, false])
+  server.last.reply(fence, 5n, confirmed)
+  server.last.reply(get, 5n, nodeBody('fresh'))
+  await world.settle()
+  expect(read.value?.text()).toBe('fresh')
+})
+
+test('the question starts at the last answered write, and continues where an answer ends', async () => {
+  const { server, reconnect, passFence, answer, setAll, paths } = await stage()
+  const { calls, sent } = await setAll('/a', '/b', '/c', '/d')
+  server.last.reply(sent[0], 3n, version(1))
+  await reconnect()
+  await passFence()
+  expect(await answer([[sent[1], 0, version(2)]], { restAfter: 4n })).toBe(3n)
+  expect(await answer([[sent[2], 0, version(3)]])).toBe(4n)
+  expect(results(calls)).toMatchObject([{ version: 1 }, { version: 2 }, { version: 3 }, 'pending'])
+  expect(await paths()).toEqual(['/d'])
+})
+
+test('if the server has a gap, writes before the first outcome are unknown and those after it are sent again', async () => {
+  const { reconnect, passFence, answer, setAll, paths } = await stage()
+  const { calls, sent } = await setAll('/a', '/b', '/c')
+  await reconnect()
+  await passFence()
+  await answer([[sent[1], 0, version(2)]], { isComplete: false })
+  expect(results(calls)).toMatchObject([UNKNOWN, { version: 2 }, 'pending'])
+  expect(await paths()).toEqual(['/c'])
+})
+
+test('a gap in one answer still counts if the next answer is complete', async () => {
+  const { reconnect, passFence, answer, setAll, paths } = await stage()
+  const { calls } = await setAll('/a')
+  await reconnect()
+  await passFence()
+  await answer([], { isComplete: false, restAfter: 4n })
+  await answer([])
+  expect([results(calls), await paths()]).toMatchObject([[UNKNOWN], []])
+})
+
+test('a write that a later write has overtaken is not sent again, and an outcome without a body is unknown', async () => {
+  const { reconnect, passFence, answer, setAll, paths } = await stage()
+  const { calls, sent } = await setAll('/a', '/b', '/c')
+  await reconnect()
+  await passFence()
+  await answer([[sent[1], 0, null]])
+  expect(results(calls)).toMatchObject([NOT_APPLIED, UNKNOWN, 'pending'])
+  expect(await paths()).toEqual(['/c'])
+})
+
+test.each([
+  ['answers the question without a body', true],
+  ['refuses the fence', false],
+])('if the server %s, writes are unknown and reads are sent again', async (_, isFencePassed) => {
+  const { zk, reconnect, passFence, reply, setAll, paths } = await stage()
+  const { calls } = await setAll('/a')
+  outcomeOf(zk.get('/read'))
+  await reconnect()
+  if (isFencePassed) {
+    await passFence()
+    await reply(Op.setWatches)
+  } else await reply(Op.multi, undefined, ErrorCode.NOT_READ_ONLY)
+  expect([results(calls), await paths()]).toMatchObject([[UNKNOWN], ['/read']])
+})
+
+test.each(['breaks', 'reports a moved session'])('the client starts over if the new connection %s', async (how) => {
+  const { untilConnected, reconnect, passFence, answer, reply, setAll } = await stage()
+  const { calls, sent } = await setAll('/a')
+  await reconnect()
+  if (how === 'breaks') {
+    await passFence()
+    await reconnect()
+  } else {
+    await reply(Op.multi, undefined, ErrorCode.SESSION_MOVED)
+    await untilConnected()
+  }
+  await passFence()
+  // The reply to the first fence had a later zxid, which must not become the start of the question.
+  expect(await answer([[sent[0], 0, version(1)]])).toBe(0n)
+  expect(results(calls)).toMatchObject([{ version: 1 }])
+})
+
+test('a deadline or a signal ends the wait, and such a write is not sent again', async () => {
+  const { world, server, zk, cut, untilConnected, passFence, answer, paths } = await stage()
+  const controller = new AbortController()
+  const limits = [{ deadlineMs: 500 }, { signal: controller.signal }, {}]
+  const calls = limits.map((options, index) => outcomeOf(zk.set(`/${index}`, '', options)))
+  server.mode = 'refuse'
+  await cut()
+  controller.abort()
+  await world.run(600)
+  const ended = ['TIMEOUT', 'ABORTED'].map((code) => ({ code, mayHaveBeenApplied: true }))
+  expect(results(calls)).toMatchObject([...ended, 'pending'])
+  server.mode = 'accept'
+  await untilConnected()
+  await passFence()
+  await answer([])
+  expect(await paths()).toEqual(['/2'])
+})
+
+test('without a server, calls reject after one session timeout', async () => {
+  const { world, server, zk, cut, setAll } = await stage()
+  const { calls } = await setAll('/a')
+  server.mode = 'refuse'
+  await cut()
+  calls.push(outcomeOf(zk.set('/unsent', '')))
+  await world.run(8_900)
+  expect(results(calls)).toEqual(['pending', 'pending'])
+  await world.run(3_000)
+  expect(results(calls)).toMatchObject([UNKNOWN, NOT_APPLIED])
+})
+
+test('close without a connection rejects lost writes as unknown', async () => {
+  const { world, zk, cut, server, setAll } = await stage()
+  const { calls } = await setAll('/a')
+  server.mode = 'refuse'
+  await cut()
+  await zk.close()
+  await world.settle()
+  expect([results(calls), world.timerCount]).toMatchObject([[UNKNOWN], 0])
+})
+
+test('close on the new connection waits for the lost writes', async () => {
+  const { zk, received, reconnect, passFence, answer, setAll } = await stage()
+  const { calls, sent } = await setAll('/a')
+  await reconnect()
+  const closing = outcomeOf(zk.close())
+  await passFence()
+  await answer([[sent[0], 0, version(1)]])
+  expect((await received()).map(({ op }) => op)).toEqual([Op.multi, Op.setWatches, Op.closeSession])
+  expect([results(calls), closing.isSettled]).toMatchObject([[{ version: 1 }], true])
+})
+
+test.each([false, true])(
+  'a write of an expired session is unknown and not sent again (renewSession %s)',
+  async (renewSession) => {
+    const { world, server, zk, cut, received, setAll } = await stage({ renewSession })
+    const { calls } = await setAll('/a')
+    server.isForgetful = true
+    await cut()
+    await world.run(5_000)
+    expect([results(calls), await received(), zk.state]).toMatchObject([[UNKNOWN], [], renewSession ? 'connected' : 'expired'])
+  },
+)
+
+test('a client that has taken over a session asks for outcomes only after it has seen a zxid', async () => {
+  const session = { id: 0x99n, password: new Uint8Array(16).fill(7) }
+  const { reconnect, received, reply, passFence, answer, setAll } = await stage({ session })
+  const early = await setAll('/early')
+  await reconnect()
+  expect([results(early.calls), await received()]).toMatchObject([[UNKNOWN], []])
+  await setAll('/answered')
+  await reply(Op.setData, version(1), 0, 4n)
+  const { calls, sent } = await setAll('/late')
+  await reconnect()
+  await passFence()
+  expect(await answer([[sent[0], 0, version(2)]])).toBe(4n)
+  expect(results(calls)).toMatchObject([{ version: 2 }])
+})
+
+test('a write that ends every connection is sent again five times, and the client then works on', async () => {
+  const { server, reconnect, passFence, answer, reply, setAll } = await stage()
+  const { calls } = await setAll('/fatal')
+  for (let loss = 1; loss <= 6; loss++) {
+    expect(results(calls)).toEqual(['pending'])
+    await reconnect()
+    await passFence()
+    await answer([])
+  }
+  expect(results(calls)).toMatchObject([NOT_APPLIED])
+  expect(server.attempts.flatMap((connection) => connection.requests(Op.setData))).toHaveLength(6)
+  const next = await setAll('/next')
+  await reply(Op.setData, version(1))
+  expect(results(next.calls)).toMatchObject([{ version: 1 }])
+})
+
+test('a reconfig is not sent again', async () => {
+  const { zk, cut } = await stage()
+  const call = outcomeOf(zk.reconfig({ leaving: [3] }))
+  await cut()
+  expect(call.error).toMatchObject(UNKNOWN)
+})
+
+test('retryWrites refuses a maxReplyBytes that is too small for the outcomes', () => {
+  const client = (maxReplyBytes: number) => new VirtualWorld().client('a:2181', { retryWrites: true, maxReplyBytes })
+  expect(() => client(OUTCOMES_BYTES_MAX - 1)).toThrow('options.maxReplyBytes is 262143, but retryWrites needs at least 262144')
+  expect(client(OUTCOMES_BYTES_MAX).state).toBe('connecting')
+})
