@@ -1,4 +1,12 @@
-import { type Acl, isZooKeeperError, type NodeValue, type Observation, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  isZooKeeperError,
+  type NodeValue,
+  type Observation,
+  type Stat,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import {
   ACCESS,
   ASKS,
@@ -61,7 +69,7 @@ const NO_LISTENER = rules.rule(
  * skipped, but never the last one. Without a version, `publish` retries a write whose reply was lost, and so may overwrite
  * another client's later value. With a version it never does, but rejects with `BAD_VERSION` and `mayHaveBeenApplied` if the
  * write succeeded and its reply was lost. Read the value to find out. A cancelled call may still write if its error says
- * `mayHaveBeenApplied`.
+ * `mayHaveBeenApplied`. With the client's option `retryWrites`, a lost reply has these effects only if the server cannot repeat it.
  *
  * **Layout**: the encoded value as data of `<path>`, persistent. If `<path>` is a container, it gets the
  * persistent child `_tskeeper_pin`, because servers would delete it with its last child.
@@ -130,8 +138,7 @@ export class Configuration<T> {
     // Pin first, so that a crash cannot leave the value unpinned. A versioned write pins afterwards, because a wrong version must
     // change nothing.
     if (version === -1) await pinner.pin(signal)
-    // The read is pipelined with the write. Its failure is ignored, because a publisher needs no read permission.
-    const reading = pinner.isTypeKnown ? null : zk.exists(this.path).catch(() => null)
+    const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
     const writing = persevereAcrossSessions(zk, signal, () => changes.track(zk.set(this.path, data, { version })))
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
@@ -151,6 +158,20 @@ export class Configuration<T> {
     // A failed call may still have written. The pinning then continues in the background.
     const [stat] = await unlessAborted(signal, Promise.all([writing, pinning]))
     return stat.version
+  }
+
+  /**
+   * A read that is pipelined with the next write. Returns null if it fails, because a publisher needs no read permission. Also
+   * returns null after a lost connection, because a read that the client sends again may show that write.
+   */
+  async #statBeforeWrite(): Promise<Stat | null> {
+    let isInterrupted = false
+    const stopListening = this.#zk.on('state', ({ state }) => {
+      isInterrupted ||= state === 'suspended'
+    })
+    const stat = await this.#zk.exists(this.path).catch(() => null)
+    stopListening()
+    return isInterrupted ? null : stat
   }
 
   /** Returns the current value, or null if the node does not exist. Rejects with the codec's errors. */

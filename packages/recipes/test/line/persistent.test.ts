@@ -64,6 +64,21 @@ test('a value is not deleted with its container if the reply to its first write 
   expect((await zk.get('/value')).text()).toBe('kept')
 })
 
+test('a container is pinned if the read before its first write is sent again and shows that write', async () => {
+  await using world = await World.start(OWN_SERVER)
+  const [zk, proxied] = [await world.client(), await world.proxied({ retryWrites: true })]
+  vi.spyOn(proxied, 'isContainer').mockResolvedValue(null)
+  await zk.create('/value', '', { mode: 'container' })
+  await zk.create('/value/child')
+  world.proxy.swallowsReplies = true
+  const publishing = new Configuration(proxied, '/value', textCodec).publish('kept', { version: 0 })
+  await until(async () => (await zk.get('/value')).text() === 'kept')
+  world.proxy.cut()
+  world.proxy.swallowsReplies = false
+  expect(await publishing).toBe(1)
+  expect(await zk.children('/value')).toContain(PIN)
+})
+
 test('a value written to a new container before its first child is not deleted with the container', async () => {
   await using world = await World.start(EAGER_CLEANUP)
   const zk = await world.client()

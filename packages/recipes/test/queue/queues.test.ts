@@ -107,6 +107,25 @@ test('an entry that is consumed before its producer can look for it is not added
   expect(await drain(queue)).toEqual(['third'])
 })
 
+test('with retryWrites, put returns the path of an entry that was consumed while its reply was lost', async () => {
+  // The settings select our server, because Apache's cannot repeat a reply.
+  await using world = await World.start({})
+  const [zk, other] = [await world.proxied({ retryWrites: true }), await world.client()]
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('first')
+  const lost = world.proxy.loseReplyTo(Opcode.multi)
+  const putting = queue.put('second')
+  await lost
+  world.proxy.block()
+  expect(await drain(new FifoQueue(other, PATH))).toEqual(['first', 'second'])
+  world.proxy.unblock()
+  expect(await putting).toMatch(/^\/queues\/one\/entries\/_c_/)
+  await Promise.all([world.proxy.loseRequest(Opcode.multi), queue.put('third')])
+  const [, entry] = await Promise.all([world.proxy.loseReplyTo(Opcode.multi), queue.take()])
+  await Promise.all([world.proxy.loseReplyTo(Opcode.multi), entry.acknowledge()])
+  expect([decodeText(entry.data), entry.attempt, await queue.size()]).toEqual(['third', 1, 0])
+})
+
 test('an entry whose request was lost is put on the next connection, and in the next session', async () => {
   await using world = await World.start()
   const zk = await world.proxied({ renewSession: true })

@@ -91,7 +91,7 @@ class Relay {
   }
 
   onReply(frame: Buffer): void {
-    if (this.#link.client.writableEnded) return
+    if (this.#link.client.writableEnded || this.#proxy.swallowsReplies) return
     if (this.#loss !== null && frame.readInt32BE(4) === this.#lostXid) {
       this.#link.cut()
       this.#loss.done()

@@ -30,6 +30,15 @@ test.each([
   expect(await counter.get()).toBe(2n)
 })
 
+test('with retryWrites, an increment takes place once if its answer or its request is lost', async () => {
+  await using world = await World.start()
+  const counter = new AtomicCounter(await world.proxied({ retryWrites: true }), PATH)
+  expect(await counter.increment()).toBe(1n)
+  expect(await Promise.all([world.proxy.loseReplyTo(Opcode.multi), counter.increment()])).toEqual([undefined, 2n])
+  expect(await Promise.all([world.proxy.loseRequest(Opcode.multi), counter.increment()])).toEqual([undefined, 3n])
+  expect(await counter.get()).toBe(3n)
+})
+
 test('concurrent increments from many clients are all counted once while connections are cut', async () => {
   await using world = await World.start()
   const clients = await Promise.all(Array.from({ length: 5 }, () => world.proxied()))
