@@ -5,7 +5,7 @@
 
 import { connect, decodeText } from 'tskeeper/client'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
 
 await zk.create('/master', 'master1.example.com:2223', { mode: 'ephemeral' })
 for (const place of ['/workers', '/tasks', '/assign']) await zk.create(place)

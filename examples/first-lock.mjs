@@ -11,7 +11,11 @@ const name = process.argv[2] ?? 'somebody'
 const holdMs = Number(process.env.HOLD_MS ?? 2000)
 
 // If the holder is killed, its session expires after six seconds and the next program gets the lock.
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { sessionTimeoutMs: 6_000, deadlineMs: 10_000 })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', {
+  sessionTimeoutMs: 6_000,
+  deadlineMs: 10_000,
+  retryWrites: true,
+})
 const lock = new Lock(zk, '/lock', { data: name })
 
 console.log(`${name} asks for the lock`)

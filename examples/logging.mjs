@@ -21,7 +21,7 @@ function toPino(logger) {
   return { trace: say('trace'), debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }
 }
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: toPino(pino) })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: toPino(pino), retryWrites: true })
 await zk.put('/logged', 'first')
 await zk.get('/logged', {
   watch: () => {

@@ -4,7 +4,7 @@
 
 import { connect, decodeJson, encodeJson, isZooKeeperError } from 'tskeeper/client'
 
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181')
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { retryWrites: true })
 await zk.create('/tables/orders', encodeJson({ columns: ['id'] }), { withParents: true })
 await zk.create('/tables/index', encodeJson(['orders']))
 

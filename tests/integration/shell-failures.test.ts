@@ -1,7 +1,9 @@
 // Commands of several requests that fail halfway: the error says what they have changed.
 
+import { connect } from '@tskeeper/client'
 import { startServer } from '@tskeeper/testing'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { TcpProxy } from '../support/tcp-proxy.ts'
 import { ShellStage } from './shell-stage.ts'
 
 /** Enters the lines, and gives the error output of the last one. */
@@ -38,4 +40,27 @@ test('delquota says that the limits are gone', async () => {
   expect(await errorOf(...quota, 'delquota /a')).toMatch(
     /^Insufficient permission.*\nBefore that, the command deleted the limits\n$/,
   )
+})
+
+test.each([
+  ['prints its result if the session resumes', 60_000, { err: 'Created /n-0000000000\n', exitCode: 0 }],
+  [
+    'fails after the session timeout if no server returns',
+    4_000,
+    { err: expect.stringContaining('ConnectionLoss'), exitCode: 1 },
+  ],
+])('a command whose reply is lost %s', { timeout: 60_000 }, async (_, patienceMs, expected) => {
+  await using server = await startServer()
+  await using proxy = await TcpProxy.start(server.port)
+  await using reader = await connect(server.connectString)
+  await using stage = await ShellStage.connect(proxy.address, { patienceMs })
+  proxy.swallowsReplies = true
+  proxy.isClosed = expected.exitCode !== 0
+  const entered = vi.fn()
+  void stage.enter('create -s /n-').then(entered)
+  // On a very slow machine the short session can time out before the request is sent.
+  await vi.waitUntil(async () => entered.mock.calls.length > 0 || (await reader.exists('/n-0000000000')), 30_000)
+  proxy.cut()
+  proxy.swallowsReplies = false
+  await vi.waitFor(() => expect(entered).toHaveBeenCalledWith(expect.objectContaining(expected)), 30_000)
 })

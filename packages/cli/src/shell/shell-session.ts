@@ -192,7 +192,7 @@ export class ShellSession {
   private make(servers: string, logger: Logger, added: readonly AuthCredentials[] = []): ZooKeeper {
     const { client } = this.options
     try {
-      return new ZooKeeper(servers, { ...client, auth: [...(client.auth ?? []), ...added], logger })
+      return new ZooKeeper(servers, { ...client, auth: [...(client.auth ?? []), ...added], logger, retryWrites: true })
     } catch (error) {
       throw new ShellError(error instanceof Error ? error.message : String(error), { code: 'BAD_ARGUMENTS', cause: error })
     }
