@@ -133,7 +133,6 @@ test('complete, abandoned and failed logins leave no native memory behind, and f
   }
   const before = await heapKiBAfter(40)
   const after = await heapKiBAfter(80)
-  console.log(before, after)
   expect(after - before).toBeLessThan(8 * 1024)
   expect(server.log().match(/Authentication failed/g)?.length).toBeLessThan(20)
 })
