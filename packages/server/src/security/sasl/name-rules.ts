@@ -26,8 +26,9 @@ export class NameRules {
       at += found[0].length
       try {
         this.rules.push(ruleOf(found, defaultRealm))
-      } catch (error) {
-        throw new Error(`security.auth_to_local has the invalid rule "${found[0].trim()}": ${(error as Error).message}`)
+      } catch (cause) {
+        const problem = `security.auth_to_local has the invalid rule "${found[0].trim()}": ${(cause as Error).message}`
+        throw new Error(problem, { cause })
       }
     }
   }
