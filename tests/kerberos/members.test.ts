@@ -23,6 +23,7 @@ test("logins work in both directions beside Apache's server, and an election nee
 
   realm.resumeKdc()
   await ensemble.launch(2)
-  expect(await ensemble.whenServing()).toBe(leader)
+  // Apache's server can read the node only after a login to the new leader, whichever server that is by now.
+  await ensemble.whenServing()
   expect(await (await ensemble.connect(2)).getChildren('/')).toEqual(expect.arrayContaining(['before', 'without-kdc']))
 })
