@@ -327,8 +327,9 @@ export class Database {
     const { reader, multi, type } = this
     switch (type) {
       case Op.createSession:
+        // A leader logs another createSession when a client resumes its session with a longer timeout.
+        if (!this.sessions.has(this.sessionId)) this.recent.sessionBegan(this.sessionId, zxid)
         this.sessions.set(this.sessionId, reader.readInt())
-        this.recent.sessionBegan(this.sessionId, zxid)
         return ErrorCode.OK
       case Op.closeSession:
         finishSteps(endSession(this, reader, Number.POSITIVE_INFINITY))

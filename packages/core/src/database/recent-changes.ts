@@ -90,7 +90,7 @@ export class RecentChanges {
   }
 
   sessionBegan(sessionId: bigint, zxid: number): void {
-    if (this.pageCountMax > 0 && !this.sessionStarts.has(sessionId)) this.sessionStarts.set(sessionId, zxid)
+    if (this.pageCountMax > 0) this.sessionStarts.set(sessionId, zxid)
   }
 
   /** Call it before the nodes of the session are deleted. */

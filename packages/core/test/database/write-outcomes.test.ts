@@ -34,9 +34,9 @@ function stage(pageCount = 8) {
     return prepared.header.cxid
   }
   /** One answer; null if it has no body. */
-  const ask = (since: number, { session = 1n, mayKnow = true } = {}) => {
+  const ask = (since: number, { session = 1n, mayKnow = true, mayHaveBeenLocal = false } = {}) => {
     const out = new ByteWriter()
-    database.outcomes.answer(session, since, () => mayKnow, out)
+    database.outcomes.answer(session, since, () => mayKnow, out, mayHaveBeenLocal)
     if (out.position === 0) return null
     expect(out.position).toBeLessThan(OUTCOMES_BYTES_MAX)
     const input = new ByteReader(out.toBytes())
@@ -178,6 +178,25 @@ test.each(['were replayed over a fuzzy snapshot', 'precede a restore'])('writes 
     { isComplete: false, xids: [xid] },
     { isComplete: true, xids: [xid] },
   ])
+})
+
+test('a second createSession for a session from a snapshot does not hide that earlier outcomes are missing', () => {
+  const { bench, database, run, ask } = stage()
+  // This is how a snapshot adds a session.
+  database.sessions.set(3n, 1000)
+  const since = database.lastZxid
+  run(bench.create('/a', '', 0, 3n))
+  database.recent.forgetUpTo(database.lastZxid)
+  run(bench.createSession(3n))
+  expect(ask(since, { session: 3n })).toMatchObject({ isComplete: false, xids: [] })
+})
+
+test('outcomes from before a createSession count as missing only if the session may have been local', () => {
+  const { bench, database, run, ask } = stage()
+  database.recent.forgetUpTo(database.lastZxid)
+  run(bench.createSession(3n))
+  const isComplete = (mayHaveBeenLocal: boolean) => ask(0, { session: 3n, mayHaveBeenLocal })?.isComplete
+  expect([isComplete(false), isComplete(true)]).toEqual([true, false])
 })
 
 test('a created path is withheld from a caller that the ACL of the parent did not admit', () => {
