@@ -29,6 +29,7 @@ export type {
   SnapshotSource,
   SnapshotTarget,
 } from './database/snapshot-io.ts'
+export { WriteOutcomes } from './database/write-outcomes.ts'
 export type { ElectionEffects, ElectionPart } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'

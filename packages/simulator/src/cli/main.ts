@@ -7,6 +7,7 @@ import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
 import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
 import { withOperators } from '../scenario/operator-plan.ts'
+import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
 import { unsettled } from '../scenario/unsettled.ts'
@@ -22,6 +23,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --jobs COUNT                          with --seeds or --minutes: the number of processes (1)
              --changes COUNT                       adds COUNT reconfigurations to each run, with server failures near each
              --operators                           adds operator actions to every run, instead of every fourth
+             --retries                             clients use retryWrites in every run, instead of every fifth
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)`
 
 /** The maximum number of runs while shrinking a scenario. */
@@ -38,6 +40,7 @@ const options = parseOptions({
     minutes: { type: 'string' },
     changes: { type: 'string' },
     operators: { type: 'boolean', default: false },
+    retries: { type: 'boolean', default: false },
     jobs: { type: 'string', default: '1' },
     worker: { type: 'boolean', default: false },
     scenario: { type: 'string' },
@@ -77,6 +80,11 @@ async function run(): Promise<number> {
 }
 
 function scenarioOf(seed: number): Scenario {
+  const scenario = scenarioWithoutRetries(seed)
+  return options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
+}
+
+function scenarioWithoutRetries(seed: number): Scenario {
   if (options.changes === undefined) return makeScenario(seed, DEFAULT_INTENSITY, options.operators ? 1 : undefined)
   const scenario = unsettled(makeScenario(seed, DEFAULT_INTENSITY, 0), Number(options.changes))
   return options.operators ? withOperators(scenario) : scenario
@@ -85,7 +93,7 @@ function scenarioOf(seed: number): Scenario {
 /** The options that change the scenario of a seed, for the command that repeats a run. */
 function scenarioWords(): string[] {
   const changes = options.changes === undefined ? [] : ['--changes', options.changes]
-  return options.operators ? [...changes, '--operators'] : changes
+  return [...changes, ...(options.operators ? ['--operators'] : []), ...(options.retries ? ['--retries'] : [])]
 }
 
 /** The first seed of a series without `--from`: a different one each time. */
@@ -117,7 +125,7 @@ async function runMany(from: number, count: number, limitMs: number): Promise<nu
   const beganMs = performance.now()
   let reportedMs = beganMs
   const words = scenarioWords()
-  const { done, commits, epochs, virtualMs, failed } = await runSeries({
+  const { done, commits, epochs, virtualMs, interrupted, unknown, failed } = await runSeries({
     from,
     count,
     scenarioOf,
@@ -141,6 +149,8 @@ async function runMany(from: number, count: number, limitMs: number): Promise<nu
     `${done} seeds from ${from} on passed: ${rate(done, beganMs)}, ${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ` +
       `${commits} transactions in ${epochs} epochs`,
   )
+  if (interrupted > 0)
+    console.log(`${interrupted} calls with retryWrites lost a connection; ${unknown} of them have an unknown outcome`)
   return 0
 }
 

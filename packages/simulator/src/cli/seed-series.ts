@@ -17,22 +17,27 @@ export interface RowOutcome {
   readonly commits: number
   readonly epochs: number
   readonly virtualMs: number
+  /** See `CallCounts`. */
+  readonly interrupted: number
+  readonly unknown: number
   /** The first run that failed; null for none. */
   readonly failed: { readonly seed: number; readonly summary: string } | null
 }
 
 /** Runs some seeds in this process. */
 export async function runRow(from: number, count: number, scenarioOf: (seed: number) => Scenario): Promise<RowOutcome> {
-  let [commits, epochs, virtualMs] = [0, 0, 0]
-  for (let seed = from; seed < from + count; seed++) {
+  const sum = emptyRow(from)
+  for (let seed = from; seed < from + count && sum.failed === null; seed++) {
     const outcome = await simulate(scenarioOf(seed))
-    commits += outcome.committedCount
-    epochs += outcome.epochCount
-    virtualMs += outcome.virtualMs
-    if (outcome.failure === null) continue
-    return { from, done: seed - from + 1, commits, epochs, virtualMs, failed: { seed, summary: summaryOf(outcome) } }
+    const { committedCount: commits, epochCount: epochs, virtualMs, calls } = outcome
+    const failed = outcome.failure === null ? null : { seed, summary: summaryOf(outcome) }
+    add(sum, { from: seed, done: 1, commits, epochs, virtualMs, ...calls, failed })
   }
-  return { from, done: count, commits, epochs, virtualMs, failed: null }
+  return sum
+}
+
+function emptyRow(from: number): RowOutcome {
+  return { from, done: 0, commits: 0, epochs: 0, virtualMs: 0, interrupted: 0, unknown: 0, failed: null }
 }
 
 /** Runs seeds in this process or in another one. */
@@ -58,7 +63,7 @@ export async function runSeries(options: SeriesOptions): Promise<RowOutcome> {
   const runners: Runner[] = []
   if (jobs <= 1) runners.push((first, length) => runRow(first, length, scenarioOf))
   else for (let i = 0; i < jobs; i++) runners.push(runnerOf(startChild(options, children)))
-  const sum = { from, done: 0, commits: 0, epochs: 0, virtualMs: 0, failed: null as RowOutcome['failed'] }
+  const sum = emptyRow(from)
   let next = from
   const work = async (run: Runner): Promise<void> => {
     while (next < from + options.count && sum.failed === null && options.mayGoOn()) {
@@ -81,6 +86,8 @@ function add(sum: { -readonly [K in keyof RowOutcome]: RowOutcome[K] }, row: Row
   sum.commits += row.commits
   sum.epochs += row.epochs
   sum.virtualMs += row.virtualMs
+  sum.interrupted += row.interrupted
+  sum.unknown += row.unknown
   if (row.failed !== null && (sum.failed === null || row.failed.seed < sum.failed.seed)) sum.failed = row.failed
 }
 

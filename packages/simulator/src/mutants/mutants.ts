@@ -9,6 +9,7 @@ import { LEADERSHIP } from './leadership.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
+import { RETRIES } from './retries.ts'
 import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
@@ -28,4 +29,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECIPES,
   ...WATCHES,
   ...SLICES,
+  ...RETRIES,
 ]

@@ -5,6 +5,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
+import { RECENT_PAGE_KIB } from './small-limits.ts'
 
 export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
@@ -82,6 +83,7 @@ function serverProperties(scenario: Scenario): Map<string, string> {
     ['localSessionsEnabled', String(traits.areSessionsLocal)],
     ['localSessionsUpgradingEnabled', String(traits.areSessionsLocal)],
   ])
+  if (traits.recentPageCount !== null) properties.set('history.resumeSizeInKb', String(traits.recentPageCount * RECENT_PAGE_KIB))
   if (traits.hasObserverMasters) properties.set('observerMasterPort', String(OBSERVER_MASTER_PORT))
   for (const [index, group] of (traits.hierarchy?.groups ?? []).entries()) properties.set(`group.${index + 1}`, group.join(':'))
   for (const [index, weight] of (traits.hierarchy?.weights ?? []).entries()) properties.set(`weight.${index + 1}`, String(weight))

@@ -144,6 +144,8 @@ export class Faults {
         return null
       case 'flaky-client':
         return this.flaky(clients[fault.client] as Machine, fault.extraMs, fault.bytes)
+      case 'late-bytes':
+        return network.holdBack((clients[fault.client] as Machine).address, fault.silentMs, fault.handshakeCount)
       case 'slow-link':
         return this.slow(ensemble.node(fault.from).machine.address, ensemble.node(fault.to).machine.address, fault.extraMs)
       case 'lag':

@@ -2,6 +2,7 @@
 // end. Within a time limit the ensemble must serve all clients again, and all servers must have the same, complete data.
 
 import type { Logger } from '@tskeeper/server'
+import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
 import { ClientPromises } from '../invariants/client-promises.ts'
 import { Invariants } from '../invariants/invariants.ts'
 import { LockWatch } from '../invariants/lock-watch.ts'
@@ -21,7 +22,7 @@ import { DiskSteps } from './disk-steps.ts'
 import { Ensemble } from './ensemble.ts'
 import { Faults } from './faults.ts'
 import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
-import { hasSmallLimits, shortenEpochs, shrinkLimits } from './small-limits.ts'
+import { hasSmallLimits, shortenEpochs, shrinkLimits, shrinkRecentPages } from './small-limits.ts'
 import { Transcript } from './transcript.ts'
 import { comparePastTrees, compareTrees } from './tree-checks.ts'
 
@@ -47,6 +48,8 @@ export interface Outcome {
   /** The number of reads that servers without a quorum answered. */
   readonly readsWithoutQuorum: number
   readonly epochCount: number
+  /** The calls of the counting clients. */
+  readonly calls: CallCounts
   /** The number of past trees that were compared because of `isPastCompared`. */
   readonly pastTreeCount: number
 }
@@ -67,7 +70,9 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const { seed, traits } = scenario
   const restoreLimits = hasSmallLimits(seed) ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
   const restoreEpochs = traits.counterMax === null ? null : shortenEpochs(traits.counterMax)
+  const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
   const failure = await simulation.run(options)
+  restorePages?.()
   restoreEpochs?.()
   restoreLimits?.()
   return simulation.outcome(failure)
@@ -92,6 +97,7 @@ class Simulation {
   private readonly invariants: Invariants
   private readonly promises: ClientPromises
   private readonly queue: QueueWatch
+  private readonly calls: CallLedger
   private readonly disks: DiskSteps
   private calmSinceMs = 0
   private pastTreeCount = 0
@@ -130,10 +136,11 @@ class Simulation {
     this.promises = new ClientPromises(this.invariants.nodes)
     const locks = new LockWatch()
     this.queue = new QueueWatch(this.invariants.nodes)
-    const { queue, promises } = this
+    this.calls = new CallLedger(this.invariants.nodes)
+    const { queue, promises, calls } = this
     const { history, nodes } = this.invariants
     const { connectString } = this.ensemble
-    const { sessionTimeoutMs, areWatchesSplit } = scenario.traits
+    const { sessionTimeoutMs, areWatchesSplit, areWritesRetried } = scenario.traits
     const machines = scenario.clients.map((_, index) => new Machine(world, `client ${index}`, `10.0.1.${index + 1}`))
     for (const machine of machines) network.addMachine(machine)
     this.clients = scenario.clients.map((plan, index) => {
@@ -147,6 +154,9 @@ class Simulation {
         connectString,
         sessionTimeoutMs,
         areWatchesSplit,
+        areWritesRetried,
+        calls,
+        knowsOutcomes: this.knowsOutcomes.bind(this),
         promises,
         locks,
         queue,
@@ -210,6 +220,7 @@ class Simulation {
       acknowledgedCount: this.clients.reduce((sum, client) => sum + client.acknowledgedCount, 0),
       readsWithoutQuorum: this.clients.reduce((sum, client) => sum + client.readsWithoutQuorum, 0),
       epochCount: this.invariants.history.lastEpoch,
+      calls: this.calls.counts,
       pastTreeCount: this.pastTreeCount,
     }
   }
@@ -219,6 +230,17 @@ class Simulation {
     // Stop observing, so that the invariants do not mistake the replay for a server's work.
     stopListening()
     this.pastTreeCount = await comparePastTrees(ensemble.node(1 + (scenario.seed % ensemble.nodes.length)), invariants.history)
+  }
+
+  /** Whether the server at "host:port" has the outcomes of all the session's writes after the zxid. */
+  private knowsOutcomes(server: string, sessionId: bigint, zxid: number): boolean {
+    const { traits, voterCount } = this.scenario
+    const node = this.ensemble.nodes.find(({ machine }) => server === `${machine.address}:${CLIENT_PORT}`)
+    if (node === undefined || (traits.hasObserverMasters && node.id > voterCount)) return false
+    const database = databaseOf(node.machine.name)
+    // A local session may have been upgraded since the server answered.
+    if (database === null || traits.areSessionsLocal || !this.invariants.nodes.isAlive(sessionId)) return false
+    return zxid >= Math.max(database.recent.outcomesAfter, database.exactAfter)
   }
 
   private diskOf(server: string): ReturnType<typeof this.ensemble.node>['disk']['disk'] {
@@ -376,6 +398,8 @@ class Simulation {
     const { faults, traits } = this.scenario
     if (faults.length === 0 && traits.counterMax !== null) this.invariants.connections.checkProposalsAnswered()
     this.queue.checkNothingLost()
+    const { committed, transactions } = this.invariants.history
+    this.calls.check(committed.flatMap((zxid) => transactions.get(zxid) ?? []))
     for (const [value, zxid] of this.promises.acknowledged) {
       if (this.invariants.nodes.writerOf(value) !== zxid) throw new Violation('no acknowledged write is lost', `${value} is gone`)
     }

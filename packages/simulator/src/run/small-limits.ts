@@ -1,6 +1,6 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
-import { TreeReader } from '@tskeeper/core'
+import { RecentChanges, TreeReader } from '@tskeeper/core'
 import { counterOf } from '@tskeeper/protocol/basics'
 import { DEFAULT_LIMITS, ProposingPipeline, Replica } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
@@ -8,6 +8,10 @@ import type { World } from '../world/world.ts'
 
 /** Enough for a few nodes. */
 const SNAPSHOT_SLICE_BYTES = 300
+/** The size of a page in the buffer of recent changes. */
+export const RECENT_PAGE_KIB = 128
+/** Enough for a few records. */
+const SMALL_PAGE_BYTES = 300
 
 /** Whether the ordinary run with this seed uses `shrinkLimits`. */
 export function hasSmallLimits(seed: number): boolean {
@@ -49,6 +53,19 @@ export function shrinkChunks(): () => void {
   return () => {
     for (const undo of undos) undo()
   }
+}
+
+/** Makes a page in the buffer of recent changes count as full after a few records. Returns a function that undoes this. */
+export function shrinkRecentPages(): () => void {
+  return insteadOf(
+    RecentChanges,
+    'pageWithRoom',
+    (own) =>
+      function (this: RecentChanges, size: number): unknown {
+        const isFull = (this.pages.at(-1)?.records.position ?? 0) > SMALL_PAGE_BYTES
+        return own.call(this, isFull ? RECENT_PAGE_KIB * 1024 : size)
+      },
+  )
 }
 
 /** Ends each epoch after `counterMax` transactions instead of four billion. Returns a function that undoes this. */

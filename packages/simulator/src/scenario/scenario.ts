@@ -42,6 +42,11 @@ export type Fault = { readonly atMs: number; readonly durationMs: number } & (
   | { readonly kind: 'reset-client'; readonly client: number }
   /** Like `reset-client`, but the client's messages are also delayed, and its next connection breaks after receiving `bytes`. */
   | { readonly kind: 'flaky-client'; readonly client: number; readonly extraMs: number; readonly bytes: number }
+  /**
+   * The client's connection drops replies, then also holds requests back, and breaks after `silentMs` at the client's end only. Its
+   * next `handshakeCount` connections hold their handshakes back and break, too. The servers get the held bytes when the fault ends.
+   */
+  | { readonly kind: 'late-bytes'; readonly client: number; readonly silentMs: number; readonly handshakeCount: number }
   | { readonly kind: 'clock-jump'; readonly server: number; readonly jumpMs: number }
   | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number }
   | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
@@ -89,6 +94,18 @@ export const TREE_READS = [
 ] as const
 export type TreeRead = (typeof TREE_READS)[number]
 
+export const COUNTING_WRITES = [
+  'set',
+  'set-wrong-version',
+  'create',
+  'create-existing',
+  'delete',
+  'acl',
+  'multi',
+  'multi-wrong-version',
+] as const
+export type CountingWrite = (typeof COUNTING_WRITES)[number]
+
 /** An operation of a client, `waitMs` after the start of the preceding one. */
 export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'create' | 'create-ephemeral' | 'delete' }
@@ -123,6 +140,8 @@ export type Operation = { readonly waitMs: number } & (
   /** Sets the data or ACL of a node from `tree-cycle`. `choice` selects the node. */
   | { readonly kind: 'tree-set' | 'tree-acl'; readonly choice: number }
   | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeRead; readonly isWatched: boolean }
+  /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
+  | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
 )
 
 export interface Scenario {

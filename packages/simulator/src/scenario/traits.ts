@@ -42,6 +42,10 @@ export interface Traits {
   readonly areWatchesSplit: boolean
   /** The zxid counter at which an epoch ends; null for the real limit. */
   readonly counterMax: number | null
+  /** All clients use `retryWrites`. */
+  readonly areWritesRetried: boolean
+  /** The buffer of recent changes has this number of pages, each for a few records; null for the real buffer. */
+  readonly recentPageCount: number | null
   /** Null if a quorum is a majority of the voters. */
   readonly hierarchy: Hierarchy | null
 }
@@ -62,6 +66,8 @@ export const PLAIN_TRAITS: Traits = {
   growsAtMs: null,
   areWatchesSplit: false,
   counterMax: null,
+  areWritesRetried: false,
+  recentPageCount: null,
   hierarchy: null,
 }
 

@@ -12,6 +12,7 @@ import { type Operation, SHARED_KEYS } from '../scenario/scenario.ts'
 import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
+import { type CountingParts, CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
@@ -23,12 +24,13 @@ const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
 const [SPLIT_REQUEST_BYTES, SPLIT_PATH_LENGTH] = [300, 60]
 
-export interface ClientParts {
+export interface ClientParts extends CountingParts {
   readonly machine: Machine
   readonly network: VirtualNetwork
   readonly connectString: string
   readonly sessionTimeoutMs: number
   readonly areWatchesSplit: boolean
+  readonly areWritesRetried: boolean
   readonly promises: ClientPromises
   readonly locks: LockWatch
   readonly queue: QueueWatch
@@ -71,6 +73,7 @@ export class WorkloadClient {
   private readonly created: string[] = []
   private readonly guest: GuestWork
   private readonly tree: TreeWork
+  private readonly counting: CountingWork
 
   constructor(parts: ClientParts, plan: readonly Operation[]) {
     this.parts = parts
@@ -79,6 +82,7 @@ export class WorkloadClient {
     parts.machine.boot()
     this.session = this.newSession()
     this.tree = new TreeWork(parts.nodes, () => this.newValue())
+    this.counting = new CountingWork(parts, () => this.newValue())
     this.guest = new GuestWork(parts, {
       newValue: () => this.newValue(),
       createNode: (path, data, options) => this.createNode(path, data, options),
@@ -148,11 +152,13 @@ export class WorkloadClient {
       runtime: machineClientRuntime(parts.machine, parts.network),
       sessionTimeoutMs: parts.sessionTimeoutMs,
       requestTimeoutMs: DEADLINE_MS,
+      retryWrites: parts.areWritesRetried,
       ...(parts.areWatchesSplit ? { maxPacketBytes: SPLIT_REQUEST_BYTES } : {}),
     })
     const session = { zk, view: new SessionView(who) }
     zk.on('state', (change) => {
       parts.note(who, `${change.state}${change.server === null ? '' : ` to ${change.server}`}`)
+      if (change.state === 'suspended') parts.calls.connectionLost(session.view)
       if (change.state === 'expired') this.guard(() => this.expired(session))
     })
     zk.connect().catch(() => {})
@@ -224,6 +230,8 @@ export class WorkloadClient {
         return this.lock(session, operation.holdMs)
       case 'close':
         return this.close(session)
+      case 'count':
+        return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':

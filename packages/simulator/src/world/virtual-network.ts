@@ -50,6 +50,12 @@ const SEND_BUFFER_BYTES = 64 * 1024
 const RETRANSMISSION_LIMIT_MS = 60_000
 /** The first SYN retransmission timeout, which doubles with each retry. */
 const FIRST_RETRANSMISSION_MS = 1000
+/** The time after which a connection whose handshake is held back breaks. */
+const HELD_HANDSHAKE_MS = 15
+/** Held connections deliver their bytes within this time of each other, which is about one round trip to the leader. */
+const RELEASE_SPREAD_MS = 3
+/** The time for which the server's end of a held connection stays open after its last bytes. */
+const LINGER_MS = 50
 
 export class VirtualNetwork {
   readonly world: World
@@ -77,6 +83,8 @@ export class VirtualNetwork {
   private readonly blocks = new Map<string, PortBlock>()
   /** By address: the bytes that its next connection receives before it breaks. */
   private readonly fragile = new Map<string, number>()
+  /** By address: one function for each of its next connections, which gets the connection's near end. */
+  private readonly interceptors = new Map<string, ((stream: Stream) => void)[]>()
   private readonly streams = new Set<Stream>()
   private nextPort = 40_000
 
@@ -190,6 +198,26 @@ export class VirtualNetwork {
   /** Makes the next connection from this address break after it has received `bytes` bytes. */
   breakNext(address: string, bytes: number): void {
     this.fragile.set(address, bytes)
+  }
+
+  /** Acts as a faulty proxy in front of the address: see the fault `late-bytes`. Returns a function that delivers the held bytes. */
+  holdBack(address: string, silentMs: number, handshakeCount: number): () => void {
+    const { world } = this
+    const held = [...this.streams].filter(({ machine }) => machine.address === address)
+    for (const stream of held) {
+      if (stream.peer !== null) stream.peer.isForgotten = true
+      world.after(silentMs / 2, () => stream.strand(silentMs / 2))
+    }
+    const holdHandshake = (stream: Stream): void => {
+      held.push(stream)
+      stream.strand(HELD_HANDSHAKE_MS)
+    }
+    const interceptors = Array.from({ length: handshakeCount }, () => holdHandshake)
+    this.interceptors.set(address, interceptors)
+    return () => {
+      interceptors.length = 0
+      for (const stream of held) world.after(this.random.next() * RELEASE_SPREAD_MS, () => stream.deliverLate())
+    }
   }
 
   /** The number of open connections. */
@@ -317,6 +345,7 @@ export class VirtualNetwork {
     }
     near.bytesToBreak = this.fragile.get(machine.address) ?? Number.POSITIVE_INFINITY
     this.fragile.delete(machine.address)
+    this.interceptors.get(machine.address)?.shift()?.(near)
     near.peer = far
     far.peer = near
     this.streams.add(near)
@@ -438,6 +467,20 @@ class Stream implements NetworkConnection {
     const { peer } = this
     this.close(error)
     peer?.close(error)
+  }
+
+  /** Holds back all bytes that have not arrived yet, and closes this end after `delayMs` without telling the peer. */
+  strand(delayMs: number): void {
+    this.isForgotten = true
+    this.network.world.after(delayMs, () => this.close(systemError('ECONNRESET')))
+  }
+
+  /** Gives the peer the bytes that `strand` has held back, and then closes it. */
+  deliverLate(): void {
+    const { peer } = this
+    this.close(systemError('ECONNRESET'))
+    for (const parcel of this.outbox.splice(0)) peer?.receive(parcel)
+    this.network.world.after(LINGER_MS, () => peer?.close(systemError('ECONNRESET')))
   }
 
   /** The process at this end has died. */

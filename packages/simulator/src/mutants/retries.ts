@@ -1,0 +1,180 @@
+// Bugs in the recovery of writes whose replies were lost. The client's classes are private, so its bugs rewrite its frames.
+
+import type { TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
+import { WriteOutcomes } from '@tskeeper/core'
+import { ByteWriter, Op } from '@tskeeper/protocol/server'
+import { SessionService } from '@tskeeper/server/internals'
+import { insteadOf } from '../probe/instead-of.ts'
+import { countingScenario } from '../scenario/retry-plan.ts'
+import type { Fault, Scenario } from '../scenario/scenario.ts'
+import type { Machine } from '../world/machine.ts'
+import { VirtualTransport } from '../world/machine-client-runtime.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+/** The offsets in a request's frame. */
+const [XID_AT, OP_AT, BODY_AT] = [4, 8, 12]
+
+export const RETRIES: readonly Mutant[] = [
+  {
+    name: 'asks-without-fence',
+    description: 'a client asks for outcomes without a fence, and a server resumes a session before its old writes are applied',
+    plant: () => {
+      const undos = [rewriteFrames(answeringFence), resumeAtOnce()]
+      return () => {
+        for (const undo of undos) undo()
+      }
+    },
+    scenarioOf: slowCommits,
+  },
+  {
+    ...mutant(
+      'gap-taken-as-complete',
+      'a server reports its outcomes as complete although it has dropped some',
+      WriteOutcomes,
+      'answer',
+      (own) =>
+        function (this: object, ...call: [bigint, number, unknown, ByteWriter]): void {
+          const out = call[3]
+          const start = out.position
+          own.apply(this, call)
+          if (out.position > start) out.bytes[start] = 1
+        },
+    ),
+    scenarioOf: (seed) => countingScenario(seed, 2),
+  },
+  {
+    ...mutant(
+      'outcomes-not-reported',
+      'a server does not report the outcomes that it has',
+      WriteOutcomes,
+      'answer',
+      () => () => {},
+    ),
+    scenarioOf: countingScenario,
+  },
+  {
+    name: 'resends-out-of-order',
+    description: 'a client swaps the first two writes that it sends again',
+    plant: () => rewriteFrames(swappingRepeats),
+    scenarioOf: countingScenario,
+  },
+  {
+    ...mutant(
+      'old-connection-stays',
+      "a learner keeps a session's old connection open while it asks the leader about the session",
+      SessionService,
+      'ask',
+      (own) =>
+        function (this: object, ...call: never[]): void {
+          whileReplaced(
+            this,
+            'closeOldConnection',
+            () => {},
+            () => own.apply(this, call),
+          )
+        },
+    ),
+    scenarioOf: lateHandshakes,
+  },
+]
+
+/** The bytes of an old connection arrive together with a late handshake at each server. */
+function lateHandshakes(seed: number): Scenario {
+  const scenario = countingScenario(seed)
+  const faults = Array.from({ length: 8 }, (_, index): Fault => {
+    return { kind: 'late-bytes', atMs: 500 + index * 450, durationMs: 700, client: index % 2, silentMs: 250, handshakeCount: 3 }
+  })
+  return { ...scenario, faults }
+}
+
+/** Slow disks keep writes uncommitted until their client has resumed its session. */
+function slowCommits(seed: number): Scenario {
+  const scenario = countingScenario(seed)
+  const slow = [1, 2, 3].map((server): Fault => ({ kind: 'slow-disk', atMs: 500, durationMs: 3000, server, syncMs: 300 }))
+  return { ...scenario, faults: [...slow, ...scenario.faults] }
+}
+
+/** Replaces a method of one object while `action` runs. */
+function whileReplaced(owner: object, name: string, method: (...call: never[]) => void, action: () => void): void {
+  Object.assign(owner, { [name]: method })
+  action()
+  Reflect.deleteProperty(owner, name)
+}
+
+/** Our servers wait for a session's old writes before they resume it, which hides a missing fence. */
+function resumeAtOnce(): () => void {
+  return insteadOf(
+    SessionService,
+    'takeUp',
+    (own) =>
+      function (this: { readonly parts: { readonly writes: object } }, ...call: never[]): void {
+        whileReplaced(
+          this.parts.writes,
+          'whenApplied',
+          (done: () => void) => done(),
+          () => own.apply(this, call),
+        )
+      },
+  )
+}
+
+/** Creates the function that changes the frames of each write to one connection. `receive` passes bytes to the client. */
+type Rewriter = (receive: (bytes: Uint8Array) => void) => (frames: Buffer[]) => Buffer[]
+
+function rewriteFrames(rewriter: Rewriter): () => void {
+  return insteadOf(
+    VirtualTransport,
+    'connect',
+    (own) =>
+      function (this: { readonly machine: Machine }, target: TransportTarget, handler: TransportHandler): TransportConnection {
+        const connection = own.call(this, target, handler) as TransportConnection
+        const rewrite = rewriter((bytes) => {
+          this.machine.after(0, () => handler.onData(bytes, new DataView(bytes.buffer, bytes.byteOffset), bytes.length))
+        })
+        const write = (bytes: Uint8Array, length: number): boolean => {
+          const rewritten = new Uint8Array(Buffer.concat(rewrite(framesOf(Buffer.from(bytes.subarray(0, length))))))
+          return rewritten.length === 0 || connection.write(rewritten, rewritten.length)
+        }
+        return { write, destroy: () => connection.destroy() }
+      },
+  )
+}
+
+function framesOf(bytes: Buffer): Buffer[] {
+  const frames = []
+  for (let at = 0; at < bytes.length; at += 4 + bytes.readInt32BE(at))
+    frames.push(bytes.subarray(at, at + 4 + bytes.readInt32BE(at)))
+  return frames
+}
+
+/** Answers the fence without sending it. No other multi of a counting client begins with a check. */
+function answeringFence(receive: (bytes: Uint8Array) => void): (frames: Buffer[]) => Buffer[] {
+  return (frames) => {
+    const fence = frames.find((frame) => frame.readInt32BE(OP_AT) === Op.multi && frame.readInt32BE(BODY_AT) === Op.check)
+    if (fence !== undefined) receive(fenceReply(fence.readInt32BE(XID_AT)))
+    return frames.filter((frame) => frame !== fence)
+  }
+}
+
+function fenceReply(xid: number): Uint8Array {
+  const out = new ByteWriter()
+  // The length, the xid, a zxid of 0 in two halves, and the error code.
+  for (const field of [0, xid, 0, 0, 0]) out.writeInt(field)
+  for (const op of [Op.check, Op.error]) {
+    out.writeInt(op)
+    out.writeBoolean(op === Op.error)
+    out.writeInt(0)
+  }
+  out.view.setInt32(0, out.position - 4)
+  return out.toBytes()
+}
+
+/** A counting client has no watches, so each setWatches asks for outcomes, and the repeated writes follow it. */
+function swappingRepeats(): (frames: Buffer[]) => Buffer[] {
+  let hasAsked = false
+  return (frames) => {
+    const isRepeating = hasAsked
+    hasAsked = frames.some((frame) => frame.readInt32BE(OP_AT) === Op.setWatches)
+    return isRepeating ? [...frames.slice(0, 2).reverse(), ...frames.slice(2)] : frames
+  }
+}

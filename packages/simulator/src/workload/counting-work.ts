@@ -1,0 +1,132 @@
+// The writes of clients that count with `retryWrites`. Each write can be recognised in its transaction and has a predictable
+// error code, so that `CallLedger` can check its outcome.
+
+import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
+import { type CallLedger, isUnknown, type NodeResult } from '../invariants/call-ledger.ts'
+import type { SessionView } from '../invariants/client-promises.ts'
+import type { NodeHistory } from '../invariants/node-history.ts'
+import { aclText } from '../invariants/transaction.ts'
+import { Violation } from '../invariants/violation.ts'
+import type { CountingWrite } from '../scenario/scenario.ts'
+
+const COUNTER_PATH = '/count'
+const CHILD_PREFIX = `${COUNTER_PATH}/n-`
+const WRONG_VERSION = 1_000_000
+const SEQUENTIAL = { mode: 'persistent-sequential' } as const
+
+export interface CountingParts {
+  readonly nodes: NodeHistory
+  readonly calls: CallLedger
+  /** Whether the server at "host:port" has the outcomes of all the session's writes after the zxid. */
+  readonly knowsOutcomes: (server: string, sessionId: bigint, zxid: number) => boolean
+}
+
+interface Write {
+  readonly mark: string
+  readonly code: string
+  readonly start: (zk: ZooKeeper, options: OperationOptions) => Promise<NodeResult[]>
+}
+
+export class CountingWork {
+  private readonly parts: CountingParts
+  private readonly newValue: () => string
+  /** The nodes that this client has created and not tried to delete. */
+  private readonly created: string[] = []
+  /** For each session, a zxid that the client had seen before it sent any write that is still unanswered. */
+  private readonly seenZxids = new Map<SessionView, number>()
+
+  constructor(parts: CountingParts, newValue: () => string) {
+    this.parts = parts
+    this.newValue = newValue
+  }
+
+  async carryOut(zk: ZooKeeper, view: SessionView, kind: CountingWrite, deadlineMs: number | null): Promise<string> {
+    const { nodes, calls } = this.parts
+    const { mark, code, start } = this.writeOf(kind)
+    const hasCounter = nodes.exists(COUNTER_PATH)
+    if (!hasCounter) zk.create(COUNTER_PATH).catch(() => {})
+    const call = calls.begin(view, mark, hasCounter ? [code] : [code, 'OK', 'NO_NODE'])
+    const [seenNow, seenEarlier] = [Number(zk.lastZxid), this.seenZxids.get(view) ?? 0]
+    try {
+      const results = await start(zk, deadlineMs === null ? {} : { deadlineMs })
+      call.outcome = { results }
+      this.seenZxids.set(view, seenNow)
+      return `${kind} ${mark} ${results.map(({ path }) => path).join(' ')}`
+    } catch (error) {
+      call.outcome = { error }
+      if (isUnknown(error) && isZooKeeperError(error, 'CONNECTION_LOSS')) this.checkUnknown(zk, view, mark, seenEarlier)
+      throw error
+    }
+  }
+
+  /** A connected client has asked its server for the outcome, so it may only give up if that server does not have it. */
+  private checkUnknown({ server, sessionId }: ZooKeeper, { who }: SessionView, mark: string, seenZxid: number): void {
+    if (server === null || !this.parts.knowsOutcomes(server, sessionId, seenZxid)) return
+    throw new Violation('outcomes are known', `${who} has no outcome for ${mark}, although ${server} can know it`)
+  }
+
+  private writeOf(kind: CountingWrite): Write {
+    const mark = this.newValue()
+    const set = (code: string, version: number): Write => ({
+      mark,
+      code,
+      start: async (zk, options) => [{ path: COUNTER_PATH, stat: await zk.set(COUNTER_PATH, mark, { ...options, version }) }],
+    })
+    switch (kind) {
+      case 'set':
+        return set('OK', -1)
+      case 'set-wrong-version':
+        return set('BAD_VERSION', WRONG_VERSION)
+      case 'create':
+        return { mark, code: 'OK', start: (zk, options) => this.create(zk, mark, options) }
+      case 'create-existing':
+        return { mark, code: 'NODE_EXISTS', start: async (zk, options) => [await zk.createWithStat(COUNTER_PATH, mark, options)] }
+      case 'delete':
+        return deletion(this.created.shift(), mark)
+      case 'acl':
+        return aclChange(mark)
+      case 'multi':
+        return multi(mark, 'OK', -1)
+      case 'multi-wrong-version':
+        return multi(mark, 'BAD_VERSION', WRONG_VERSION)
+    }
+  }
+
+  private async create(zk: ZooKeeper, value: string, options: OperationOptions): Promise<NodeResult[]> {
+    const created = await zk.createWithStat(CHILD_PREFIX, value, { ...options, ...SEQUENTIAL })
+    this.created.push(created.path)
+    return [created]
+  }
+}
+
+/** Deletes the node, or one that has never existed. */
+function deletion(existing: string | undefined, value: string): Write {
+  const path = existing ?? `${COUNTER_PATH}/${value}`
+  const start: Write['start'] = async (zk, options) => {
+    await zk.delete(path, options)
+    return [{ path, stat: null }]
+  }
+  return { mark: path, code: existing === undefined ? 'NO_NODE' : 'OK', start }
+}
+
+function aclChange(value: string): Write {
+  const acl = [
+    { perms: 31, scheme: 'world', id: 'anyone' },
+    { perms: 1, scheme: 'digest', id: `${value}:hash` },
+  ]
+  const start: Write['start'] = async (zk, options) => [{ path: COUNTER_PATH, stat: await zk.setAcl(COUNTER_PATH, acl, options) }]
+  return { mark: aclText(acl), code: 'OK', start }
+}
+
+/** The set comes last, because the model has only the Stat at the end of a transaction. */
+function multi(mark: string, code: string, version: number): Write {
+  const start: Write['start'] = async (zk, options) => {
+    const create = { type: 'create', path: CHILD_PREFIX, data: mark, ...SEQUENTIAL } as const
+    const results = await zk.multi([create, { type: 'set', path: COUNTER_PATH, data: mark, version }], options)
+    return results.map((result) => ({
+      path: result.type === 'create' ? result.path : COUNTER_PATH,
+      stat: 'stat' in result ? result.stat : null,
+    }))
+  }
+  return { mark, code, start }
+}
