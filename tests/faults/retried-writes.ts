@@ -60,6 +60,12 @@ async function createUnderFaults(context: FaultContext): Promise<string> {
   const options = { retryWrites: true, sessionTimeoutMs: SESSION_TIMEOUT_MS, logger: silentLogger }
   const servers = proxies.map(({ address }) => address).join(',')
   const clients = await Promise.all(Array.from({ length: CLIENTS }, () => connect(servers, options)))
+  let gapCount = 0
+  for (const zk of clients) {
+    zk.on('state', ({ cause }) => {
+      if (cause?.message.includes('does not have the results') === true) gapCount++
+    })
+  }
   try {
     const creating = Promise.all(clients.map((zk, index) => createAll(zk, `/c${index}`, CREATES[context.size] / CLIENTS)))
     const [reports, killCount] = await Promise.all([creating, killLeaders(ensemble, creating, context)])
@@ -75,7 +81,7 @@ async function createUnderFaults(context: FaultContext): Promise<string> {
     const cutCount = proxies.reduce((sum, proxy) => sum + proxy.cutCount, 0)
     const figures =
       `${all.length} calls, ${all.length - unknown - unapplied} resolved, ${nodeCount} nodes, ${unknown} unknown, ` +
-      `${unapplied} rejected as not applied; ${cutCount} cuts, ${killCount} leaders killed`
+      `${unapplied} rejected as not applied; ${cutCount} cuts, ${killCount} leaders killed, ${gapCount} moves from a member without records`
     expect(unknown * CALLS_PER_UNKNOWN_MIN < all.length, `too many outcomes are unknown: ${figures}`)
     // Six cuts in a row can hit the same request. The client then gives up on it and on the requests behind it.
     expect(unapplied * 100 < all.length, `too many calls were rejected: ${figures}`)

@@ -30,6 +30,8 @@ export class LostRequests {
   #cause: Error | null = null
   #oldest: AnyRequest | null = null
   #oldestLossCount = 0
+  /** Whether the client has already left a server that had no records of the writes in doubt. */
+  #hasLeftServer = false
 
   /** `onRecovered` gets the requests to send again. */
   constructor(onRecovered: (repeated: AnyRequest[]) => void) {
@@ -49,6 +51,7 @@ export class LostRequests {
     if (lost.length === 0) return
     this.#lost = lost
     this.#cause = cause
+    this.#hasLeftServer = false
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
     const since = Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid)
@@ -77,10 +80,20 @@ export class LostRequests {
   #ask(connection: Connection, since: bigint, hadGap: boolean): void {
     this.#send(connection, askOutcomes, since, (outcomes) => {
       if (outcomes === null) return this.#finish(false)
+      // A member that has just loaded a snapshot lacks records that the other members still have.
+      if (!this.#hasLeftServer && this.#isFirstDoubtInGap(outcomes)) {
+        this.#hasLeftServer = true
+        return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
+      }
       const hasGap = this.#settle(connection, outcomes, hadGap || !outcomes.isComplete)
       if (outcomes.restAfter === null) this.#finish(!hasGap)
       else this.#ask(connection, outcomes.restAfter, hasGap)
     })
+  }
+
+  #isFirstDoubtInGap({ isComplete, list }: Outcomes): boolean {
+    const [first] = this.#doubts.keys()
+    return !isComplete && first !== undefined && !list.some(({ xid }) => xid === first)
   }
 
   /** Settles the writes that have outcomes. Returns whether a gap remains after the last of them. */

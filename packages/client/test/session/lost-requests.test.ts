@@ -178,22 +178,52 @@ test('the question starts at the last answered write, and continues where an ans
   expect(await paths()).toEqual(['/d'])
 })
 
-test('if the server has a gap, writes before the first outcome are unknown and those after it are sent again', async () => {
+test('if a server lacks the first outcome, the client asks on another connection', async () => {
+  const { zk, untilConnected, reconnect, passFence, answer, setAll } = await stage()
+  for (let round = 0; round < 2; round++) {
+    const { calls, sent } = await setAll('/a')
+    await reconnect()
+    await passFence()
+    await answer([], { isComplete: false })
+    expect(results(calls)).toEqual(['pending'])
+    await untilConnected()
+    await passFence()
+    await answer([[sent[0], 0, version(1)]], { isComplete: round === 0 })
+    expect([results(calls), zk.state]).toMatchObject([[{ version: 1 }], 'connected'])
+  }
+})
+
+test('a gap before the outcome of the first write does not end the connection', async () => {
   const { reconnect, passFence, answer, setAll, paths } = await stage()
-  const { calls, sent } = await setAll('/a', '/b', '/c')
+  const { calls, sent } = await setAll('/a', '/b')
   await reconnect()
   await passFence()
-  await answer([[sent[1], 0, version(2)]], { isComplete: false })
+  await answer([[sent[0], 0, version(1)]], { isComplete: false })
+  expect([results(calls), await paths()]).toMatchObject([[{ version: 1 }, 'pending'], ['/b']])
+})
+
+test('if two servers have a gap, writes before the first outcome are unknown and those after it are sent again', async () => {
+  const { cut, untilConnected, passFence, answer, setAll, paths } = await stage()
+  const { calls, sent } = await setAll('/a', '/b', '/c')
+  await cut()
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await untilConnected()
+    await passFence()
+    await answer([[sent[1], 0, version(2)]], { isComplete: false })
+  }
   expect(results(calls)).toMatchObject([UNKNOWN, { version: 2 }, 'pending'])
   expect(await paths()).toEqual(['/c'])
 })
 
 test('a gap in one answer still counts if the next answer is complete', async () => {
-  const { reconnect, passFence, answer, setAll, paths } = await stage()
+  const { cut, untilConnected, passFence, answer, setAll, paths } = await stage()
   const { calls } = await setAll('/a')
-  await reconnect()
-  await passFence()
-  await answer([], { isComplete: false, restAfter: 4n })
+  await cut()
+  for (let attempt = 0; attempt < 2; attempt++) {
+    await untilConnected()
+    await passFence()
+    await answer([], { isComplete: false, restAfter: 4n })
+  }
   await answer([])
   expect([results(calls), await paths()]).toMatchObject([[UNKNOWN], []])
 })
