@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { copyFileSync, rmSync } from 'node:fs'
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { installRuntime, NEWEST_NODE } from '../runtimes/runtimes.ts'
@@ -28,6 +28,28 @@ test('the newest Node builds a single executable, which serves and can start its
     await untilServing(port)
     const { stdout } = await machine.must(program, 'shell', '-server', `127.0.0.1:${port}`, 'ls', '/')
     expect(stdout).toContain('[zookeeper]')
+
+    // It can load the optional package. Without Node on the PATH, the login then fails.
+    writeFileSync(
+      join(machine.home, 'jaas'),
+      'Client { com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true; };',
+    )
+    const variables = [
+      `NODE_PATH=${join(REPOSITORY, 'node_modules')}`,
+      'PATH=/nowhere',
+      'JVMFLAGS=-Djava.security.auth.login.config=jaas',
+    ]
+    const { stderr } = await machine.run(
+      '/usr/bin/env',
+      ...variables,
+      program,
+      'shell',
+      '-server',
+      `127.0.0.1:${port}`,
+      'ls',
+      '/',
+    )
+    expect(stderr).toContain('cannot start node as the Kerberos helper process')
   } finally {
     await machine.run(program, 'server', 'stop', configPath)
   }

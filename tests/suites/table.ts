@@ -52,7 +52,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'operations',
-    packages: 'prometheus systemd python3 python3-pip rpm',
+    packages: 'prometheus systemd python3 python3-pip rpm libgssapi-krb5-2',
     setUp: 'tests/operations/install.sh',
     command: 'npm run --silent test:operations',
   },
@@ -147,7 +147,11 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
   { name: 'image', packages: 'iproute2 netcat-openbsd', command: 'npm run test:image' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
-  { name: 'applications', packages: `${NIGHTLY_PACKAGES} postgresql-15 python3-venv`, command: 'npm run test:applications' },
+  {
+    name: 'applications',
+    packages: `${NIGHTLY_PACKAGES} postgresql-15 python3-venv krb5-kdc krb5-admin-server krb5-user`,
+    command: 'npm run test:applications',
+  },
   {
     name: 'Kubernetes',
     packages: 'iproute2',

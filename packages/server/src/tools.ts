@@ -60,6 +60,6 @@ export async function loadServerTrust(store: string): Promise<(shown: readonly U
 export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPortOptions> {
   return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
 }
-export { findPackage } from './runtime/node/node-packages.ts'
+export { findPackage, importPackage } from './runtime/node/node-packages.ts'
 export { KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

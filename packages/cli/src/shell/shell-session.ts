@@ -184,7 +184,7 @@ export class ShellSession {
       return await client.connect({ signal: AbortSignal.any([signal, refused.signal]), deadlineMs: this.options.patienceMs })
     } catch (error) {
       await client.close()
-      if (isZooKeeperError(error, 'AUTH_FAILED')) reason = this.kerberosFailure(error) ?? 'it refuses the login'
+      if (isZooKeeperError(error, 'AUTH_FAILED')) reason = this.kerberosFailure(error.message) ?? 'it refuses the login'
       throw new ShellError(`${servers} cannot be reached: ${reason}`, { code: 'CONNECTION_LOSS', cause: error })
     }
   }
@@ -213,9 +213,9 @@ export class ShellSession {
         ? loginRefused(
             path,
             (this.options.client.auth ?? []).map(({ scheme }) => scheme),
-            this.kerberosFailure(this.stateCause),
+            this.kerberosFailure(this.stateCause?.message ?? null),
           )
-        : connectionLoss(path, this.lastFailure)
+        : connectionLoss(path, this.lastFailure, this.kerberosFailure(this.lastFailure))
     const isConnected = (): boolean => this.promptState === 'CONNECTED' || this.promptState === 'CONNECTEDREADONLY'
     if (isConnected()) return
     await new Promise<void>((resolve, reject) => {
@@ -238,9 +238,9 @@ export class ShellSession {
   }
 
   /** A Kerberos login can fail on this machine or at the KDC, so the server is not always the cause. */
-  private kerberosFailure(error: Error | null): string | null {
+  private kerberosFailure(message: string | null): string | null {
     const isKerberos = this.options.client.sasl?.createAsyncExchange !== undefined
-    return isKerberos ? (/SASL: (.*)/s.exec(error?.message ?? '')?.[1] ?? null) : null
+    return isKerberos ? (/SASL: (.*)/s.exec(message ?? '')?.[1] ?? null) : null
   }
 
   private wake(): void {
@@ -260,8 +260,12 @@ function attemptLogger(onFailure: (failure: string) => void): Logger {
   }
 }
 
-function connectionLoss(path: string | null, hint: string | null): ShellError {
+function connectionLoss(path: string | null, hint: string | null, kerberosFailure: string | null): ShellError {
   const subject = path === null ? '' : ` for ${path}`
+  if (kerberosFailure !== null) {
+    const message = `KeeperErrorCode = ConnectionLoss${subject}\nThe Kerberos login failed: ${kerberosFailure}`
+    return new ShellError(message, { code: 'CONNECTION_LOSS', path })
+  }
   return new ShellError(`KeeperErrorCode = ConnectionLoss${subject}`, { code: 'CONNECTION_LOSS', path, hint })
 }
 

@@ -26,6 +26,8 @@ export interface Runtime {
   readonly threads?: Threads
   /** Returns the URL of an optional package's entry point; null if the package is not installed. */
   readonly findPackage?: (name: string) => string | null
+  /** Loads the module that `findPackage` has found. The default is `import()`. */
+  readonly importPackage?: (url: string) => Promise<unknown>
   /** Finds a host's canonical name by a reverse lookup of its address. Resolves to null if there is none. */
   readonly canonicalName?: (host: string) => Promise<string | null>
   /** A native CRC-32. Without it, the server uses a JavaScript implementation. */

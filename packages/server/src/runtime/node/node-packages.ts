@@ -11,3 +11,10 @@ export function findPackage(name: string): string | null {
     throw error
   }
 }
+
+/** Loads the module that `findPackage` has found. */
+export async function importPackage(url: string): Promise<unknown> {
+  // In a single executable, `import()` loads only Node's own modules.
+  if (!process.getBuiltinModule('node:sea')?.isSea()) return import(url)
+  return process.getBuiltinModule('node:module').createRequire(url)(process.getBuiltinModule('node:url').fileURLToPath(url))
+}

@@ -6,7 +6,7 @@ import type { OpenFiles, Random, Runtime } from '../runtime.ts'
 import { countOpenFiles, readOpenFilesMax } from './machine.ts'
 import { canonicalName } from './node-names.ts'
 import { descriptorOf, NodeFanOut, NodeNetwork } from './node-network.ts'
-import { findPackage } from './node-packages.ts'
+import { findPackage, importPackage } from './node-packages.ts'
 import { nodeThreads } from './node-threads.ts'
 import { nodeClock, nodeTimers } from './node-timers.ts'
 import { nodeTlsWhenNeeded } from './node-tls-when-needed.ts'
@@ -23,6 +23,7 @@ export function nodeRuntime(): Runtime {
     tls: nodeTlsWhenNeeded,
     threads: nodeThreads,
     findPackage,
+    importPackage,
     canonicalName,
     crc32: nativeCrc32,
     memory: processMemory,

@@ -25,7 +25,7 @@ export class KerberosSections {
     // The library would ignore a missing file.
     if (configFile !== null && !runtime.disk.exists(configFile))
       throw new Error(`${configFile}: there is no such file (java.security.krb5.conf)`)
-    const { Kerberos } = (await import(url)) as KerberosPackage
+    const { Kerberos } = (await (runtime.importPackage?.(url) ?? import(url))) as KerberosPackage
     const library = new Kerberos({ configFile: configFile ?? undefined })
     try {
       return new KerberosSections(library, await library.defaults())
