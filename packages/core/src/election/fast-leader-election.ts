@@ -383,12 +383,16 @@ export class FastLeaderElection {
       return
     }
     if (this.phase !== 'gathering') return
-    const isPresent = (id: number): boolean => id === this.serverId || this.peers.isHeard(id)
-    if (this.passedOver.expire(this.electorate.committed, isPresent, nowMs)) this.reconsider(nowMs)
+    if (this.passedOver.expire(this.electorate.committed, (id) => this.mayElectAnother(id), nowMs)) this.reconsider(nowMs)
     if (hasDelivered) this.sendProposal(nowMs)
     else this.openLinks(nowMs)
     this.intervalMs = Math.min(this.intervalMs * 2, this.maxIntervalMs)
     this.takeInbox(nowMs)
+  }
+
+  /** Whether the voter takes part in the search, and does not vote for a passed-over candidate. */
+  private mayElectAnother(id: number): boolean {
+    return id === this.serverId || (this.peers.isHeard(id) && !this.passedOver.has(this.ballots.voteOf(id)?.leader ?? NO_VOTE))
   }
 
   /**
@@ -521,7 +525,9 @@ export class FastLeaderElection {
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
     if (this.newDisk !== null && from !== this.serverId) this.hearForNewDisk(this.newDisk, from, vote, nowMs)
-    if (wasFinalizing && !this.prefers(vote, this.proposal)) {
+    // A supporter may change its vote to a candidate that this server passes over. The quorum must then be counted without it.
+    const mayWithdraw = vote.state === PeerState.looking && vote.round === this.roundNumber && this.passedOver.has(vote.leader)
+    if (wasFinalizing && !mayWithdraw && !this.prefers(vote, this.proposal)) {
       this.takeLateSupport(from, vote)
       return
     }

@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
  * How long a search excludes the passed-over voters, in milliseconds. Other servers may need two seconds to abandon them, too.
  */
 const PASS_OVER_MS = 3000
-/** Replaces `PASS_OVER_MS` if the voters that have answered cannot form a quorum without the passed-over ones. */
+/** Replaces `PASS_OVER_MS` if no quorum can be formed without the passed-over voters and their supporters. */
 const PASS_OVER_ALONE_MS = 500
 
 /**
@@ -68,10 +68,10 @@ export class PassedOver {
     return true
   }
 
-  /** Returns true if the search includes all voters again from now on. `isPresent`: the voter takes part in the search. */
-  expire(verifier: QuorumVerifier, isPresent: (serverId: number) => boolean, nowMs: number): boolean {
+  /** Returns true if the search includes all voters again from now on. `isAvailable`: the voter may elect another leader. */
+  expire(verifier: QuorumVerifier, isAvailable: (serverId: number) => boolean, nowMs: number): boolean {
     if (this.sinceMs === null) return false
-    const others = new Set([...verifier.voters].filter((id) => isPresent(id) && !this.ids.has(id)))
+    const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.ids.has(id)))
     if (nowMs - this.sinceMs < (verifier.containsQuorum(others) ? PASS_OVER_MS : PASS_OVER_ALONE_MS)) return false
     this.sinceMs = null
     return true

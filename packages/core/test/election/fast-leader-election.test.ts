@@ -71,6 +71,27 @@ test('without new votes, the vote is resent after 200 ms, 400 ms and so on up to
   expect(moments).toEqual([200, 600, 1400, 2400, 3400])
 })
 
+test('a quorum is lost if a supporter changes its vote to a passed-over candidate before the decision', () => {
+  const { election } = makeElection(2, majorityOf(3))
+  election.passOver(3)
+  election.lookForLeader(0, 0, 0)
+  election.notification(1, notify(2), 1)
+  election.notification(1, notify(3), 2)
+  election.timer(402, true)
+  expect(election.state).toBe(LOOKING)
+})
+
+test('a candidate is passed over only briefly if every quorum needs one of its supporters', () => {
+  const { election, effects } = makeElection(2, majorityOf(3))
+  election.passOver(3)
+  election.lookForLeader(0, 0, 0)
+  election.notification(1, notify(3), 1)
+  election.timer(200, true)
+  expect(effects.last?.leader).toBe(2)
+  election.timer(600, true)
+  expect(effects.last?.leader).toBe(3)
+})
+
 test('if no notification was delivered, the server connects instead of resending', () => {
   const { election, effects } = lookingServer()
   election.timer(200, false)
