@@ -97,6 +97,8 @@ export interface LeaderOptions {
   readonly currentEpoch: number
   /** Zxid of the last transaction in tree and log. */
   readonly lastZxid: number
+  /** False if no transaction has ever been logged. `lastZxid` is then 0, or the start of an epoch. */
+  readonly hasTransactions: boolean
   /**
    * A standalone server has used this disk since it last belonged to the ensemble, so its last transactions may not be the
    * ensemble's.

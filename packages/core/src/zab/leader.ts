@@ -461,7 +461,8 @@ export class Leader<Link extends object> {
       return
     }
     if (lastZxid === -1 || learner.sid === null) return
-    const isNewDisk = currentEpoch === 0 && lastZxid === 0
+    // An ensemble without any transaction is still being set up, so a member that starts late has not lost a disk.
+    const isNewDisk = currentEpoch === 0 && lastZxid === 0 && this.options.hasTransactions
     if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory())
       this.disks.addNewcomer(learner.sid)
     this.countPromise(learner.sid)

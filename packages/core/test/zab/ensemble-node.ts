@@ -92,6 +92,7 @@ export class EnsembleNode {
         acceptedEpoch: disk.acceptedEpoch,
         currentEpoch: disk.currentEpoch,
         lastZxid: this.treeZxid,
+        hasTransactions: true,
         hasServedAlone: false,
         isDiskFromElsewhere: false,
         committed: disk.committed,

@@ -16,6 +16,7 @@ interface Start {
   readonly lastSeen?: QuorumVerifier
   readonly isReconfigEnabled?: boolean
   readonly acceptedEpoch?: number
+  readonly hasTransactions?: boolean
   readonly hasServedAlone?: boolean
   readonly isDiskFromElsewhere?: boolean
   readonly snapshotSyncsMax?: number
@@ -35,6 +36,7 @@ class Bench {
         acceptedEpoch: start.acceptedEpoch ?? 1,
         currentEpoch: 1,
         lastZxid: zxidOf(1, 5),
+        hasTransactions: start.hasTransactions ?? true,
         hasServedAlone: start.hasServedAlone ?? false,
         isDiskFromElsewhere: start.isDiskFromElsewhere ?? start.hasServedAlone ?? false,
         committed,
@@ -927,6 +929,14 @@ test('a member with a new disk does not complete a quorum while another member i
 
   expect(bench.leader.phase).toBe('promises')
   expect(bench.take()).toEqual([])
+})
+
+test('a new disk completes a quorum if the ensemble has had a leader but never a transaction', () => {
+  const bench = new Bench({ hasTransactions: false })
+
+  bench.promise(bench.greet(2, 0), 0, 0)
+
+  expect(bench.leader.phase).toBe('newLeader')
 })
 
 test('a new disk counts when every voter has promised, or when an operator approves it', () => {

@@ -22,6 +22,7 @@ class Bench {
         acceptedEpoch,
         currentEpoch: 1,
         lastZxid: zxidOf(1, 5),
+        hasTransactions: true,
         hasServedAlone: false,
         isDiskFromElsewhere: false,
         committed,

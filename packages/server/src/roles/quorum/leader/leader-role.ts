@@ -81,6 +81,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
         lastZxid: replica.database.lastZxid,
+        hasTransactions: replica.database.lastTransactionZxid > 0,
         hasServedAlone: parts.hasServedAlone,
         isDiskFromElsewhere: parts.isDiskFromElsewhere,
         committed: membership.committed,
