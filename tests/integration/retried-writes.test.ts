@@ -7,6 +7,8 @@ import { TcpProxy } from '../support/tcp-proxy.ts'
 
 vi.setConfig({ testTimeout: 60_000 })
 
+const NO_ELECTIONS = { 'leader.silenceLimitMs': 0, syncLimit: 300 }
+
 async function client(servers: string, options: ClientOptions = {}) {
   const zk = await connect(servers, { sessionTimeoutMs: 60_000, ...options })
   onTestFinished(() => zk.close({ deadlineMs: 100 }))
@@ -14,7 +16,7 @@ async function client(servers: string, options: ClientOptions = {}) {
 }
 
 test('another member reports the result of each kind of write, and a write that never arrived is applied once', async () => {
-  await using ensemble = await startEnsemble(3, { properties: { 'leader.silenceLimitMs': 0, syncLimit: 300 } })
+  await using ensemble = await startEnsemble(3, { properties: NO_ELECTIONS })
   await using first = await TcpProxy.start(ensemble.server(1).port)
   await using second = await TcpProxy.start(ensemble.server(2).port)
   second.block()
@@ -49,6 +51,33 @@ test('another member reports the result of each kind of write, and a write that 
     { value: '/last' },
   ])
   expect([await unsent, await zk.children('/a').then(({ length }) => length)]).toEqual(['/a/n-0000000001', 2])
+})
+
+test('a client that resumes on a member with a newer snapshot gets the result from the next member', async () => {
+  await using ensemble = await startEnsemble(3, { properties: { ...NO_ELECTIONS, forceSnapshotSync: true } })
+  const [leader, [follower = leader]] = [await ensemble.whenReady(), ensemble.followers()]
+  await using first = await TcpProxy.start(leader.port)
+  await using second = await TcpProxy.start(follower.port)
+  second.block()
+  await follower.stop()
+  const zk = await client(`${first.address},${second.address}`, { retryWrites: true })
+  const reader = await client(leader.connectString)
+  first.swallowsReplies = true
+  const creating = zk.create('/n-', '', { mode: 'persistent-sequential' })
+  await vi.waitUntil(() => reader.exists('/n-0000000000'), 30_000)
+  first.block()
+  first.swallowsReplies = false
+  await follower.start()
+  await ensemble.whenReady()
+  const visited: unknown[] = []
+  zk.on('state', ({ state, server }) => {
+    if (state !== 'connected') return
+    visited.push(server)
+    second.isClosed = true
+    first.unblock()
+  })
+  second.unblock()
+  expect([await creating, visited]).toEqual(['/n-0000000000', [second.address, first.address]])
 })
 
 test('a server without the buffer of recent changes leaves the outcome unknown', async () => {
