@@ -56,7 +56,7 @@ export const RETRIES: readonly Mutant[] = [
     name: 'resends-out-of-order',
     description: 'a client swaps the first two writes that it sends again',
     plant: () => rewriteFrames(swappingRepeats),
-    scenarioOf: countingScenario,
+    scenarioOf: withoutWatches,
   },
   {
     ...mutant(
@@ -87,9 +87,14 @@ function lateHandshakes(seed: number): Scenario {
   return { ...scenario, faults }
 }
 
+/** The rewriters below expect clients without watches. With an odd seed, one client would watch the whole tree. */
+function withoutWatches(seed: number): Scenario {
+  return countingScenario(2 * seed)
+}
+
 /** Slow disks keep writes uncommitted until their client has resumed its session. */
 function slowCommits(seed: number): Scenario {
-  const scenario = countingScenario(seed)
+  const scenario = withoutWatches(seed)
   const slow = [1, 2, 3].map((server): Fault => ({ kind: 'slow-disk', atMs: 500, durationMs: 3000, server, syncMs: 300 }))
   return { ...scenario, faults: [...slow, ...scenario.faults] }
 }
