@@ -1,9 +1,18 @@
+import { epochStart } from '@tskeeper/protocol/basics'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { beats, type Vote } from './vote.ts'
 
 /** Whether the vote has neither a transaction nor an epoch, as on a server with a new disk. */
 export function isOfNewDisk({ zxid, peerEpoch }: Vote): boolean {
   return zxid <= 0 && peerEpoch <= 0
+}
+
+/**
+ * Whether `best` rules out `vote`. A leader whose epoch has no transaction votes with the epoch's first zxid, but after a restart
+ * with its last transaction. So every server that has adopted that epoch is as good as such a leader.
+ */
+function isAhead(best: Vote, vote: Vote): boolean {
+  return best.zxid === epochStart(best.peerEpoch) ? best.peerEpoch > vote.peerEpoch : beats(best, vote, () => 1)
 }
 
 /**
@@ -41,7 +50,7 @@ export class NewDisk {
   /** Whether a vote for this candidate counts. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (this.best === null && isOfNewDisk(vote)) return !this.hadHistory
-    if (this.best !== null && beats(this.best, vote, () => 1)) return false
+    if (this.best !== null && isAhead(this.best, vote)) return false
     if (this.missing(verifier).length === 0) return true
     const others = [...verifier.voters].filter((id) => !this.withHistory.has(id))
     return !verifier.containsQuorum(new Set(others))

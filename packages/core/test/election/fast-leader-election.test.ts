@@ -764,6 +764,14 @@ test('a server with a new disk supports no candidate that is behind a voter it h
   expect(election.state).toBe(LOOKING)
 })
 
+test('a server with a new disk supports a leader of an empty epoch that has restarted with a lower zxid', () => {
+  const { election } = lookingServer(3)
+  election.notification(2, notify(1, { zxid: 0x300000000, peerEpoch: 3 }), 0)
+  election.notification(1, notify(1, { zxid: 0x20000001b, peerEpoch: 3, electionEpoch: 2 }), 10)
+  election.timer(210, true)
+  expect([election.state, election.currentVote.zxid]).toEqual([FOLLOWING, 0x20000001b])
+})
+
 test('an operator can decide that a new disk counts', () => {
   const { election, effects } = lookingServer(2)
   election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 0)
