@@ -32,6 +32,8 @@ export interface LearnerLineage {
   readonly relation: LineageRelation
   /** The learner understands the fingerprint in TRUNC, and checks its own transaction against it before truncating. */
   readonly knowsFingerprints: boolean
+  /** The id of the learner's history. Absent or 0 if it has none. */
+  readonly historyId?: number
 }
 
 const FNV_OFFSET = 0x811c9dc5
@@ -87,6 +89,7 @@ export function readLearnerLineage(zxid: number, data: ByteReader, own: OwnLinea
     zxid,
     relation,
     knowsFingerprints: true,
+    historyId: facts.historyId,
     isFromElsewhere: facts.isFromElsewhere || hasNothingInCommon,
     isNewDiskApproved: facts.isNewDiskApproved,
   }

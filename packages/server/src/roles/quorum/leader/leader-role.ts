@@ -68,6 +68,11 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   private readonly lifeSigns: LifeSigns
   private serving: LeaderServing | null = null
   private isOver = false
+  /**
+   * The history id of a learner with the same history, or 0. A leader has no id yet if its own leader failed just before UPTODATE.
+   * With a new id, it would take the absent members for those of another installation.
+   */
+  private learnersHistoryId = 0
   /** The monotonic time at which this server began to lead. */
   private leadingSinceMs = 0
   private readonly heartbeats: HeartbeatDelays
@@ -405,6 +410,9 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
         `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
+    const isPeer =
+      learner.relation === 'same' || (learner.relation === 'unknown' && learner.zxid === this.parts.replica.database.lastZxid)
+    if (isPeer) this.learnersHistoryId ||= learner.historyId ?? 0
     beginSynchronisation(this.parts, this.leader, link, learner, this.links.get(link)?.isObserver !== true)
   }
 
@@ -496,7 +504,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
     replica.database.lastZxid = zxid
     this.leadingSinceMs = runtime.clock.monotonicMs()
-    if (lineage.id === 0) this.keep(() => lineage.adoptId(newLineageId(runtime.random)), undefined)
+    if (lineage.id === 0) this.keep(() => lineage.adoptId(this.learnersHistoryId || newLineageId(runtime.random)), undefined)
     const serving = new LeaderServing(
       this.parts,
       this.leader,
