@@ -19,9 +19,16 @@ interface DataCommands {
 
 export class Backups {
   private readonly parts: BackupsParts
+  /** For each unfinished command, the process that runs it. */
+  private readonly running = new Set<{ readonly incarnation: { readonly isAlive: boolean } }>()
 
   constructor(parts: BackupsParts) {
     this.parts = parts
+  }
+
+  /** Whether a live server is still running a command. A restore that began with the last fault can end sessions after it. */
+  get isBusy(): boolean {
+    return [...this.running].some(({ incarnation }) => incarnation.isAlive)
   }
 
   /** Creates a backup of this server's data. Returns a function that restores it through any server. */
@@ -59,14 +66,19 @@ export class Backups {
       note('operator', `${name} found no server`)
       return
     }
+    const command = { incarnation: machine.incarnation }
+    this.running.add(command)
     machine.deliver(machine.incarnation, () => {
-      run(dataCommandsOf(server)).then(
+      const running = run(dataCommandsOf(server))
+      running.then(
         (outcome) => note('operator', `${name} ${outcome}`),
         (error: unknown) => {
           if (error instanceof Violation || !(error instanceof Error)) onError(error)
           else note('operator', `${name} failed: ${error.message}`)
         },
       )
+      const end = (): boolean => this.running.delete(command)
+      running.then(end, end)
     })
   }
 }

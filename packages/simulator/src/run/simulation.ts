@@ -93,6 +93,7 @@ class Simulation {
   private readonly ensemble: Ensemble
   private readonly clients: readonly WorkloadClient[]
   private readonly administrator: Administrator | null
+  private readonly backups: Backups
   private readonly faults: Faults
   private readonly invariants: Invariants
   private readonly promises: ClientPromises
@@ -171,7 +172,7 @@ class Simulation {
     this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, note) : null
     const { ensemble, administrator, invariants } = this
     this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, note })
-    const backups = new Backups({ history, note, onError: onViolation })
+    this.backups = new Backups({ history, note, onError: onViolation })
     const service = new ServiceWatch(network, ensemble.nodes, scenario)
     service.start()
     this.faults = new Faults({
@@ -181,7 +182,7 @@ class Simulation {
       clients: machines,
       administrator,
       disks: this.disks,
-      backups,
+      backups: this.backups,
       service,
       note,
     })
@@ -310,6 +311,8 @@ class Simulation {
     const isOver = await world.runUntil(untilMs, () => clients.every((client) => client.isDone && client.pendingCount === 0))
     if (!isOver)
       throw new Violation('recovery', `the clients' operations have not ended ${RECOVERY_LIMIT_MS} ms after the last fault`)
+    if (!(await world.runUntil(untilMs, () => !this.backups.isBusy)))
+      throw new Violation('recovery', `a backup or restore has not ended ${RECOVERY_LIMIT_MS} ms after the last fault`)
     // A reconfiguration can change a server's role, which ends its local sessions. So wait until all reconfigurations are done.
     if (this.scenario.traits.areSessionsLocal) await this.awaitMembers(untilMs)
     await this.proveService(untilMs)
