@@ -27,7 +27,7 @@ The server reads one file, usually \`conf/zoo.cfg\`. To create one, copy \`conf/
 - For an unknown key the server logs a warning with the most similar known key, and sets the system property \`zookeeper.<key>\`. If the key asks for TLS or logins, [the server does not start](security.md#unknown-keys).
 - An invalid value stops the start with exit code 2. If the setting has a property, the server uses the default instead, like Apache's. The log shows the key, the value and the valid values.
 
-**System properties.** You can also set many settings as \`-Dname=value\`, in the environment variables \`SERVER_JVMFLAGS\` and \`JVMFLAGS\` or as arguments of the server. The column *property* has the name. If the file and a property set the same thing, the file wins, and the server logs this.
+**System properties.** You can also set many settings as \`-Dname=value\`, in the environment variables \`SERVER_JVMFLAGS\` and \`JVMFLAGS\` or as arguments of the server. The server also reads Java's \`JAVA_TOOL_OPTIONS\`, \`JDK_JAVA_OPTIONS\` and \`_JAVA_OPTIONS\`, which have the lowest precedence, but no \`@\` files named in them. The column *property* has the name. If the file and a property set the same thing, the file wins, and the server logs this.
 
 **Without a file**, the arguments \`clientPort dataDir [tickTime [maxClientCnxns]]\` start a standalone server.
 

@@ -7,6 +7,7 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { parseLaunchArguments } from '@tskeeper/server/config'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -16,7 +17,7 @@ import type { Environment } from '../environment.ts'
 import { given, readKeys } from '../server/launch-settings.ts'
 import { type Placement, placeContainer, planSetup, readFileVariables } from './container-plan.ts'
 import type { Setup } from './image-style.ts'
-import { countServers, lostSettings } from './lost-settings.ts'
+import { countServers, ignoredProtections, lostSettings } from './lost-settings.ts'
 import { Variables } from './variables.ts'
 
 const OWN_USER = 1000
@@ -100,11 +101,19 @@ function writeConfiguration(directory: string, placement: Placement, setup: Setu
 function checkSettings(directory: string, keys: ReadonlyMap<string, string>, setup: Setup, { variables }: Environment): void {
   const path = `${directory}/zoo.cfg`
   const scripts = ['zookeeper-env.sh', 'java.env'].map((name) => `${directory}/${name}`).filter((file) => !isOurs(file))
+  const { properties } = parseLaunchArguments([], { ...variables, ...Object.fromEntries(setup.exported) })
   const flags = [
-    ...['SERVER_JVMFLAGS', 'JVMFLAGS'].map((name) => setup.exported.get(name) ?? variables[name]),
+    ...[...properties].map(([name, value]) => `-D${name}=${value}`),
     ...scripts.map((file) => (isAllowed(file, constants.R_OK) ? readTextFile(file).replace(/^[ \t]*#.*/gm, '') : '')),
-  ]
-  const lost = lostSettings(setup.settings, keys, flags.join(' ')).join(' ')
+  ].join(' ')
+  const unknown = ignoredProtections(setup.ignored, keys, flags).join(', ')
+  if (unknown !== '') {
+    if (isOurs(path)) rmSync(path)
+    throw new CommandError(
+      `These variables for TLS or logins would have no effect, and the server could admit more clients than you intend: ${unknown}. Correct or remove them. ADDITIONAL_ZOOKEEPER_1=key=value adds any line to zoo.cfg.`,
+    )
+  }
+  const lost = lostSettings(setup.settings, keys, flags).join(' ')
   if (lost === '') return
   if (!isOurs(path))
     throw new CommandError(

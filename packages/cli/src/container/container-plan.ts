@@ -119,14 +119,20 @@ export function planSetup(placement: Placement, variables: Variables): Setup {
     addedLines: addedLines(variables),
     logins: [],
     exported: new Map(fromFiles.filter(([name]) => name === 'JVMFLAGS' || name === 'ZOO_LOG_LEVEL')),
+    ignored: new Map(),
     notes: [...placement.notes],
     id: null,
     isIdReplaced: false,
   }
   if (style !== officialStyle) variables.apply(SHARED_ROWS, setup.settings)
   style.configure(variables, setup)
-  if (variables.peek(STYLE_VARIABLE) === null) refuseMixture(style, variables)
+  const isStyleNamed = variables.peek(STYLE_VARIABLE) !== null
+  if (!isStyleNamed) refuseMixture(style, variables)
   const unused = variables.unused()
+  for (const name of unused) {
+    const isOfOtherImage = STYLES.some((other) => other !== style && (other.signs.test(name) || other.protections.test(name)))
+    if (!isStyleNamed || !isOfOtherImage) setup.ignored.set(name, variables.peek(name) ?? '')
+  }
   if (unused.length > 0) setup.notes.push(`These variables have no effect (style ${style.name}): ${unused.join(', ')}`)
   return setup
 }

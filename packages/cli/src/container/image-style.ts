@@ -19,6 +19,8 @@ export interface Setup {
   readonly logins: string[]
   /** Variables for the server's process. */
   readonly exported: Map<string, string>
+  /** The variables that have no effect, with their values. */
+  readonly ignored: Map<string, string>
   /** Messages for the container's log. */
   readonly notes: string[]
   /** The number for `myid`, if a variable gives one. */

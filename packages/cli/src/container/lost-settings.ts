@@ -1,4 +1,5 @@
-// A user's zoo.cfg or added lines override the variables. This file detects when that drops security settings or members.
+// A user's zoo.cfg or added lines override the variables. This file detects when that drops security settings or members,
+// and when a variable that asks for TLS or logins is not read at all.
 
 import { entryOfFileKey } from '@tskeeper/server/config'
 
@@ -32,6 +33,40 @@ export function lostSettings(asked: ReadonlyMap<string, string>, file: ReadonlyM
     return PRESENT.test(key) ? valueOf(key) === '' : EXACT.test(`${key}=${value}`) && valueOf(key) !== value.toLowerCase()
   }
   return [...asked].flatMap(([key, value]) => (isLost(key, value) ? `${key}=${value}` : []))
+}
+
+/** Variables about TLS or logins, without their prefix. */
+const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SECURE|AUTH(ENTICATION)?|JAAS)(_|$)/
+/** Those that restrict nothing: details of stores, permissions, settings of Java clients, and names from widespread guides. */
+const HARMLESS_NAMES =
+  /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
+
+/** Returns the names of the `ignored` variables that ask for a protection which this file and these `-D` flags lack. */
+export function ignoredProtections(
+  ignored: ReadonlyMap<string, string>,
+  file: ReadonlyMap<string, string>,
+  flags: string,
+): string[] {
+  const configured = plain([...file].flat().join('') + flags)
+  const asksForProtection = (name: string, value: string): boolean => {
+    if (!SECURITY_NAMES.test(name) || configured.includes(plain(name + value))) return false
+    if (/^(no|false|0|off|none)$/i.test(value)) return /(^|_)(ALLOW|SKIP)_/.test(name)
+    if (HARMLESS_NAMES.test(name)) return false
+    if (/^(yes|true|1|on)$/i.test(value)) return true
+    if (/SECURE\w*_PORT$/.test(name)) return !file.has('secureClientPort')
+    // Other values, such as the path of a trust store, matter only if that listener uses TLS.
+    const listener = name.includes('QUORUM') ? /sslquorumtrue/ : /secureclientport|clientportunificationtrue/
+    return /SSL|TLS|TRUST/.test(name) && listener.test(configured)
+  }
+  return [...ignored].flatMap(([name, value]) => {
+    const [, rest = ''] = /^ZOO(?:KEEPER)?_(.+)/.exec(name) ?? []
+    return asksForProtection(rest, value) ? name : []
+  })
+}
+
+/** Removes case and punctuation, so that a variable can be compared with a key. */
+function plain(text: string): string {
+  return text.toLowerCase().replace(/[^a-z\d]/g, '')
 }
 
 export function countServers(keys: ReadonlyMap<string, string>): number {

@@ -78,7 +78,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     known: own === null ? [] : knownFrom(own),
     areAdminsNamed: admins !== null,
   })
-  const keytabs = path === null ? null : await examineKeytabs(path, environment)
+  const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   return { facts: { ...asked, file: own?.facts ?? null }, keytabs }
 }
 

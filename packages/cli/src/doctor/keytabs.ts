@@ -4,11 +4,9 @@ import { accessSync, constants, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Kerberos } from '@tskeeper/kerberos'
-import { silentLogger } from '@tskeeper/protocol/basics'
-import { loadConfig, parseLaunchArguments } from '@tskeeper/server/config'
+import type { ServerConfig } from '@tskeeper/server/config'
 import { kerberosLoginOf, parseLoginFile } from '@tskeeper/server/logins'
 import { KERBEROS_MISSING } from '@tskeeper/server/tools'
-import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import { loadKerberos } from '../kerberos-package.ts'
@@ -30,9 +28,9 @@ interface KerberosUse {
   readonly keys: readonly Key[]
 }
 
-/** Returns null if the server with this configuration file does not use Kerberos. */
-export async function examineKeytabs(configPath: string, environment: Environment): Promise<readonly Finding[] | null> {
-  const use = kerberosUse(configPath, environment)
+/** Returns null if the server with this configuration does not use Kerberos. */
+export async function examineKeytabs(config: ServerConfig, environment: Environment): Promise<readonly Finding[] | null> {
+  const use = kerberosUse(config)
   if (use === null) return null
   const found = await loadKerberos()
   if (found === null) return [cannotStart(KERBEROS_MISSING, 'Install the package before you restart the server.')]
@@ -58,11 +56,8 @@ export async function examineKeytabs(configPath: string, environment: Environmen
   }
 }
 
-function kerberosUse(configPath: string, { variables, workingDirectory }: Environment): KerberosUse | null {
-  // The login file is usually named in SERVER_JVMFLAGS, and not in zoo.cfg.
-  const { properties } = parseLaunchArguments([], variables)
+function kerberosUse({ sasl }: ServerConfig): KerberosUse | null {
   try {
-    const { sasl } = loadConfig(configPath, { disk: new NodeDisk(), logger: silentLogger, workingDirectory, properties })
     if (sasl.loginFile === null) return null
     const file = parseLoginFile(readText(readFileSync(sasl.loginFile), sasl.loginFile), sasl.loginFile)
     const sections = [
@@ -76,7 +71,7 @@ function kerberosUse(configPath: string, { variables, workingDirectory }: Enviro
     })
     return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys }
   } catch {
-    // Without a readable configuration and login file, nothing shows that the server uses Kerberos.
+    // Without a readable login file, nothing shows that the server uses Kerberos.
     return null
   }
 }

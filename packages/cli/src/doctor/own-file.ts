@@ -1,8 +1,8 @@
-// Loads the local configuration file in the same way as a starting server.
+// Loads the local configuration file and the `-D` flags of the environment in the same way as a starting server.
 
 import { existsSync } from 'node:fs'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { loadConfig, type ServerConfig } from '@tskeeper/server/config'
+import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/config'
 import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, sharedLimits } from '@tskeeper/server/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../environment.ts'
@@ -21,11 +21,15 @@ export interface OwnFile {
   readonly config: ServerConfig | null
 }
 
-export function readOwnFile(path: string, { workingDirectory }: Pick<Environment, 'workingDirectory'>): OwnFile {
+export function readOwnFile(
+  path: string,
+  { variables, workingDirectory }: Pick<Environment, 'variables' | 'workingDirectory'>,
+): OwnFile {
+  const { properties } = parseLaunchArguments([], variables)
   const warnings: string[] = []
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) }
   try {
-    const config = loadConfig(path, { disk: new NodeDisk(), logger, workingDirectory, properties: new Map() })
+    const config = loadConfig(path, { disk: new NodeDisk(), logger, workingDirectory, properties })
     const isExporterMissing = config.tracing !== null && findPackage(EXPORTER_PACKAGE) === null
     const { myId, membership, isDistributed } = config
     const facts = {

@@ -1,11 +1,11 @@
-// Reads the Java client's settings: system properties (`-Dname=value`) in CLIENT_JVMFLAGS and JVMFLAGS, and the properties file
+// Reads the Java client's settings: system properties (`-Dname=value`) in variables such as CLIENT_JVMFLAGS, and the properties file
 // of -client-configuration, which overrides them.
 
 import { readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
 import { nearestName } from '@tskeeper/protocol/basics'
-import { parseProperties } from '@tskeeper/server/config'
+import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import { ShellError } from './shell-error.ts'
@@ -38,20 +38,9 @@ export async function readClientConfiguration(file: string | null, environment: 
   }
 }
 
-/** If a property is given twice, the last value wins. JVMFLAGS is read last. */
-function systemProperties(variables: Environment['variables']): Map<string, string> {
-  const properties = new Map<string, string>()
-  for (const flags of [variables['CLIENT_JVMFLAGS'], variables['JVMFLAGS']]) {
-    for (const word of (flags ?? '').split(/\s+/)) {
-      const match = /^-D([^=]+)=(.*)$/.exec(word)
-      if (match !== null) properties.set(match[1] ?? '', withoutQuotes(match[2] ?? ''))
-    }
-  }
-  return properties
-}
-
-function withoutQuotes(text: string): string {
-  return /^(["']).*\1$/.test(text) ? text.slice(1, -1) : text
+/** The shell reads the same variables as the server, with CLIENT_JVMFLAGS in place of SERVER_JVMFLAGS. */
+function systemProperties(variables: Environment['variables']): Properties {
+  return parseLaunchArguments([], { ...variables, SERVER_JVMFLAGS: variables['CLIENT_JVMFLAGS'] }).properties
 }
 
 function wholeNumber(properties: Properties, key: string): number | null {
@@ -93,7 +82,7 @@ function findUnclearLine(bytes: Uint8Array, file: string): string | null {
 function isSecure(properties: Properties, unclear: string | null, environment: Environment): boolean {
   const word = properties.get(SECURE)?.toLowerCase()
   if (word === 'true') return true
-  if (word !== undefined && word !== 'false')
+  if (unclear === null && word !== undefined && word !== 'false')
     throw configurationError(`${SECURE} must be true or false, without quotes or a trailing comment`, null)
   if (unclear !== null) {
     const form = `${SECURE}=true or =false: in a file on a line of its own, with no backslash before it, and as a flag after -D`

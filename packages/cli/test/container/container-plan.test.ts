@@ -288,3 +288,8 @@ test("with an explicit style, another image's variables are logged instead of re
     'no effect (style official): ZOO_ENABLE_AUTH',
   )
 })
+
+test("with an explicit style, only another image's variables are exempt from the check for protections", () => {
+  const given = { TSKEEPER_IMAGE_STYLE: 'bitnami', ZOO_TLS_CLIENT_ENABLED: 'yes', ZOOKEEPER_SSL_QUORUM: 'true' }
+  expect([...plan(given).ignored]).toEqual([['ZOO_TLS_CLIENT_ENABLED', 'yes']])
+})

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { lostSettings } from '../../src/container/lost-settings.ts'
+import { ignoredProtections, lostSettings } from '../../src/container/lost-settings.ts'
 
 const keysOf = (text: string) => new Map(text.split(' ').map((line) => line.split('=') as [string, string]))
 const SASL = 'sessionRequireClientSASLAuth'
@@ -25,4 +25,28 @@ test.each([
   ['server.1=a', 'a=1', ''],
 ])('%s stays in effect with the file %s and the flags %j', (asked, file, flags) => {
   expect(lostSettings(keysOf(asked), keysOf(file), flags)).toEqual([])
+})
+
+test.each([
+  ['ZOOKEEPER_ENFORCE_AUTH_ENABLED=true ZOO_TLS_CLIENT_ENABLED=yes ZOOKEEPER_SECURE_PORT=2281', 'a=1'],
+  ['ZOOKEEPER_ALLOW_SASL_FAILED_CLIENTS=false', 'a=1'],
+  ['ZOOKEEPER_SSL_SERVER_TRUSTSTORE_LOCATION=/t ZOOKEEPER_SSL_TRUST_STORE_LOCATION=/t', 'secureClientPort=1'],
+  ['ZOO_TLS_QUORUM_TRUST_STORE=/t', 'sslQuorum=true'],
+])('the unknown variables %s ask for a protection that the file %s lacks', (ignored, file) => {
+  expect(ignoredProtections(keysOf(ignored), keysOf(file), '')).toEqual([...keysOf(ignored).keys()])
+})
+
+test.each([
+  ['ZOO_TLS_CLIENT_ENABLED=no ZOO_HEAP_SIZE=1 KAFKA_SSL_ENABLED=true', 'secureClientPort=1', ''],
+  ['ZOO_TLS_PORT_NUMBER=3181 ZOO_TLS_CLIENT_TRUSTSTORE_FILE=/t ZOO_TLS_CLIENT_AUTH=need', 'a=1', ''],
+  ['ZOO_TLS_QUORUM_TRUSTSTORE_FILE=/t ZOO_SSL_KEYSTORE_PASSWORD=x', 'secureClientPort=1', ''],
+  [
+    'ZOOKEEPER_SASL_ENABLED=true ZOOKEEPER_REQUIRE_CLIENT_AUTH_SCHEME=sasl ZOOKEEPER_JAAS_LOGIN_RENEW=9',
+    'secureClientPort=1',
+    '',
+  ],
+  ['ZOOKEEPER_ENFORCE_AUTH_ENABLED=true', 'enforce.auth.enabled=true', ''],
+  ['ZOOKEEPER_ENFORCE_AUTH_ENABLED=true', 'a=1', '-Dzookeeper.enforce.auth.enabled=true'],
+])('ignoring %s loses no protection with the file %s and the flags %j', (ignored, file, flags) => {
+  expect(ignoredProtections(keysOf(ignored), keysOf(file), flags)).toEqual([])
 })

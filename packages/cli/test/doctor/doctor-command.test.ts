@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { readOwnFile } from '../../src/doctor/own-file.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -30,6 +31,22 @@ test('an invalid configuration file is reported with the reason', async () => {
     expect(await doctor('--config', path)).toEqual([3, expect.stringContaining(message)])
   } finally {
     rmSync(folder, { recursive: true, force: true })
+  }
+})
+
+test('the configuration file is checked together with the flags of the environment', () => {
+  const workingDirectory = mkdtempSync(join(tmpdir(), 'tskeeper-doctor-'))
+  try {
+    const path = join(workingDirectory, 'zoo.cfg')
+    const line = 'zookeeper.sessionRequireClientSASLAuth=true'
+    writeFileSync(path, `dataDir=data\nclientPort=2181\n${line}\n`)
+    const errorWith = (flags: string) =>
+      readOwnFile(path, { variables: { SERVER_JVMFLAGS: flags }, workingDirectory }).facts.error
+    expect(errorWith('')).toContain('would have no effect')
+    expect(errorWith(`-D${line}`)).toBeNull()
+    expect(errorWith(`-D${line} -Dzookeeper.enforce.auth.enabled=yes`)).toContain('would count as false')
+  } finally {
+    rmSync(workingDirectory, { recursive: true, force: true })
   }
 })
 

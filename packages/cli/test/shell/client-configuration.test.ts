@@ -63,6 +63,10 @@ test('a missing file is named in the error', async () => {
   })
 })
 
+test("system properties are also read from Java's own variables", async () => {
+  expect(await read(null, { JAVA_TOOL_OPTIONS: '-Dzookeeper.client.secure=true' })).toHaveProperty('tls')
+})
+
 test('system properties are read from the JVM flags, and the file overrides them', async () => {
   const variables = {
     CLIENT_JVMFLAGS: '-Xmx256m -Djute.maxbuffer=0x400000 -Dzookeeper.request.timeout=500 -Dzookeeper.client.secure=true',

@@ -28,7 +28,9 @@ const RESTRICTIONS = anyOf(
 /** Keys about TLS or logins that are common in flags and files, and that restrict nothing on Apache's server either. */
 const HARMLESS = anyOf(
   // Settings of Java clients, which share JVMFLAGS with the server.
-  String.raw`client\.secure|sasl\.client(config|\..+)?|ssl\.(client\.enable|key\.password|endpoint\.identification\.algorithm)`,
+  String.raw`client\.secure|sasl\.client(config|\..+)?|ssl\.(client\.enable|endpoint\.identification\.algorithm)`,
+  // Access to the server's own private key.
+  String.raw`ssl\.(.+\.)?(key\.?password|keyStore\.alias)`,
   // The renewal of Kerberos tickets, the choice of a TLS library, and logging.
   String.raw`jaasLoginRenew|requireKerberosConfig|kerberos\.\w+Ms|ssl\.quorum\.sslProvider|(.+\.)?log(ger)?(\..+)?`,
   // Keys from widespread guides and from releases before 3.5.
@@ -48,7 +50,8 @@ export function refuseIgnoredProtections(settings: Settings, config: ServerConfi
 
 function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, settings: Settings, config: ServerConfig): void {
   const { key, hasPrefix } = withoutPrefix(name)
-  if (text === '' || HARMLESS.test(key)) return
+  // x509 is the only scheme for certificates, so it is in effect anyway.
+  if (text === '' || HARMLESS.test(key) || /authProvider=x509$/i.test(`${key}=${text}`)) return
   const nearest = isIgnored(entryOfFileKey(key)) ? nearestName(key, fileKeys()) : key
   const meant = nearest === null ? null : entryOfFileKey(nearest)
   const isProtection = meant !== null && protects(meant.key, text)
@@ -64,7 +67,7 @@ function checkIgnoredKey({ name, text, origin, isFromFile }: IgnoredKey, setting
   }
   // Any other flag without the prefix belongs to Java or to another program.
   if (!isFromFile && !hasPrefix) return
-  if (!isProtection && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)))) return
+  if (!isProtection && !(isOwnKey(key) && SECURITY_WORDS.test(wordsOf(key)) && !turnsProtectionOff(key, text))) return
   if (isDetailOfUnusedTls(key, config)) return
   const guess = meant === null || meant.type === 'pattern' || nearest === key ? '' : ` Did you mean ${meant.key}?`
   throw refusal(`this version does not know that setting for TLS or logins: correct it or remove it.${guess}`)
@@ -91,6 +94,14 @@ function meansTrue(text: string): boolean {
   return /^(y|yes|on|1|enabled?|required?|need)$/.test(word) || (word.length < 6 && editDistance(word, 'true') <= 1)
 }
 
+/** True for `ssl.enabled=false` and `sasl.disable=true`, but not for `sasl.allowAnonymous=false`. */
+function turnsProtectionOff(key: string, text: string): boolean {
+  const words = wordsOf(key)
+  if (/\bdisabled?$/.test(words)) return meansTrue(text)
+  const isPermission = /\b(allow|permit|accept|skip|ignore|disable|optional|anonymous|insecure|unsafe|plain|fallback)/.test(words)
+  return !isPermission && /^(false|no|off|0|none|disabled?)$/i.test(text)
+}
+
 /** False for the key of another program, such as `backup.ssl.enabled`. */
 function isOwnKey(key: string): boolean {
   const [first = ''] = key.split('.', 1)
@@ -109,11 +120,15 @@ function isDetailOfUnusedTls(key: string, config: ServerConfig): boolean {
   return !isInUse('ssl.', config) && !isInUse('ssl.quorum.', config)
 }
 
-/** Whether this server has the listener that the setting applies to. */
+/** Whether this server has the listener, or the check of certificates, that the setting applies to. */
 function isInUse(key: string, config: ServerConfig): boolean {
-  const { admin, metricsEndpoint } = config
+  const { admin, clientTls, metricsEndpoint } = config
   if (/^(ssl\.quorum\.|sslQuorumReload)/.test(key)) return config.peerTls !== null || (admin.isEnabled && admin.tls !== null)
-  if (/^(ssl\.|client\.certReload)/.test(key)) return config.secureClientPort !== null || config.clientTls.isPortUnified
+  if (/^ssl\.((server\.)?trustStore\.|crl|ocsp|clientHostname|authProvider)/.test(key)) {
+    const isReplaced = key.startsWith('ssl.trustStore.') && clientTls.trustStore.key !== 'ssl.trustStore'
+    return isInUse('ssl.', config) && clientTls.clientCertificate !== 'none' && !isReplaced
+  }
+  if (/^(ssl\.|client\.certReload)/.test(key)) return config.secureClientPort !== null || clientTls.isPortUnified
   if (/^(sslQuorum|portUnification|quorum\.)/.test(key)) return config.isDistributed
   if (/^(admin|console)\./.test(key)) return admin.isEnabled
   if (key.startsWith('metricsProvider.ssl.')) return metricsEndpoint.isEnabled && metricsEndpoint.secure !== null
@@ -135,6 +150,7 @@ function checkJavaSettings(settings: Settings, config: ServerConfig): void {
   const listeners: [string, TlsSettings | null][] = [
     ['ssl.', isInUse('ssl.', config) && config.clientTls.clientCertificate !== 'none' ? config.clientTls : null],
     ['ssl.quorum.', config.peerTls],
+    ['ssl.quorum.', config.admin.tls?.clientCertificate === 'need' ? config.admin.tls : null],
   ]
   for (const [prefix, tls] of listeners) {
     if (tls === null) continue

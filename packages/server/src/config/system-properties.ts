@@ -1,5 +1,5 @@
 // Parses system properties, the alternative to the configuration file. They are `-Dname=value` items in the
-// server's arguments, or in SERVER_JVMFLAGS and JVMFLAGS as with Apache's scripts.
+// server's arguments, or in the environment variables that Apache's scripts and Java read.
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import { PROMETHEUS_PROVIDER } from './admin-settings.ts'
@@ -27,23 +27,32 @@ export function parseLaunchArguments(
   // Apache's launch script passes ZOO_LOG_DIR as this property.
   const logDirectory = environment['ZOO_LOG_DIR'] ?? ''
   if (logDirectory !== '') properties.set('zookeeper.log.dir', logDirectory)
-  // Apache's launch script puts SERVER_JVMFLAGS first, so JVMFLAGS wins.
-  for (const name of ['SERVER_JVMFLAGS', 'JVMFLAGS']) {
+  for (const name of JAVA_VARIABLES) {
+    for (const item of splitQuoted(environment[name] ?? '')) addProperty(properties, item)
+  }
+  for (const name of SCRIPT_VARIABLES) {
     for (const item of (environment[name] ?? '').split(/\s+/)) addProperty(properties, item)
   }
   const rest = argv.filter((argument) => !addProperty(properties, argument) && agentsIn(argument).length === 0)
   const agents = [
-    ...JAVA_VARIABLES.flatMap((name) => agentsIn(environment[name] ?? '').map((flag) => `${flag} in ${name}`)),
+    ...[...SCRIPT_VARIABLES, ...JAVA_VARIABLES].flatMap((name) =>
+      agentsIn(environment[name] ?? '').map((flag) => `${flag} in ${name}`),
+    ),
     ...argv.flatMap(agentsIn),
     ...(environment['JMXPORT'] ? ['JMXPORT'] : []),
   ]
   return { properties, agents, rest }
 }
 
-/**
- * The environment variables that may contain JVM flags. Apache's scripts read the first two, and Java itself reads the others.
- */
-const JAVA_VARIABLES = ['SERVER_JVMFLAGS', 'JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
+/** The variables that Apache's launch script passes to Java, in its order: JVMFLAGS wins. */
+const SCRIPT_VARIABLES = ['SERVER_JVMFLAGS', 'JVMFLAGS']
+/** The variables that Java itself reads, in its order. */
+const JAVA_VARIABLES = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
+
+/** Splits at spaces outside quotes and removes the quotes, as Java does with its own variables. */
+function splitQuoted(text: string): string[] {
+  return (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((item) => item.replace(/"([^"]*)"|'([^']*)'/g, '$1$2'))
+}
 
 function agentsIn(flags: string): string[] {
   return flags.match(/(?<=^|[\s"'])-(?:(?:javaagent|agentlib|agentpath):[^=\s]*|Dcom\.sun\.management\.jmxremote\.port)/g) ?? []

@@ -4,7 +4,8 @@ import { linesAt, load, refusal } from './sources.ts'
 const PLAIN = 'dataDir=/d\nclientPort=2181\n'
 const TLS = `${PLAIN}secureClientPort=2281\nssl.keyStore.location=/key.pem\n`
 const ENSEMBLE = `${PLAIN}initLimit=5\nsyncLimit=2\nserver.1=a:2888:3888\nserver.2=b:2888:3888\nserver.3=c:2888:3888\n`
-const BASES = { PLAIN, TLS, ENSEMBLE }
+const HTTPS = `${PLAIN}admin.forceHttps=true\nssl.quorum.keyStore.location=/key.pem\n`
+const BASES = { PLAIN, TLS, ENSEMBLE, HTTPS }
 
 /** `added` holds lines for the file and `-D` flags, separated by spaces. */
 function start(base: string, added: string) {
@@ -41,6 +42,12 @@ test.each([
     'metricsProvider.className=org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider metricsProvider.httpsport=7001',
     'write metricsProvider.httpsPort',
   ],
+  ['PLAIN', 'sasl.allowAnonymous=false', 'does not know that setting'],
+  ['PLAIN', 'sasl.disabled=false', 'does not know that setting'],
+  ['TLS', 'ssl.quorum.authProvider=custom', 'does not know that setting'],
+  ['TLS', 'ssl.clientAuth=want ssl.truststore.location=/ca.pem', 'write ssl.trustStore.location'],
+  ['HTTPS', 'admin.needClientAuth=true -Djavax.net.ssl.trustStore=/ca.jks', 'set ssl.quorum.trustStore.location'],
+  ['HTTPS', 'admin.needClientAuth=true -Dcom.sun.net.ssl.checkRevocation=true', 'set ssl.quorum.crl=true'],
   ['ENSEMBLE', 'ssl.quorum=true', 'write sslQuorum'],
   ['ENSEMBLE', '-Dzookeeper.sslQuorum=true', 'write sslQuorum in the configuration file'],
   ['ENSEMBLE', 'quorum.auth.serverRequiresSasl=true', 'write quorum.auth.serverRequireSasl'],
@@ -60,6 +67,13 @@ test.each([
   ['PLAIN', 'jaasLoginRenew=3600000 quorum.auth.learner.loginContext=QuorumLearner'],
   ['PLAIN', 'sessionRequireClientSaslAuth=false skipAcl=yes DigestAuthenticationProvider.superdigest=x'],
   ['PLAIN', 'backup.ssl.enabled=true author=me classLoader=x snapCuont=5 -Dzookeeper.security.logger=INFO'],
+  ['PLAIN', 'ssl.enabled=false -Dzookeeper.sasl.enabled=false -Dzookeeper.sasl.disable=true admin.auth.enabled=no'],
+  ['TLS', '-Dzookeeper.ssl.crl.enable=false ssl.server.clientAuth=none'],
+  ['TLS', 'ssl.keyStore.keyPassword=x ssl.quorum.key.password=x ssl.keyStore.alias=zk ssl.quorum.authProvider=x509'],
+  ['TLS', 'ssl.clientAuth=none ssl.truststore.location=/ca.pem zookeeper.ssl.crl=true'],
+  ['TLS', 'ssl.server.trustStore.location=/a ssl.truststore.location=/b'],
+  ['HTTPS', '-Djavax.net.ssl.trustStore=/ca.jks'],
+  ['HTTPS', 'admin.needClientAuth=true ssl.quorum.trustStore.location=/a -Djavax.net.ssl.trustStore=/b'],
   ['ENSEMBLE', 'sslQuorum=true -Dzookeeper.sslQuorum=true'],
 ])('a %s server with %s starts, because it is no more open than intended', (base, added) => {
   expect(start(base, added).config.clientPort).toBe(2181)

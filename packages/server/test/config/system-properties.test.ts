@@ -61,3 +61,13 @@ test.each([
   warnOfJavaAgents(['-javaagent:a.jar'], config, log)
   expect(linesAt(log, 'warn')).toEqual([expect.stringMatching(advice)])
 })
+
+test("Java's own variables may quote any part of a flag, and JVMFLAGS wins over them", () => {
+  const { properties } = parseLaunchArguments([], {
+    JAVA_TOOL_OPTIONS: `-Xmx1g "-Da=x y" -Db='1 "2"' -Dc=1`,
+    JDK_JAVA_OPTIONS: '-Dc=2 -Dd=2',
+    _JAVA_OPTIONS: '-Dd=3 -De=3',
+    JVMFLAGS: '-De=4',
+  })
+  expect(Object.fromEntries(properties)).toEqual({ a: 'x y', b: '1 "2"', c: '2', d: '3', e: '4' })
+})
