@@ -329,10 +329,26 @@ export class ProcessEnsemble implements AsyncDisposable {
   async #checkDigests(ids: readonly number[]): Promise<void> {
     const counts = new Map<number, number>()
     for (const id of ids) counts.set(id, await this.metric(id, 'digest_mismatches_count'))
-    const wrong = ids.filter((id) => counts.get(id) !== 0 && !this.#hasRepeatedTransactions(id))
+    const wrong: number[] = []
+    for (const [id, count] of counts) {
+      if (count !== 0 && !this.#hasRepeatedTransactions(id) && !(await this.#hasCaughtUpWithSnapshot(id, count))) wrong.push(id)
+    }
     if (wrong.length === 0) return
     const text = ids.map((id) => `${counts.get(id)} on server ${id} (${this.targets.get(id)})`).join(', ')
     throw new Error(`digests do not match: ${text}\n${wrong.map((id) => this.#whatLedToMismatch(id)).join('\n')}`)
+  }
+
+  /**
+   * A leader's snapshot may contain later changes, and on the wire it does not say up to which zxid. Apache's followers compare
+   * digests at once, under either kind of leader, so they count mismatches until they have applied those changes. True if this
+   * member is Apache's, received a snapshot, and finds the right digest in a new transaction.
+   */
+  async #hasCaughtUpWithSnapshot(id: number, mismatches: number): Promise<boolean> {
+    if (this.targets.get(id) !== 'apache' || !this.process(id).log().includes('Getting a snapshot from leader')) return false
+    const client = await this.connect(id)
+    await client.multi([{ op: 'check', path: '/', version: -1 }])
+    await client.close()
+    return (await this.metric(id, 'digest_mismatches_count')) === mismatches
   }
 
   /**
