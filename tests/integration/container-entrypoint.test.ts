@@ -334,6 +334,13 @@ test('added lines cannot disable a protection that another variable enables', ()
   )
 })
 
+test('an unknown variable that asks for logins stops the start, unless a line has the same effect', () => {
+  const unknown = { ZOOKEEPER_ENFORCE_AUTH_ENABLED: 'true' }
+  expect(() => enter(unknown)).toThrow('than you intend: ZOOKEEPER_ENFORCE_AUTH_ENABLED.')
+  enter({ ...unknown, ZOO_CFG_EXTRA: 'enforce.auth.enabled=true' })
+  expect(config()).toContain('enforce.auth.enabled=true')
+})
+
 test('incomplete variables stop a server, and a wrapper script runs without a zoo.cfg', () => {
   const servers = { ZOOKEEPER_SERVERS: 'a:1:2;b:1:2' }
   enter({ ZOOKEEPER_CLIENT_PORT: '2181' })

@@ -7,7 +7,7 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { parseLaunchArguments } from '@tskeeper/server/config'
+import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -78,6 +78,8 @@ function writeConfiguration(directory: string, placement: Placement, setup: Setu
   const text = [...[...setup.settings].map(([key, value]) => `${key}=${value}`), ...setup.lines, ...setup.addedLines, ''].join(
     '\n',
   )
+  const flags = serverFlags(directory, setup, environment)
+  checkIgnoredVariables(path, text, setup, flags)
   if (style.name === 'official') {
     // Added lines may hold passwords.
     if (isOurs(path)) write(path, text, setup.addedLines.length > 0 ? 0o600 : null)
@@ -90,7 +92,7 @@ function writeConfiguration(directory: string, placement: Placement, setup: Setu
     setup.notes.push(`${path} already exists, so its settings are used instead of the variables.`)
   const keys = readKeys(path)
   if (keys === null) throw new CommandError(`${path} cannot be read by user ${process.getuid?.()}.`)
-  checkSettings(directory, keys, setup, environment)
+  checkSettings(path, keys, setup, flags)
   checkDirectories(path, keys, placement)
   // For zkCli.sh under `docker exec`, which bypasses the entry point.
   const clientFlags = `CLIENT_JVMFLAGS="-D${LOGIN_KEY}=$ZOOCFGDIR/zoo_jaas.conf \${CLIENT_JVMFLAGS:-}"\n`
@@ -98,21 +100,28 @@ function writeConfiguration(directory: string, placement: Placement, setup: Setu
   return given(keys.get('dataDir')) ?? dataDir
 }
 
-function checkSettings(directory: string, keys: ReadonlyMap<string, string>, setup: Setup, { variables }: Environment): void {
-  const path = `${directory}/zoo.cfg`
+/** The `-D` flags that the server will get, from variables and from the user's scripts. */
+function serverFlags(directory: string, setup: Setup, { variables }: Environment): string {
   const scripts = ['zookeeper-env.sh', 'java.env'].map((name) => `${directory}/${name}`).filter((file) => !isOurs(file))
   const { properties } = parseLaunchArguments([], { ...variables, ...Object.fromEntries(setup.exported) })
-  const flags = [
+  return [
     ...[...properties].map(([name, value]) => `-D${name}=${value}`),
     ...scripts.map((file) => (isAllowed(file, constants.R_OK) ? readTextFile(file).replace(/^[ \t]*#.*/gm, '') : '')),
   ].join(' ')
-  const unknown = ignoredProtections(setup.ignored, keys, flags).join(', ')
-  if (unknown !== '') {
-    if (isOurs(path)) rmSync(path)
-    throw new CommandError(
-      `These variables for TLS or logins would have no effect, and the server could admit more clients than you intend: ${unknown}. Correct or remove them. ADDITIONAL_ZOOKEEPER_1=key=value adds any line to zoo.cfg.`,
-    )
-  }
+}
+
+/** `text` is the generated zoo.cfg, which applies unless the user has a file at `path`. */
+function checkIgnoredVariables(path: string, text: string, setup: Setup, flags: string): void {
+  if (setup.ignored.size === 0) return
+  const keys = isOurs(path) ? parseProperties(Buffer.from(text), path) : readKeys(path)
+  const names = ignoredProtections(setup.ignored, keys ?? new Map(), flags).join(', ')
+  if (names === '') return
+  throw new CommandError(
+    `These variables for TLS or logins would have no effect, and the server could admit more clients than you intend: ${names}. Correct or remove them. ADDITIONAL_ZOOKEEPER_1=key=value adds any line to zoo.cfg.`,
+  )
+}
+
+function checkSettings(path: string, keys: ReadonlyMap<string, string>, setup: Setup, flags: string): void {
   const lost = lostSettings(setup.settings, keys, flags).join(' ')
   if (lost === '') return
   if (!isOurs(path))
