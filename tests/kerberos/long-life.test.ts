@@ -1,11 +1,12 @@
 // Events of a long life: tickets expire, keys and members change, the KDC is away, and many clients log in. These tests wait for
 // real tickets to expire, so they run only at night.
 
-import { readFileSync, renameSync } from 'node:fs'
+import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../packages/client/src/index.ts'
-import { KerberosRealm } from '../support/kerberos-realm.ts'
+import { Kerberos, kerberos } from '../../packages/kerberos/src/index.ts'
+import { KerberosRealm, REALM } from '../support/kerberos-realm.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { removeServerDirectory, type ServerProcess } from '../support/server-process.ts'
@@ -135,4 +136,55 @@ test('complete, abandoned and failed logins leave no native memory behind, and f
   const after = await heapKiBAfter(80)
   expect(after - before).toBeLessThan(8 * 1024)
   expect(server.log().match(/Authentication failed/g)?.length).toBeLessThan(20)
+})
+
+test('600 concurrent logins succeed with one ticket while the KDC is down', async () => {
+  await using realm = await KerberosRealm.start({ principals: [SERVICE, 'bob'] })
+  using users = new Users(realm)
+  const logIn = () => users.kerberos.initiate(users.credentialsOf('bob'), SERVICE).start()
+  await logIn()
+  await realm.stopKdc()
+  expect(await Promise.all(Array.from({ length: 600 }, logIn))).toHaveLength(600)
+})
+
+test('a new client replaces a kept ticket whose key has left the keytab, and gives up if the new ticket is refused', async () => {
+  await using realm = await KerberosRealm.start({ principals: [SERVICE, 'bob'] })
+  const { port } = await serverIn(realm)
+  const sasl = kerberos({
+    configFile: realm.configFile,
+    principal: 'bob',
+    keytab: realm.keytabOf('bob'),
+    serverPrincipal: SERVICE,
+  })
+  const logIn = async () => (await connect(`127.0.0.1:${port}`, { sasl })).close()
+  await logIn()
+  const replacement = join(realm.directory, 'replacement.keytab')
+  realm.rotateKey(SERVICE, replacement)
+  renameSync(replacement, realm.keytabOf(SERVICE))
+  await logIn()
+  realm.rotateKey(SERVICE, replacement)
+  renameSync(replacement, realm.keytabOf(SERVICE))
+  realm.rotateKey(SERVICE, replacement)
+  await expect(logIn()).rejects.toMatchObject({ code: 'AUTH_FAILED' })
+})
+
+test("an indented krb5.conf is read, and a service without a realm is in its default realm, not in the client's", async () => {
+  await using realm = await KerberosRealm.start({ principals: [SERVICE, 'bob'] })
+  const configFile = join(realm.directory, 'indented.conf')
+  writeFileSync(configFile, readFileSync(realm.configFile, 'utf8').replace(REALM, 'OTHER.TEST').replace(/^/gm, '  '))
+  const library = new Kerberos({ configFile })
+  onTestFinished(() => library.close())
+  expect(await library.defaults()).toMatchObject({ realm: 'OTHER.TEST' })
+  const bob = { principal: `bob@${REALM}`, keytab: realm.keytabOf('bob') }
+  await expect(library.prepare(bob, SERVICE)).rejects.toThrow(`a ticket for ${SERVICE}@OTHER.TEST as bob@${REALM}`)
+})
+
+test('a helper process that hangs is replaced after 10 s', async () => {
+  await using realm = await KerberosRealm.start({ principals: [SERVICE, 'bob'] })
+  const server = await serverIn(realm)
+  using users = new Users(realm)
+  process.kill(helperOf(server), 'SIGSTOP')
+  await expect(users.logIn(server, 'bob')).rejects.toThrow()
+  await untilLogged(server, /the Kerberos helper process did not answer within 10 s/)
+  expect(await users.idOn(server, 'bob')).toBe(`bob@${REALM}`)
 })

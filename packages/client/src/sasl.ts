@@ -11,8 +11,9 @@ export interface SaslMechanism {
    * For a mechanism that waits for another service, such as `kerberos()`. If it exists, the client calls it for each connection,
    * instead of `start` and `step`.
    *
-   * If such a login fails, the client ends in the state `auth-failed`, with two exceptions: the error has the property
-   * `isTemporary: true`, or the client has logged in before. Then the client keeps its session and tries again.
+   * If such a login fails, the client ends in the state `auth-failed`, with three exceptions: the error has the property
+   * `isTemporary: true`, the credential is older than the client's first attempt, or the client has logged in before.
+   * Then the client keeps its session and tries again.
    */
   createAsyncExchange?(server: SaslServer): SaslExchange
 }
@@ -28,6 +29,11 @@ export interface SaslServer {
 
 /** An asynchronous login on one connection. The client waits for each token for at most a quarter of the session timeout. */
 export interface SaslExchange {
+  /**
+   * The age of a cached credential, such as a ticket, that the mechanism replaces after a failure. If it is older than the client's
+   * first attempt to log in, it may be outdated, so a failure is not final.
+   */
+  readonly credentialAgeMs?: number | null
   /** Resolves with the first token, or null if the server sends the first one. */
   start(): Promise<Uint8Array | null>
   /** Resolves with the response to a server's token, or null when the exchange is complete. */

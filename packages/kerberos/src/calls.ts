@@ -42,12 +42,17 @@ export interface Established {
   readonly context: Uint8Array
 }
 
+export interface Login extends Established {
+  /** The time since the ticket was obtained from a keytab. Null with a ticket cache. */
+  readonly ticketAgeMs: number | null
+}
+
 export interface Calls {
   defaults(): KerberosDefaults
   keytabEntries(keytab: string | undefined): KeytabEntry[]
   /** Verifies a client's ticket, and wraps `offer` as the first message of the new context. */
   accept(key: ServiceKey, token: Uint8Array, offer: Uint8Array): Established & { readonly offer: Uint8Array }
-  initiate(credentials: Credentials, service: string): Promise<Established>
+  initiate(credentials: Credentials, service: string): Promise<Login>
   /** Returns the number of milliseconds until the ticket should be renewed. */
   prepare(credentials: Credentials, service: string, isRejected: boolean): Promise<number>
   wrap(context: Uint8Array, message: Uint8Array): Uint8Array

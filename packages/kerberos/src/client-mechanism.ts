@@ -11,7 +11,7 @@ export interface KerberosLoginOptions extends Credentials, KerberosOptions {
   readonly serverPrincipal?: string | undefined
   /** The first part of the servers' principals. The default is `zookeeper`. */
   readonly serviceName?: string | undefined
-  /** The servers' realm. The default is the realm that `krb5.conf` gives the host, or else the client's. */
+  /** The servers' realm. The default is the realm that `krb5.conf` gives the host, or else the default realm. */
   readonly serverRealm?: string | undefined
   /** Whether the host in a server's principal comes from a reverse DNS lookup, as in Java. True by default. */
   readonly canonicalizeHostName?: boolean | undefined
@@ -65,6 +65,9 @@ export function kerberos(options: KerberosLoginOptions = {}): KerberosMechanism 
     createAsyncExchange(server) {
       let started: { readonly service: string; readonly exchange: ClientExchange } | null = null
       return {
+        get credentialAgeMs() {
+          return started?.exchange.credentialAgeMs ?? null
+        },
         async start() {
           const service = await serviceOf(server)
           const exchange = library.initiate(credentials, service)

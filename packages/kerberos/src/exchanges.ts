@@ -29,6 +29,8 @@ export interface ServerExchange {
 
 /** The client's side of one login. It needs no cleanup. */
 export interface ClientExchange {
+  /** The time since the ticket was obtained from a keytab. Null with a ticket cache, and until `start` has succeeded. */
+  readonly credentialAgeMs: number | null
   /** Returns the first token. Rejects with a `KerberosError`, as `step` does. */
   start(): Promise<Uint8Array>
   /** Returns the response to the server's token, or null when the server has confirmed the login. */
@@ -86,6 +88,7 @@ export class GssapiClient implements ClientExchange {
   private readonly service: string
   private initiated: Established | null = null
   private hasChosen = false
+  private ticketObtainedAt: number | null = null
 
   constructor(helper: Helper, credentials: Credentials, service: string) {
     this.helper = helper
@@ -93,8 +96,14 @@ export class GssapiClient implements ClientExchange {
     this.service = service
   }
 
+  get credentialAgeMs(): number | null {
+    return this.ticketObtainedAt === null ? null : performance.now() - this.ticketObtainedAt
+  }
+
   async start(): Promise<Uint8Array> {
-    this.initiated = await this.helper.call('initiate', this.credentials, this.service)
+    const login = await this.helper.call('initiate', this.credentials, this.service)
+    this.initiated = login
+    this.ticketObtainedAt = login.ticketAgeMs === null ? null : performance.now() - login.ticketAgeMs
     this.hasChosen = false
     return this.initiated.token
   }

@@ -12,6 +12,8 @@ import { KerberosError } from './kerberos-error.ts'
 const MAIN = new URL('../dist/helper/main.js', import.meta.url)
 /** Longer than the library's own attempts to reach one KDC. */
 const CALL_TIMEOUT_MS = 45_000
+/** A running helper is replaced if it is silent for this long during a call that does not need the KDC. */
+const SILENCE_SECONDS_MAX = 10
 /** The shortest time between two starts, so that a helper that always crashes costs little. */
 const RESTART_INTERVAL_MS = 1000
 /** Each request to the KDC occupies one thread of the helper's pool. */
@@ -29,6 +31,7 @@ export class HelperProcess {
   private child: ChildProcess | null = null
   private startedAt = Number.NEGATIVE_INFINITY
   private lastReplyAt = 0
+  private watchdog: NodeJS.Timeout | undefined
   private lastId = 0
   private isClosed = false
 
@@ -43,9 +46,11 @@ export class HelperProcess {
       const child = this.child ?? this.start()
       const id = ++this.lastId
       const sentAt = performance.now()
+      const mayWaitForKdc = name === 'initiate' || name === 'prepare'
+      // The start of the process may be slow, so it has the whole timeout of a call.
+      if (!mayWaitForKdc && this.lastReplyAt > this.startedAt) this.watch(child)
       const timer = setTimeout(() => {
         this.pending.delete(id)
-        const mayWaitForKdc = name === 'initiate' || name === 'prepare'
         const silent = mayWaitForKdc ? 'the KDC' : 'the Kerberos helper process'
         reject(new KerberosError(`${silent} did not answer within ${CALL_TIMEOUT_MS / 1000} s`, true))
         if (!mayWaitForKdc && this.lastReplyAt < sentAt) this.stop(child, 'the Kerberos helper process did not answer')
@@ -83,6 +88,19 @@ export class HelperProcess {
     return child
   }
 
+  /** Counts timer ticks, so that a pause of this process is not mistaken for silence of the helper. */
+  private watch(child: ChildProcess): void {
+    let seconds = 0
+    this.watchdog ??= setInterval(() => {
+      if (++seconds >= SILENCE_SECONDS_MAX) this.stop(child, `the Kerberos helper process did not answer within ${seconds} s`)
+    }, 1000).unref()
+  }
+
+  private endWatch(): void {
+    clearInterval(this.watchdog)
+    this.watchdog = undefined
+  }
+
   private environment(): NodeJS.ProcessEnv {
     // The program's NODE_OPTIONS may open a debugger port or load an agent.
     const { NODE_OPTIONS: _, ...environment } = process.env
@@ -95,6 +113,7 @@ export class HelperProcess {
 
   private settle(reply: Reply): void {
     this.lastReplyAt = performance.now()
+    this.endWatch()
     const call = this.pending.get(reply.id)
     if (call === undefined) return
     this.pending.delete(reply.id)
@@ -106,6 +125,7 @@ export class HelperProcess {
   private stop(child: ChildProcess, failure: string): void {
     if (this.child !== child) return
     this.child = null
+    this.endWatch()
     child.kill('SIGKILL')
     for (const id of this.pending.keys()) this.settle({ id, failure, isTemporary: !this.isClosed })
   }

@@ -34,7 +34,7 @@ export class Kerberos {
 
   /**
    * Begins one login to `service`, such as `zookeeper/zk1.example.com`. Without a realm, the service is in the realm that
-   * `[domain_realm]` gives its host, or else in the client's. The host is not resolved.
+   * `[domain_realm]` gives its host, or else in the default realm, or else in the client's. The host is not resolved.
    */
   initiate(credentials: Credentials, service: string): ClientExchange {
     return new GssapiClient(this.helper, credentials, service)

@@ -1,20 +1,28 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Store } from '../src/helper/gssapi.ts'
 import { Tickets } from '../src/helper/tickets.ts'
+import { KerberosError } from '../src/kerberos-error.ts'
 
 const BOB = { principal: 'bob', keytab: '/bob.keytab' }
 const SERVICE = 'zk/host'
 
 /** A fake library whose tickets live for 100 s. A token is the name of the cache that it came from. */
 function setUp() {
-  const state = { nowMs: 0, requests: 0, caches: new Set<string>(), kdc: async (): Promise<void> => {} }
+  const state = {
+    nowMs: 0,
+    clockStepMs: 0,
+    requests: 0,
+    caches: new Set<string>(),
+    kdc: async (): Promise<void> => {},
+    readCache: async (_cache: string): Promise<void> => {},
+  }
   const initiate = async (_: string | undefined, store: Store, serviceOf: (client: string) => string) => {
     const cache = store['ccache'] ?? ''
     if (store['client_keytab'] !== undefined) {
       state.requests++
       state.caches.add(cache)
       await state.kdc()
-    }
+    } else await state.readCache(cache)
     const token = Buffer.from(cache)
     return { principal: 'bob@HOME', service: serviceOf('bob@HOME'), seconds: 100, token, context: token }
   }
@@ -23,7 +31,12 @@ function setUp() {
     destroyCache: (cache: string) => void state.caches.delete(cache),
     keytabEntries: () => [{ principal: 'bob@HOME', version: 1, encryptionType: 18 }],
   }
-  const tickets = new Tickets({ initiate }, krb5, () => state.nowMs)
+  const tickets = new Tickets(
+    { initiate },
+    krb5,
+    () => state.nowMs,
+    () => state.nowMs + state.clockStepMs,
+  )
   const logIn = async (): Promise<string> => Buffer.from((await tickets.initiate(BOB, SERVICE)).token).toString()
   return { state, tickets, logIn }
 }
@@ -74,4 +87,72 @@ test("a principal that the keytab lacks is refused with the keytab's principals"
   await expect(setUp().tickets.initiate({ ...BOB, principal: 'bo' }, SERVICE)).rejects.toThrow(
     'no key for bo, only for: bob@HOME',
   )
+})
+
+test.each([
+  ['a keytab', BOB],
+  ['a ticket cache', { ticketCache: '/tickets' }],
+])('1,000 concurrent logins from %s succeed, and use no more than the 32 threads of the pool', async (_, credentials) => {
+  const { state, tickets } = setUp()
+  let [running, peak] = [0, 0]
+  state.readCache = async () => {
+    peak = Math.max(peak, ++running)
+    await new Promise(setImmediate)
+    running--
+  }
+  expect(await Promise.all(Array.from({ length: 1000 }, () => tickets.initiate(credentials, SERVICE)))).toHaveLength(1000)
+  expect(peak).toBeLessThanOrEqual(32)
+})
+
+test('a login that waits behind hanging requests fails temporarily, and a kept ticket still works', async () => {
+  vi.useFakeTimers()
+  onTestFinished(() => void vi.useRealTimers())
+  const { state, tickets, logIn } = setUp()
+  const first = await logIn()
+  state.kdc = () => new Promise(() => {})
+  for (let host = 0; host < 24; host++) void tickets.initiate(BOB, `zk/${host}`)
+  const last = tickets.initiate(BOB, 'zk/last').catch((error) => error)
+  expect(await logIn()).toBe(first)
+  await vi.advanceTimersByTimeAsync(10_000)
+  expect(await last).toMatchObject({ isTemporary: true, message: expect.stringContaining('the KDC has not answered') })
+})
+
+test('a failed login does not discard the ticket while the KDC is down', async () => {
+  const { state, logIn } = setUp()
+  const first = await logIn()
+  state.kdc = () => Promise.reject(new KerberosError('no KDC', true))
+  state.readCache = () => Promise.reject(new Error('out of memory'))
+  await expect(logIn()).rejects.toMatchObject({ isTemporary: true })
+  state.readCache = async () => {}
+  expect(await logIn()).toBe(first)
+})
+
+test('a ticket that the library considers expired is replaced within the same login', async () => {
+  const { state, logIn } = setUp()
+  const first = await logIn()
+  state.readCache = async (cache) => {
+    if (cache === first) throw new KerberosError('Ticket expired')
+  }
+  expect(await logIn()).not.toBe(first)
+})
+
+test.each([-3_600_000, 304_000])('a step of the wall clock by %i ms renews the ticket once', async (stepMs) => {
+  const { state, tickets } = setUp()
+  await tickets.prepare(BOB, SERVICE, false)
+  state.clockStepMs = stepMs
+  await tickets.prepare(BOB, SERVICE, false)
+  expect([await tickets.prepare(BOB, SERVICE, false), state.requests]).toEqual([50_000, 2])
+})
+
+test('a rejected ticket is kept while the KDC is down, and dropped if the KDC refuses a new one', async () => {
+  const { state, tickets, logIn } = setUp()
+  await logIn()
+  state.nowMs = 2000
+  state.kdc = () => Promise.reject(new KerberosError('no KDC', true))
+  await expect(tickets.prepare(BOB, SERVICE, true)).rejects.toThrow('no KDC')
+  expect(await tickets.initiate(BOB, SERVICE)).toMatchObject({ ticketAgeMs: 2000 })
+  await new Promise(setImmediate)
+  state.kdc = () => Promise.reject(new KerberosError('revoked'))
+  await expect(tickets.prepare(BOB, SERVICE, true)).rejects.toThrow('revoked')
+  await expect(logIn()).rejects.toThrow('revoked')
 })

@@ -1,11 +1,17 @@
 // Examines the keytabs of the local server's login file, through the system's Kerberos library.
 
-import { accessSync, constants, readFileSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Kerberos } from '@tskeeper/kerberos'
 import type { ServerConfig } from '@tskeeper/server/config'
-import { kerberosLoginOf, parseLoginFile } from '@tskeeper/server/logins'
+import {
+  checkAcceptingLogin,
+  checkConnectingLogin,
+  kerberosLoginOf,
+  LoginFileError,
+  parseLoginFile,
+} from '@tskeeper/server/logins'
 import { KERBEROS_MISSING } from '@tskeeper/server/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
@@ -28,10 +34,16 @@ interface KerberosUse {
   readonly keys: readonly Key[]
 }
 
-/** Returns null if the server with this configuration does not use Kerberos. */
+/** Returns null if the server with this configuration does not use Kerberos, and its login file can be parsed. */
 export async function examineKeytabs(config: ServerConfig, environment: Environment): Promise<readonly Finding[] | null> {
   const use = kerberosUse(config)
   if (use === null) return null
+  if (use instanceof LoginFileError)
+    return [
+      { severity: 'error', problem: use.message, meaning: 'The server will not start again.', remedy: 'Correct the login file.' },
+    ]
+  if (use.configFile !== null && !existsSync(use.configFile))
+    return [cannotStart(`The file ${use.configFile} does not exist.`, 'Correct java.security.krb5.conf.')]
   const found = await loadKerberos()
   if (found === null) return [cannotStart(KERBEROS_MISSING, 'Install the package before you restart the server.')]
   const kerberos = new found.Kerberos({ configFile: use.configFile ?? undefined })
@@ -56,21 +68,28 @@ export async function examineKeytabs(config: ServerConfig, environment: Environm
   }
 }
 
-function kerberosUse({ sasl }: ServerConfig): KerberosUse | null {
+function kerberosUse({ sasl }: ServerConfig): KerberosUse | LoginFileError | null {
   try {
     if (sasl.loginFile === null) return null
-    const file = parseLoginFile(readText(readFileSync(sasl.loginFile), sasl.loginFile), sasl.loginFile)
-    const sections = [
-      sasl.serverSection,
-      ...(sasl.quorum === null ? [] : [sasl.quorum.serverSection, sasl.quorum.learnerSection]),
-    ]
-    const logins = sections.filter((name) => file.sections.has(name)).flatMap((name) => kerberosLoginOf(file, name) ?? [])
+    const { loginFile, serverSection, quorum } = sasl
+    const file = parseLoginFile(readText(readFileSync(loginFile), loginFile), loginFile, sasl.loginProperties)
+    const checked = (section: string, check: typeof checkAcceptingLogin) => {
+      const login = kerberosLoginOf(file, section)
+      if (login === null) return []
+      check(login)
+      return [login]
+    }
+    const logins =
+      file.sections.has(serverSection) || sasl.isServerSectionNamed ? checked(serverSection, checkAcceptingLogin) : []
+    if (quorum !== null)
+      logins.push(...checked(quorum.serverSection, checkAcceptingLogin), ...checked(quorum.learnerSection, checkConnectingLogin))
     const keys = logins.flatMap(({ section, usesKeytab, principal, keytab }) => {
       const canLogIn = !file.sections.get(section)?.some(({ options }) => options.get('isInitiator')?.toLowerCase() === 'false')
       return usesKeytab && principal !== null ? [{ principal, keytab, canLogIn }] : []
     })
     return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys }
-  } catch {
+  } catch (error) {
+    if (error instanceof LoginFileError) return error
     // Without a readable login file, nothing shows that the server uses Kerberos.
     return null
   }

@@ -124,11 +124,13 @@ async function trustOf(store: string): Promise<(shown: readonly Uint8Array[]) =>
 async function readSasl(properties: Properties, environment: Environment): Promise<SaslMechanism | null> {
   const path = properties.get('java.security.auth.login.config') ?? ''
   if (path === '' || properties.get('zookeeper.sasl.client') === 'false') return null
-  const { kerberosLoginOf, LoginFileError, loginOf, parseLoginFile } = await import('@tskeeper/server/logins')
+  const { kerberosLoginOf, LoginFileError, loginFileProperties, loginOf, parseLoginFile } = await import(
+    '@tskeeper/server/logins'
+  )
   const text = readFile(path, 'java.security.auth.login.config: ', environment, readText)
   const section = properties.get('zookeeper.sasl.clientconfig')
   try {
-    const file = parseLoginFile(text, path)
+    const file = parseLoginFile(text, path, loginFileProperties(properties, environment.workingDirectory))
     if (section === undefined && !file.sections.has(USUAL_SECTION)) return null
     const kerberos = kerberosLoginOf(file, section ?? USUAL_SECTION)
     if (kerberos !== null)

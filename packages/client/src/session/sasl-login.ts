@@ -33,6 +33,7 @@ export class SaslLogin {
   readonly #settings: SessionSettings
   readonly #giveUp: (cause: Error) => void
   #attempt: Attempt | null = null
+  #firstAttemptAt: number | null = null
   #hasLoggedIn = false
   /** Whether a failure has been logged since the last login. */
   #isFailureLogged = false
@@ -48,6 +49,7 @@ export class SaslLogin {
   start(connection: Connection, sessionTimeoutMs: number, done: () => void): void {
     const attempt: Attempt = { connection, tokenTimeoutMs: sessionTimeoutMs * TOKEN_SHARE, done, exchange: null, timer: null }
     this.#attempt = attempt
+    this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
     const mechanism = this.#mechanism
     const { host, port } = connection.server
     const send = (token: Token): void => connection.send(ownRequest(sasl, token, answered, refused))
@@ -111,8 +113,13 @@ export class SaslLogin {
       error.cause === undefined ? `${formatHost(attempt.connection.server)} refused the login; its log has the reason` : null
     const cause = message === null ? error : new ZooKeeperError(error.code, `SASL: ${message}`, { wireCode: error.wireCode })
     // Credentials that worked before can work again, for example after a ticket cache was renewed.
-    if (isTemporary || this.#hasLoggedIn) this.#retry(attempt.connection, cause)
+    if (isTemporary || this.#hasLoggedIn || this.#hasOldCredential(attempt.exchange)) this.#retry(attempt.connection, cause)
     else this.#giveUp(cause)
+  }
+
+  #hasOldCredential({ credentialAgeMs }: SaslExchange): boolean {
+    const now = this.#settings.runtime.clock.monotonicMs()
+    return (credentialAgeMs ?? 0) > now - (this.#firstAttemptAt ?? now)
   }
 
   #retry(connection: Connection, error: Error): void {

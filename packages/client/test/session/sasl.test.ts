@@ -56,6 +56,7 @@ test("the client ends in auth-failed if the server's proof is invalid or the ser
 function tickets() {
   const state = {
     next: (): Promise<Uint8Array> => Promise.resolve(encodeText('ticket')),
+    ageMs: 0,
     hosts: [] as string[],
     outcomes: [] as string[],
   }
@@ -64,7 +65,12 @@ function tickets() {
     step: fail,
     createAsyncExchange: ({ host }) => {
       state.hosts.push(host)
-      return { start: () => state.next(), step: async () => null, end: (outcome) => state.outcomes.push(outcome) }
+      return {
+        credentialAgeMs: state.ageMs,
+        start: () => state.next(),
+        step: async () => null,
+        end: (outcome) => state.outcomes.push(outcome),
+      }
     },
   }
   const world = new VirtualWorld()
@@ -127,6 +133,19 @@ test('a permanent failure of the first login is final', async () => {
   expect(client.state).toBe('auth-failed')
   expect(connected.error).toMatchObject({ code: 'AUTH_FAILED', message: expect.stringContaining('no such principal') })
   expect(state.outcomes).toEqual(['failed'])
+})
+
+test('the refusal of a ticket that is older than the client is retried, and the refusal of a new ticket is final', async () => {
+  const { state, world, server, client } = tickets()
+  state.ageMs = 60_000
+  await world.run(10)
+  state.ageMs = 0
+  server.last.refuse(server.last.request(Op.sasl), -115)
+  await world.run(2_000)
+  expect([client.state, state.hosts.length]).toEqual(['connecting', 2])
+  server.last.refuse(server.last.request(Op.sasl), -115)
+  await world.run(10)
+  expect(client.state).toBe('auth-failed')
 })
 
 test('after a login has succeeded, neither an expired ticket nor a refusal ends the session', async () => {

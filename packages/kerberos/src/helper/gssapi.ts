@@ -111,11 +111,13 @@ export class Gssapi {
     const held = new Held(native)
     try {
       const source = store['client_keytab'] ?? store['ccache'] ?? 'the default ticket cache'
+      // Only tickets from a keytab are kept in memory caches.
+      const role = store['ccache']?.startsWith('MEMORY:') ? 'keytabInitiator' : 'cacheInitiator'
       let action = `log in${principal === undefined ? '' : ` as ${principal}`} from ${source}`
-      const call = (run: NativeFunction, ...parameters: unknown[]): void => this.caller('initiator', action)(run, ...parameters)
+      const call = (run: NativeFunction, ...parameters: unknown[]): void => this.caller(role, action)(run, ...parameters)
       const callInPool = async (run: NativeFunction, ...parameters: unknown[]): Promise<void> => {
         const minor: Out<number> = [0]
-        this.check('initiator', action, await inPool(run, minor, ...parameters), minor)
+        this.check(role, action, await inPool(run, minor, ...parameters), minor)
       }
       const [name, credential, context, client, target] = [
         held.name(),

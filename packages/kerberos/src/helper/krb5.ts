@@ -91,15 +91,20 @@ export class Krb5 {
     })
   }
 
-  /** The realm that `[domain_realm]` or DNS gives a host, or null. */
+  /** The realm that `[domain_realm]` or DNS gives a host, or else the default realm, as in Java. Null if there is neither. */
   async realmOfHost(host: string): Promise<string | null> {
     const context = this.newContext()
     try {
-      const realms: Out<Pointer> = [null]
-      if ((await inPool(this.native.hostRealm, context, host, realms)) !== 0) return null
-      const first = this.library.read(realms[0], 'const char *') as string | null
-      this.native.freeHostRealm(context, realms[0])
-      return first === '' ? null : first
+      const found: Out<Pointer> = [null]
+      if ((await inPool(this.native.hostRealm, context, host, found)) === 0) {
+        const first = this.library.read(found[0], 'const char *') as string | null
+        this.native.freeHostRealm(context, found[0])
+        if (first !== null && first !== '') return first
+      }
+      if ((await inPool(this.native.defaultRealm, context, found)) !== 0) return null
+      const realm = this.library.text(found[0])
+      this.native.freeDefaultRealm(context, found[0])
+      return realm
     } finally {
       this.native.freeContext(context)
     }

@@ -2,6 +2,7 @@
 
 import type { Calls, Reply, Request } from '../calls.ts'
 import { KerberosError } from '../kerberos-error.ts'
+import { correctConfigFiles } from './config-files.ts'
 import { Gssapi } from './gssapi.ts'
 import { Krb5 } from './krb5.ts'
 import { loadLibrary } from './library.ts'
@@ -10,6 +11,7 @@ import { Tickets } from './tickets.ts'
 let calls: Calls | null = null
 
 function openCalls(): Calls {
+  correctConfigFiles()
   const library = loadLibrary()
   const gssapi = new Gssapi(library)
   const krb5 = new Krb5(library)

@@ -30,6 +30,20 @@ const COMMON: ReadonlyArray<readonly [number, string]> = [
   [constants.errno.EACCES, "give this process's user access to the file"],
 ]
 
+const INITIATOR: typeof COMMON = [
+  ...COMMON,
+  ...KDC_UNAVAILABLE.map((code) => [code, KDC] as const),
+  [BASE + 6, "create the client's principal in the KDC, or correct its name"], // KDC_ERR_C_PRINCIPAL_UNKNOWN
+  [BASE + 7, "create the service's principal in the KDC, or correct its name"], // KDC_ERR_S_PRINCIPAL_UNKNOWN
+  [BASE + 14, 'the KDC, the keytab and krb5.conf need a common encryption type'], // KDC_ERR_ETYPE_NOSUPP
+  [BASE + 18, 'unlock the principal in the KDC'], // KDC_ERR_CLIENT_REVOKED
+  [BASE + 23, 'give the principal a new key, and export it to the keytab'], // KDC_ERR_KEY_EXPIRED
+  [BASE + 24, OWN_KEY], // KDC_ERR_PREAUTH_FAILED
+  [BASE + 31, OWN_KEY], // KRB_AP_ERR_BAD_INTEGRITY
+  [BASE + 154, 'add the realm and its KDC to krb5.conf'], // KRB5_REALM_UNKNOWN
+  [BASE + 210, KEYTAB], // KRB5_PREAUTH_FAILED
+]
+
 const REMEDIES: Record<Role, ReadonlyMap<number, string>> = {
   acceptor: new Map([
     ...COMMON,
@@ -42,25 +56,22 @@ const REMEDIES: Record<Role, ReadonlyMap<number, string>> = {
     [BASE + 144, SERVICE_NAME], // KRB5KRB_AP_WRONG_PRINC
     [BASE + 230, SERVICE_KEY], // KRB5_KT_KVNONOTFOUND
   ]),
-  initiator: new Map([
-    ...COMMON,
-    ...KDC_UNAVAILABLE.map((code) => [code, KDC] as const),
-    [BASE + 6, "create the client's principal in the KDC, or correct its name"], // KDC_ERR_C_PRINCIPAL_UNKNOWN
-    [BASE + 7, "create the service's principal in the KDC, or correct its name"], // KDC_ERR_S_PRINCIPAL_UNKNOWN
-    [BASE + 14, 'the KDC, the keytab and krb5.conf need a common encryption type'], // KDC_ERR_ETYPE_NOSUPP
-    [BASE + 18, 'unlock the principal in the KDC'], // KDC_ERR_CLIENT_REVOKED
-    [BASE + 23, 'give the principal a new key, and export it to the keytab'], // KDC_ERR_KEY_EXPIRED
-    [BASE + 24, OWN_KEY], // KDC_ERR_PREAUTH_FAILED
-    [BASE + 31, OWN_KEY], // KRB_AP_ERR_BAD_INTEGRITY
-    [BASE + 32, NO_TICKET], // KRB_AP_ERR_TKT_EXPIRED
+  keytabInitiator: new Map([
+    ...INITIATOR,
+    // A ticket that the KDC has just issued looks expired only to a clock that is ahead.
+    [BASE + 32, CLOCKS], // KRB_AP_ERR_TKT_EXPIRED
+    [BASE + 141, KEYTAB], // KRB5_CC_NOTFOUND
+    [BASE + 195, KEYTAB], // KRB5_FCC_NOFILE
+  ]),
+  cacheInitiator: new Map([
+    ...INITIATOR,
+    [BASE + 32, `${NO_TICKET}; if the ticket is new, ${CLOCKS}`], // KRB_AP_ERR_TKT_EXPIRED
     [BASE + 141, `${NO_TICKET} that has this principal`], // KRB5_CC_NOTFOUND
-    [BASE + 154, 'add the realm and its KDC to krb5.conf'], // KRB5_REALM_UNKNOWN
     [BASE + 195, NO_TICKET], // KRB5_FCC_NOFILE
-    [BASE + 210, KEYTAB], // KRB5_PREAUTH_FAILED
   ]),
 }
 
-export type Role = 'acceptor' | 'initiator'
+export type Role = 'acceptor' | 'keytabInitiator' | 'cacheInitiator'
 
 /** `code` is a minor status of GSSAPI or an error code of libkrb5, and `cause` is the library's text for it. */
 export function failureOf(role: Role, action: string, code: number, cause: string): KerberosError {

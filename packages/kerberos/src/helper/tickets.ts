@@ -1,7 +1,7 @@
 // Gets and keeps service tickets. Each ticket from a keytab has a memory cache of its own, and is replaced only when its successor
 // has arrived. The library's own renewal would make a login wait for the KDC although the old ticket is still valid.
 
-import type { Credentials, Established } from '../calls.ts'
+import type { Credentials, Login } from '../calls.ts'
 import { KerberosError } from '../kerberos-error.ts'
 import type { Gssapi, Initiated } from './gssapi.ts'
 import type { Krb5 } from './krb5.ts'
@@ -14,16 +14,24 @@ const REPLACEMENT_INTERVAL_MS = 2000
 const REQUEST_PATIENCE_MS = 60_000
 /** Fewer than the threads of the pool, so that logins with a kept ticket always find a thread. */
 const KDC_REQUESTS_MAX = 24
+/** The remaining threads of the pool. koffi fails a call if too many are pending, so further logins wait here. */
+const KEPT_TICKET_LOGINS_MAX = 8
+/** The longest wait for a thread. It bounds the queue while the KDC hangs. */
+const QUEUE_TIMEOUT_MS = 10_000
+/** A ticket's cache stores the offset between this clock and the KDC's. A step of this size makes the ticket due for renewal. */
+const CLOCK_STEP_MS = 10_000
 /** An outside program renews a ticket cache, so the cache is checked at this interval. */
 const CACHE_CHECK_MS = 60_000
 
-/** The times are wall-clock times, like the ticket's own. */
+/** The times are monotonic, so that a correction of the wall clock cannot postpone a renewal. */
 interface Ticket {
   readonly cache: string
   readonly service: string
   readonly obtainedAt: number
   readonly expiresAt: number
   renewAt: number
+  /** The wall-clock time minus the monotonic time, when the ticket arrived. */
+  readonly clockOffset: number
   /** The number of logins that are reading the cache, plus one while this is the current ticket. */
   users: number
 }
@@ -39,33 +47,39 @@ export class Tickets {
   private readonly now: () => number
   private readonly slots = new Map<string, Slot>()
   private lastCache = 0
-  private kdcRequests = 0
+  private readonly wallClock: () => number
+  private readonly kdcRequests = new Limiter(KDC_REQUESTS_MAX, `the KDC has not answered ${KDC_REQUESTS_MAX} earlier requests`)
+  private readonly keptTicketLogins = new Limiter(KEPT_TICKET_LOGINS_MAX, 'too many logins are waiting')
 
-  constructor(gssapi: Tickets['gssapi'], krb5: Tickets['krb5'], now: () => number = Date.now) {
+  constructor(
+    gssapi: Tickets['gssapi'],
+    krb5: Tickets['krb5'],
+    now: () => number = () => performance.now(),
+    wallClock: () => number = Date.now,
+  ) {
     this.gssapi = gssapi
     this.krb5 = krb5
     this.now = now
+    this.wallClock = wallClock
   }
 
-  async initiate(credentials: Credentials, service: string): Promise<Established> {
+  async initiate(credentials: Credentials, service: string): Promise<Login> {
     const { principal, keytab, ticketCache } = credentials
-    if (keytab === undefined) return this.fromKdc(principal, { ccache: ticketCache }, service)
+    if (keytab === undefined) return { ...(await this.fromKdc(principal, { ccache: ticketCache }, service)), ticketAgeMs: null }
     const slot = this.slotOf(credentials, service)
-    let { ticket } = slot
-    if (ticket === null || this.now() >= ticket.expiresAt - MARGIN_MS) ticket = await this.renew(slot, credentials, service)
-    // A failure of this renewal is reported when the ticket has expired, or by `prepare`.
-    else if (this.now() >= ticket.renewAt) this.renew(slot, credentials, service).catch(() => {})
-    const { cache, service: target } = ticket
-    ticket.users++
-    try {
-      return await this.gssapi.initiate(undefined, { ccache: cache }, () => target)
-    } catch (error) {
-      // The library may judge the ticket's life differently, for example after a step of the clock.
-      if (slot.ticket === ticket) this.replace(slot, null)
-      throw error
-    } finally {
-      this.release(ticket)
+    const kept = slot.ticket
+    if (kept !== null && this.now() < kept.expiresAt - MARGIN_MS) {
+      // A failure of this renewal is reported when the ticket has expired, or by `prepare`.
+      if (this.isDue(kept)) this.renew(slot, credentials, service).catch(() => {})
+      try {
+        return await this.logInWith(kept)
+      } catch (error) {
+        // The library may consider the ticket expired, for example after the machine was suspended. A new ticket corrects that.
+        if (isTemporary(error)) throw error
+        if (slot.ticket !== null && slot.ticket !== kept) return this.logInWith(slot.ticket)
+      }
     }
+    return this.logInWith(await this.renew(slot, credentials, service))
   }
 
   async prepare(credentials: Credentials, service: string, isRejected: boolean): Promise<number> {
@@ -76,8 +90,31 @@ export class Tickets {
     const slot = this.slotOf(credentials, service)
     let { ticket } = slot
     if (ticket !== null && isRejected) ticket.renewAt = Math.min(ticket.renewAt, ticket.obtainedAt + REPLACEMENT_INTERVAL_MS)
-    if (ticket === null || this.now() >= ticket.renewAt) ticket = await this.renew(slot, credentials, service)
+    try {
+      if (ticket === null || this.isDue(ticket)) ticket = await this.renew(slot, credentials, service)
+    } catch (error) {
+      // The service refuses the ticket and the KDC refuses a new one. Without the ticket, the next login reports the KDC's reason.
+      if (isRejected && !isTemporary(error) && slot.ticket === ticket) this.replace(slot, null)
+      throw error
+    }
     return Math.max(ticket.renewAt - this.now(), 0)
+  }
+
+  private isDue({ renewAt, clockOffset }: Ticket): boolean {
+    return this.now() >= renewAt || Math.abs(this.wallClock() - this.now() - clockOffset) >= CLOCK_STEP_MS
+  }
+
+  private async logInWith(ticket: Ticket): Promise<Login> {
+    const { cache, service, obtainedAt } = ticket
+    ticket.users++
+    try {
+      const login = await this.keptTicketLogins.run(service, () =>
+        this.gssapi.initiate(undefined, { ccache: cache }, () => service),
+      )
+      return { ...login, ticketAgeMs: this.now() - obtainedAt }
+    } finally {
+      this.release(ticket)
+    }
   }
 
   private slotOf({ principal, keytab }: Credentials, service: string): Slot {
@@ -108,7 +145,8 @@ export class Tickets {
       const { service, seconds } = await this.fromKdc(principal, { client_keytab: keytab, ccache: cache }, name)
       const obtainedAt = this.now()
       const life = seconds * 1000
-      const ticket = { cache, service, obtainedAt, expiresAt: obtainedAt + life, renewAt: obtainedAt + life / 2, users: 1 }
+      const times = { obtainedAt, expiresAt: obtainedAt + life, renewAt: obtainedAt + life / 2 }
+      const ticket = { cache, service, ...times, clockOffset: this.wallClock() - obtainedAt, users: 1 }
       this.replace(slot, ticket)
       return ticket
     } catch (error) {
@@ -117,18 +155,8 @@ export class Tickets {
     }
   }
 
-  private async fromKdc(
-    principal: string | undefined,
-    store: Parameters<Gssapi['initiate']>[1],
-    service: string,
-  ): Promise<Initiated> {
-    if (this.kdcRequests >= KDC_REQUESTS_MAX)
-      throw new KerberosError(
-        `cannot get a ticket for ${service}: the KDC has not answered ${KDC_REQUESTS_MAX} earlier requests`,
-        true,
-      )
-    this.kdcRequests++
-    try {
+  private fromKdc(principal: string | undefined, store: Parameters<Gssapi['initiate']>[1], service: string): Promise<Initiated> {
+    return this.kdcRequests.run(service, async () => {
       if (service.includes('@')) return await this.gssapi.initiate(principal, store, () => service)
       const realm = await this.krb5.realmOfHost(service.slice(service.indexOf('/') + 1))
       return await this.gssapi.initiate(
@@ -136,9 +164,7 @@ export class Tickets {
         store,
         (client) => `${service}@${realm ?? client.slice(client.lastIndexOf('@') + 1)}`,
       )
-    } finally {
-      this.kdcRequests--
-    }
+    })
   }
 
   private replace(slot: Slot, ticket: Ticket | null): void {
@@ -148,5 +174,48 @@ export class Tickets {
 
   private release(ticket: Ticket): void {
     if (--ticket.users === 0) this.krb5.destroyCache(ticket.cache)
+  }
+}
+
+function isTemporary(error: unknown): boolean {
+  return error instanceof KerberosError && error.isTemporary
+}
+
+/** Limits the number of concurrent tasks. Further tasks wait in order, and fail with `reason` after a timeout. */
+class Limiter {
+  private readonly reason: string
+  private readonly waiting = new Set<() => void>()
+  private free: number
+
+  constructor(limit: number, reason: string) {
+    this.free = limit
+    this.reason = reason
+  }
+
+  async run<Result>(service: string, task: () => Promise<Result>): Promise<Result> {
+    if (this.free > 0) this.free--
+    else await this.wait(service)
+    try {
+      return await task()
+    } finally {
+      const [next] = this.waiting
+      if (next === undefined) this.free++
+      else next()
+    }
+  }
+
+  private wait(service: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const start = (): void => {
+        this.waiting.delete(start)
+        clearTimeout(timer)
+        resolve()
+      }
+      const timer = setTimeout(() => {
+        this.waiting.delete(start)
+        reject(new KerberosError(`cannot get a ticket for ${service}: ${this.reason}`, true))
+      }, QUEUE_TIMEOUT_MS)
+      this.waiting.add(start)
+    })
   }
 }

@@ -1,3 +1,5 @@
+import { tmpdir, userInfo } from 'node:os'
+import { delimiter, sep } from 'node:path'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 import type { Settings } from './settings.ts'
 
@@ -5,6 +7,8 @@ import type { Settings } from './settings.ts'
 export interface SaslSettings {
   /** The absolute path of the JAAS login file; null turns SASL off. */
   readonly loginFile: string | null
+  /** The values of `${name}` in the login file. */
+  readonly loginProperties: ReadonlyMap<string, string>
   /** The login section that lists the clients' users. */
   readonly serverSection: string
   /** True if the section name was set explicitly. The section must then exist. */
@@ -46,8 +50,10 @@ export interface QuorumSaslSettings {
 export function readSaslSettings(settings: Settings, workingDirectory: string): SaslSettings {
   const superUser = settings.text('superUser')
   const superUsers = [...settings.pattern('superUser.*').values()]
+  const loginFile = readJavaPath(settings.text('java.security.auth.login.config'), workingDirectory)
   return {
-    loginFile: readJavaPath(settings.text('java.security.auth.login.config'), workingDirectory),
+    loginFile,
+    loginProperties: loginFile === null ? new Map() : loginFileProperties(settings.systemProperties, workingDirectory),
     serverSection: settings.textOrDefault('sasl.serverconfig'),
     isServerSectionNamed: settings.isSet('sasl.serverconfig'),
     superUsers: superUser === null ? superUsers : [superUser, ...superUsers],
@@ -79,4 +85,27 @@ function readQuorum(settings: Settings): QuorumSaslSettings {
 function readJavaPath(text: string | null, workingDirectory: string): string | null {
   const path = (text ?? '').replace(/^=/, '').replace(/^file:(?:\/\/)?/, '')
   return path === '' ? null : resolvePath(workingDirectory, path)
+}
+
+/** The properties that a login file can refer to: the given ones, and those that Java sets for the user and for paths. */
+export function loginFileProperties(given: ReadonlyMap<string, string>, workingDirectory: string): ReadonlyMap<string, string> {
+  const { username, homedir } = currentUser()
+  return new Map([
+    ['user.name', username],
+    ['user.home', homedir],
+    ['user.dir', workingDirectory],
+    ['java.io.tmpdir', process.platform === 'linux' ? '/tmp' : tmpdir()],
+    ['file.separator', sep],
+    ['path.separator', delimiter],
+    ...given,
+  ])
+}
+
+function currentUser(): { username: string; homedir: string } {
+  try {
+    return userInfo()
+  } catch {
+    // A container's user may have no account. Java then uses a question mark.
+    return { username: '?', homedir: '?' }
+  }
 }

@@ -6,6 +6,7 @@
 //     };
 //
 // A section has one or more modules. Each has a class name, a flag and options, and ends with a semicolon. Comments are as in Java.
+// Any name may be quoted, and `${name}` in a value stands for a system property.
 
 /** A login module of a section: its Java class name and its options. */
 export interface LoginModule {
@@ -32,41 +33,50 @@ export class LoginFileError extends Error {
 
 const FLAGS: ReadonlySet<string> = new Set(['required', 'requisite', 'sufficient', 'optional'])
 
-/** Parses the text of a login file. Throws `LoginFileError`. */
-export function parseLoginFile(text: string, path: string): LoginFile {
+/** The options of password modules. */
+const CREDENTIAL_OPTION = /^(?:user_|username$|password$)/
+
+/** Parses the text of a login file. `properties` come from `loginFileProperties`. Throws `LoginFileError`. */
+export function parseLoginFile(text: string, path: string, properties: ReadonlyMap<string, string> = new Map()): LoginFile {
   const tokens = new Tokens(text, path)
   const sections = new Map<string, readonly LoginModule[]>()
   for (let name = tokens.next(); name.kind !== 'end'; name = tokens.next()) {
-    tokens.expect(name, 'word', 'the name of a section')
+    tokens.expectName(name, 'the name of a section')
     if (sections.has(name.text)) throw new LoginFileError(path, name.line, `there is a section ${name.text} already`)
     tokens.expectMark('{')
     const modules: LoginModule[] = []
     let token = tokens.next()
-    for (; token.text !== '}' || token.kind !== 'mark'; token = tokens.next()) modules.push(readModule(tokens, token))
+    for (; token.text !== '}' || token.kind !== 'mark'; token = tokens.next()) modules.push(readModule(tokens, token, properties))
     tokens.expectMark(';')
     sections.set(name.text, modules)
   }
   return { path, sections }
 }
 
-function readModule(tokens: Tokens, className: Token): LoginModule {
-  tokens.expect(className, 'word', 'the class of a login module, or }')
+function readModule(tokens: Tokens, className: Token, properties: ReadonlyMap<string, string>): LoginModule {
+  tokens.expectName(className, 'the class of a login module, or }')
   const flag = tokens.next()
-  if (flag.kind !== 'word' || !FLAGS.has(flag.text.toLowerCase()))
-    throw tokens.unexpected(flag, 'one of required, requisite, sufficient and optional')
+  if (!FLAGS.has(flag.text.toLowerCase())) throw tokens.unexpected(flag, 'one of required, requisite, sufficient and optional')
   const options = new Map<string, string>()
   for (let name = tokens.next(); name.kind !== 'mark' || name.text !== ';'; name = tokens.next()) {
-    tokens.expect(name, 'word', 'an option, or the ; that ends the module')
+    tokens.expectName(name, 'an option, or the ; that ends the module')
     tokens.expectMark('=')
-    const value = tokens.next()
-    if (value.kind !== 'word' && value.kind !== 'text') throw tokens.unexpected(value, `the value of ${name.text}`)
-    if (value.text.includes('${'))
-      throw new LoginFileError(
-        tokens.path,
-        value.line,
-        `the value of ${name.text} refers to a property with \${...}, which is not supported: write the value itself`,
-      )
-    options.set(name.text, value.text)
+    // A misplaced quote can turn a password into a name, so messages do not repeat quoted names.
+    const subject = `the value of ${name.kind === 'text' ? 'an option' : name.text}`
+    const isCredential = CREDENTIAL_OPTION.test(name.text)
+    const value = tokens.next(isCredential ? CREDENTIAL_TOKEN : TOKEN)
+    tokens.expectName(value, subject)
+    const expanded = value.text.replace(REFERENCE, (reference, key: string | undefined) => {
+      const found = key === undefined ? reference : properties.get(key === '/' ? 'file.separator' : key)
+      if (found !== undefined) return found
+      // The reference may be a part of a password.
+      const shown = isCredential ? 'NAME' : key
+      const problem = `${subject} refers to a property that is not set, \${${shown}}`
+      throw new LoginFileError(tokens.path, value.line, `${problem}: add -D${shown}=... to JVMFLAGS, or write the value itself`)
+    })
+    if (expanded === '' && value.text !== '')
+      throw new LoginFileError(tokens.path, value.line, `${subject} refers to a property that is empty`)
+    options.set(name.text, expanded)
   }
   return { className: className.text, options, line: className.line }
 }
@@ -78,8 +88,12 @@ interface Token {
   readonly line: number
 }
 
-/** Skips whitespace and comments, then matches a mark, a quoted string or a word. */
-const TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\\n]|\\.)*)"|([^\s{};="]+))?/y
+/** Skips whitespace and comments, then matches a mark, a quoted string or a word. A comment may follow a plain word directly. */
+const TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\\n]|\\.)*)"|([\w$*.-]+(?=\/[/*])|[^\s{};="]+))?/y
+/** An unquoted password may contain slashes, so a comment directly after it must begin with a space. */
+const CREDENTIAL_TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\\n]|\\.)*)"|([\w$*.-]+(?=\/[/*] )|[^\s{};="]+))?/y
+/** A reference to a property. As in Java, `${{...}}` and an unclosed reference are plain text. */
+const REFERENCE = /\$\{\{[^]*?(?:\}\}|$)|\$\{([^}]*)\}/g
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', f: '\f', b: '\b' }
 
 class Tokens {
@@ -93,9 +107,9 @@ class Tokens {
     this.path = path
   }
 
-  next(): Token {
-    TOKEN.lastIndex = this.at
-    const [all = '', mark, quoted, word] = TOKEN.exec(this.text) ?? []
+  next(pattern: RegExp = TOKEN): Token {
+    pattern.lastIndex = this.at
+    const [all = '', mark, quoted, word] = pattern.exec(this.text) ?? []
     this.at += all.length
     this.line += all.split('\n').length - 1
     const line = this.line
@@ -107,8 +121,8 @@ class Tokens {
     return { kind: 'end', text: '', line }
   }
 
-  expect(token: Token, kind: Token['kind'], what: string): void {
-    if (token.kind !== kind) throw this.unexpected(token, what)
+  expectName(token: Token, what: string): void {
+    if (token.kind !== 'word' && token.kind !== 'text') throw this.unexpected(token, what)
   }
 
   expectMark(mark: string): void {

@@ -49,6 +49,25 @@ export function kerberosLoginOf(file: LoginFile, sectionName: string): KerberosL
   }
 }
 
+/** Throws `LoginFileError` unless a server can accept logins with this section. */
+export function checkAcceptingLogin(login: KerberosLogin): void {
+  if (!login.usesKeytab) throw errorAt(login, 'accepts logins, so it needs useKeyTab=true and keyTab="/path/to/keytab"')
+  if (/^[^/@]+\/[^/@]+(?:@[^/@]+)?$/.test(login.principal ?? '')) return
+  const found = login.principal === null ? 'no principal' : `the principal "${login.principal}"`
+  throw errorAt(login, `has ${found}: write principal="service/host@REALM"`)
+}
+
+/** Throws `LoginFileError` unless a server can log in to the other members with this section. */
+export function checkConnectingLogin(login: KerberosLogin): void {
+  if (!login.usesKeytab && !login.usesTicketCache)
+    throw errorAt(login, 'has no credentials: it needs useKeyTab=true or useTicketCache=true')
+  if (login.usesKeytab && login.principal === null) throw errorAt(login, 'has no principal: write principal="service/host@REALM"')
+}
+
+export function errorAt({ path, line, section }: KerberosLogin, problem: string): LoginFileError {
+  return new LoginFileError(path, line, `the section ${section} ${problem}`)
+}
+
 /** The passwords by user name. Throws `LoginFileError` if the section is missing or has no user. */
 export function usersOf(file: LoginFile, sectionName: string): ReadonlyMap<string, string> {
   const modules = digestModules(file, sectionName)

@@ -1,4 +1,12 @@
 // The login file parser, exported for clients such as the shell.
 
+export { loginFileProperties } from '../../config/sasl-settings.ts'
 export { LoginFileError, parseLoginFile } from './login-file.ts'
-export { type KerberosLogin, kerberosLoginOf, type Login, loginOf } from './login-section.ts'
+export {
+  checkAcceptingLogin,
+  checkConnectingLogin,
+  type KerberosLogin,
+  kerberosLoginOf,
+  type Login,
+  loginOf,
+} from './login-section.ts'

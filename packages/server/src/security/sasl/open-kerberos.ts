@@ -10,8 +10,7 @@ import {
   type KerberosPackage,
   type ServiceKey,
 } from './kerberos-package.ts'
-import { LoginFileError } from './login-file.ts'
-import type { KerberosLogin } from './login-section.ts'
+import { checkAcceptingLogin, checkConnectingLogin, errorAt, type KerberosLogin } from './login-section.ts'
 
 export class KerberosSections {
   readonly library: KerberosLibrary
@@ -43,25 +42,19 @@ export class KerberosSections {
 
   /** The key of a section that accepts logins. */
   async serviceKeyOf(login: KerberosLogin): Promise<ServiceKey> {
-    if (!login.usesKeytab) throw errorAt(login, 'accepts logins, so it needs useKeyTab=true and keyTab="/path/to/keytab"')
-    if (!/^[^/@]+\/[^/@]+(?:@[^/@]+)?$/.test(login.principal ?? ''))
-      throw errorAt(
-        login,
-        `has ${login.principal === null ? 'no principal' : `the principal "${login.principal}"`}: write principal="service/host@REALM"`,
-      )
+    checkAcceptingLogin(login)
     return this.keyOf(login)
   }
 
   /** The credentials of a section that logs in. A keytab is preferred to a ticket cache, because it does not expire. */
   async credentialsOf(login: KerberosLogin): Promise<KerberosCredentials> {
+    checkConnectingLogin(login)
     if (login.usesKeytab) return this.keyOf(login)
-    if (login.usesTicketCache) return { principal: login.principal ?? undefined, ticketCache: login.ticketCache ?? undefined }
-    throw errorAt(login, 'has no credentials: it needs useKeyTab=true or useTicketCache=true')
+    return { principal: login.principal ?? undefined, ticketCache: login.ticketCache ?? undefined }
   }
 
   private async keyOf(login: KerberosLogin): Promise<ServiceKey> {
-    const name = login.principal
-    if (name === null) throw errorAt(login, 'has no principal: write principal="service/host@REALM"')
+    const name = login.principal ?? ''
     if (!name.includes('@') && this.defaultRealm === null)
       throw errorAt(login, `has the principal "${name}" without a realm: add @REALM, or set default_realm in krb5.conf`)
     const principal = name.includes('@') ? name : `${name}@${this.defaultRealm}`
@@ -74,8 +67,4 @@ export class KerberosSections {
     const others = found.size === 0 ? 'no keys' : `keys only for ${[...found].join(', ')}`
     throw errorAt(login, `has the principal ${principal}, but the keytab ${keytab} has ${others}`)
   }
-}
-
-function errorAt({ path, line, section }: KerberosLogin, problem: string): LoginFileError {
-  return new LoginFileError(path, line, `the section ${section} ${problem}`)
 }

@@ -22,7 +22,7 @@ const SUPER_USER = 'super'
 
 /** Rejects with an error that has the file name, and the line if known, if the login file is invalid. */
 export async function openSasl(path: string, settings: SaslSettings, options: StartOptions): Promise<Sasl> {
-  const setUp = new SaslSetUp(readLoginFile(path, options.runtime.disk), settings, options)
+  const setUp = new SaslSetUp(readLoginFile(path, settings, options.runtime.disk), settings, options)
   try {
     const clients = await setUp.clients()
     const peers = settings.quorum === null ? null : await setUp.peers(settings.quorum)
@@ -33,9 +33,9 @@ export async function openSasl(path: string, settings: SaslSettings, options: St
   }
 }
 
-function readLoginFile(path: string, disk: Disk): LoginFile {
+function readLoginFile(path: string, { loginProperties }: SaslSettings, disk: Disk): LoginFile {
   if (!disk.exists(path)) throw new LoginFileError(path, null, 'there is no such file (java.security.auth.login.config)')
-  return parseLoginFile(readText(disk.readFile(path), path), path)
+  return parseLoginFile(readText(disk.readFile(path), path), path, loginProperties)
 }
 
 /** The connecting side of DIGEST-MD5 between members. */

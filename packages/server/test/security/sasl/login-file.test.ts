@@ -1,4 +1,6 @@
+import { userInfo } from 'node:os'
 import { expect, test } from 'vitest'
+import { loginFileProperties } from '../../../src/config/sasl-settings.ts'
 import { LoginFileError, parseLoginFile } from '../../../src/security/sasl/login-file.ts'
 import { kerberosLoginOf, loginOf, usersOf } from '../../../src/security/sasl/login-section.ts'
 
@@ -99,4 +101,26 @@ test("Kafka's PlainLoginModule also supplies users and a login", () => {
   const module = 'org.apache.kafka.common.security.plain.PlainLoginModule required'
   const file = parseLoginFile(`Server { ${module} username="a" password="b" user_c="d"; };`, 'jaas.conf')
   expect([[...usersOf(file, 'Server')], loginOf(file, 'Server')]).toEqual([[['c', 'd']], { username: 'a', password: 'b' }])
+})
+
+function optionsOf(options: string) {
+  const properties = loginFileProperties(new Map(Object.entries({ dir: '/keys$&', empty: '' })), '/work')
+  const { sections } = parseLoginFile(`"Server" { "${DIGEST}" "required" ${options}; };`, 'jaas.conf', properties)
+  return Object.fromEntries(sections.get('Server')?.[0]?.options ?? [])
+}
+
+test.each([
+  ['"a"="b"', { a: 'b' }],
+  ['a=true// c\n b=true//c\n c=true/*c*/ d/*c*/=e', { a: 'true', b: 'true', c: 'true', d: 'e' }],
+  ['user_a=pa//ss user_b=pass// c\n keyTab=file:///a//b', { user_a: 'pa//ss', user_b: 'pass', keyTab: 'file:///a//b' }],
+  [`a="\${dir}\${/}x" b="\${user.dir}" c="\${user.home}"`, { a: '/keys$&/x', b: '/work', c: userInfo().homedir }],
+  [`a="\${{dir}}" b="\${dir"`, { a: `\${{dir}}`, b: `\${dir` }],
+])('quoted names, comments and properties are read: %j', (text, options) => {
+  expect(optionsOf(text)).toEqual(options)
+})
+
+test('an unset or empty property is refused, and is named unless it is part of a password', () => {
+  expect(() => optionsOf(`keyTab="\${other}"`)).toThrow('add -Dother=')
+  expect(() => optionsOf(`password="\${secret}"`)).toThrow(/^(?!.*secret).*not set/)
+  expect(() => optionsOf(`user_a="\${empty}"`)).toThrow('the value of user_a refers to a property that is empty')
 })
