@@ -62,6 +62,7 @@ test('a client that resumes on a member with a newer snapshot gets the result fr
   await follower.stop()
   const zk = await client(`${first.address},${second.address}`, { retryWrites: true })
   const reader = await client(leader.connectString)
+  await zk.exists('/')
   first.swallowsReplies = true
   const creating = zk.create('/n-', '', { mode: 'persistent-sequential' })
   await vi.waitUntil(() => reader.exists('/n-0000000000'), 30_000)
@@ -84,6 +85,7 @@ test('a server without the buffer of recent changes leaves the outcome unknown',
   await using server = await startServer({ properties: { 'history.resumeSizeInKb': 0 } })
   await using proxy = await TcpProxy.start(server.port)
   const [zk, reader] = [await client(proxy.address, { retryWrites: true }), await client(server.connectString)]
+  await zk.exists('/')
   proxy.swallowsReplies = true
   const outcome = zk.create('/n-', '', { mode: 'persistent-sequential' }).catch((error: unknown) => error)
   await vi.waitUntil(() => reader.exists('/n-0000000000'), 30_000)

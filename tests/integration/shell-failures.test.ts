@@ -54,6 +54,7 @@ test.each([
   await using proxy = await TcpProxy.start(server.port)
   await using reader = await connect(server.connectString)
   await using stage = await ShellStage.connect(proxy.address, { patienceMs })
+  await stage.enter('ls /')
   proxy.swallowsReplies = true
   proxy.isClosed = expected.exitCode !== 0
   const entered = vi.fn()

@@ -5,11 +5,17 @@
 //      never be applied, because the leader refuses writes from a session's old connections.
 //   2. It asks for the outcomes of its writes, and settles the calls that have one.
 //   3. It sends the reads again, and the writes after the last outcome if the server's records have no gap there.
+//
+// Step 1 does not hold if the old connection was to a follower of Apache's or of an earlier release. A handshake that arrives late
+// makes such a follower the session's server again, and it then forwards the old connection's writes. Those servers answer the
+// question without a body. So the client asks once on every connection before it sends a call, and sends a lost write again only if
+// the server of the lost connection had answered with a body.
 
-import { ByteReader } from '@tskeeper/protocol'
+import { ByteReader, ErrorCode } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
 import { askOutcomes, fenceWrite, type Outcomes } from '../operations/session-operations.ts'
 import type { Connection, Unanswered } from './connection.ts'
+import type { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, type Operation, ownRequest, RequestStatus } from './request.ts'
 
 /**
@@ -19,66 +25,91 @@ import { type AnyRequest, type Operation, ownRequest, RequestStatus } from './re
 const REPEATS_MAX = 5
 
 export class LostRequests {
+  readonly #lastZxid: LastZxid
   readonly #onRecovered: (repeated: AnyRequest[]) => void
   /** In the order of the calls. */
   #lost: Unanswered[] = []
   /** The writes in doubt that have no outcome yet, by xid and in the order of the calls. */
   readonly #doubts = new Map<number, AnyRequest>()
-  /** Each write in doubt that was applied has a higher zxid than this. Null if the client knows no such zxid. */
-  #sinceZxid: bigint | null = null
+  /** Each write in doubt that was applied has a higher zxid than this. */
+  #sinceZxid = 0n
   /** Why the connection was lost. */
   #cause: Error | null = null
   #oldest: AnyRequest | null = null
   #oldestLossCount = 0
   /** Whether the client has already left a server that had no records of the writes in doubt. */
   #hasLeftServer = false
+  /** Whether calls must wait for the answer to a question. */
+  #isAsking = false
+  /** Whether a question must precede the next call on the current connection. */
+  #isQuestionDue = true
+  /** Whether the server of the current connection has answered with a body. */
+  #canFenceCurrent = false
+  /** The same for the connection of the writes in doubt. If false, they may still be applied after a fence. */
+  #canFenceLost = false
 
-  /** `onRecovered` gets the requests to send again. */
-  constructor(onRecovered: (repeated: AnyRequest[]) => void) {
+  /** `onRecovered` is called when calls can be sent again. It gets the lost requests that must go first. */
+  constructor(lastZxid: LastZxid, onRecovered: (repeated: AnyRequest[]) => void) {
+    this.#lastZxid = lastZxid
     this.#onRecovered = onRecovered
   }
 
-  get isEmpty(): boolean {
-    return this.#lost.length === 0
+  /**
+   * Returns whether the request may be sent now, and asks the question if it is due. An idle connection does not ask, because a
+   * server that requires authentication would close it before the program has called `addAuth`.
+   */
+  admit(connection: Connection, request: AnyRequest): boolean {
+    if (this.#isQuestionDue && !this.#isAsking && request.isRepeatable) this.#probe(connection, request)
+    return !this.#isAsking
   }
 
-  /**
-   * Takes over the requests of a connection that has closed. `isInherited` says that another program may have used the session
-   * before, perhaps with the same xids.
-   */
-  takeFrom(connection: Connection, cause: Error, isInherited: boolean): void {
+  /** Takes over the requests of a connection that has closed. */
+  takeFrom(connection: Connection, cause: Error): void {
     const lost = connection.takeUnanswered(cause)
     if (lost.length === 0) return
     this.#lost = lost
     this.#cause = cause
     this.#hasLeftServer = false
+    this.#canFenceLost = this.#canFenceCurrent
     for (const { request, isInDoubt } of lost) if (isInDoubt) this.#doubts.set(request.xid, request)
     const [firstDoubt] = this.#doubts.values()
-    const since = Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid)
-    this.#sinceZxid = since === 0 && isInherited ? null : BigInt(since)
+    this.#sinceZxid = BigInt(Math.max(firstDoubt?.sentAfterZxid ?? 0, connection.lastWriteZxid))
     const oldest = lost.find(({ request }) => request.status !== RequestStatus.settled)?.request ?? null
     this.#oldestLossCount = oldest === this.#oldest ? this.#oldestLossCount + 1 : 1
     this.#oldest = oldest
   }
 
-  /** Begins the steps on a connection that has resumed the session. If it closes, too, the next one begins them again. */
+  /** Begins the steps on a new connection. If it closes, too, the next one begins them again. */
   recover(connection: Connection): void {
-    if (this.isEmpty) return
-    const since = this.#sinceZxid
-    if (this.#doubts.size === 0) this.#finish(true)
-    else if (since === null) this.#finish(false)
-    else this.#send(connection, fenceWrite, undefined, () => this.#ask(connection, since, false))
+    this.#isAsking = false
+    this.#isQuestionDue = true
+    this.#canFenceCurrent = false
+    if (this.#doubts.size > 0) this.#send(connection, fenceWrite, undefined, () => this.#ask(connection, this.#sinceZxid, false))
+    else if (this.#lost.length > 0) this.#probe(connection, null)
   }
 
   /** Rejects all requests as a client without `retryWrites` does. */
   abandon(): void {
+    this.#isAsking = false
     for (const { request, isInDoubt } of this.#lost.splice(0)) this.#reject(request, isInDoubt)
     this.#doubts.clear()
+  }
+
+  /** Asks only to learn whether the server answers with a body. `first` is the call that waits for the answer. */
+  #probe(connection: Connection, first: AnyRequest | null): void {
+    this.#isQuestionDue = false
+    const answered = (outcomes: Outcomes | null): void => {
+      this.#canFenceCurrent = outcomes !== null
+      this.#finish(true)
+    }
+    this.#send(connection, askOutcomes, this.#lastZxid.value, answered, first)
   }
 
   /** `hadGap` says that the server lacks records from after the last write that had an outcome. */
   #ask(connection: Connection, since: bigint, hadGap: boolean): void {
     this.#send(connection, askOutcomes, since, (outcomes) => {
+      this.#isQuestionDue = false
+      this.#canFenceCurrent = outcomes !== null
       if (outcomes === null) return this.#finish(false)
       // A member that has just loaded a snapshot lacks records that the other members still have.
       if (!this.#hasLeftServer && this.#isFirstDoubtInGap(outcomes)) {
@@ -86,7 +117,7 @@ export class LostRequests {
         return connection.fail('the server does not have the results of the unanswered writes', this.#cause)
       }
       const hasGap = this.#settle(connection, outcomes, hadGap || !outcomes.isComplete)
-      if (outcomes.restAfter === null) this.#finish(!hasGap)
+      if (outcomes.restAfter === null) this.#finish(!hasGap && (this.#canFenceLost || this.#doubts.size === 0))
       else this.#ask(connection, outcomes.restAfter, hasGap)
     })
   }
@@ -106,7 +137,7 @@ export class LostRequests {
       // An earlier write without an outcome is in the gap, or a server refused it. To send it again would change the order.
       for (let earlier = doubts.next().value; earlier !== undefined && earlier !== request; earlier = doubts.next().value) {
         this.#doubts.delete(earlier.xid)
-        this.#reject(earlier, hasGap)
+        this.#reject(earlier, hasGap || !this.#canFenceLost)
       }
       this.#doubts.delete(xid)
       hasGap = false
@@ -129,6 +160,7 @@ export class LostRequests {
       }
     }
     this.#doubts.clear()
+    this.#isAsking = false
     this.#onRecovered(repeated)
   }
 
@@ -137,9 +169,14 @@ export class LostRequests {
     operation: Operation<Body, Result>,
     body: Body,
     done: (result: Result) => void,
+    first: AnyRequest | null = null,
   ): void {
+    this.#isAsking = true
     const failed = (error: ZooKeeperError): void => {
-      if (!connection.isOpen || this.isEmpty) return
+      if (!connection.isOpen || !this.#isAsking) return
+      // The server would have refused the call in the same way, and that error tells the caller why the session ends.
+      if (error.wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && first !== null)
+        return connection.deliver(first, error.wireCode, new ByteReader(new Uint8Array(0)))
       // An earlier attempt to connect has arrived late at another server, and has taken the session there.
       if (error.code === 'SESSION_MOVED') connection.fail('the session has moved to another server', error)
       else this.#finish(false)

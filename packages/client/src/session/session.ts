@@ -62,10 +62,7 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly #context: ConnectionContext
   readonly #liveness: SessionLiveness
   readonly #waiting: WaitingRequests
-  readonly #lost = new LostRequests((repeated) => {
-    this.#waiting.prepend(repeated)
-    this.#sendWaiting()
-  })
+  readonly #lost: LostRequests
   readonly #connectErrors: ConnectErrors
   #state: ClientState = 'connecting'
   #sessionId: bigint
@@ -118,6 +115,10 @@ export class Session implements ConnectionOwner, ServerUser {
       lastZxid: new LastZxid(),
       xids: settings.retryWrites ? keptXids(settings.runtime) : plainXids(),
     }
+    this.#lost = new LostRequests(this.#context.lastZxid, (repeated) => {
+      this.#waiting.prepend(repeated)
+      this.#sendWaiting()
+    })
   }
 
   get state(): ClientState {
@@ -202,9 +203,9 @@ export class Session implements ConnectionOwner, ServerUser {
     })
   }
 
-  /** Returns false if the request must wait: for a connection, or behind lost requests or a linearizable read. */
+  /** Returns false if the request must wait: for a connection, for the outcomes of writes, or behind a linearizable read. */
   #trySend(request: AnyRequest): boolean {
-    if (this.#ready === null || !this.#lost.isEmpty || this.#fence?.admit(request) !== true) return false
+    if (this.#ready === null || !this.#lost.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
     this.#ready.send(request)
     return true
   }
@@ -287,7 +288,7 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#isReconnecting = connection.unknown !== null
       if (!this.#isReconnecting) this.#suspend(error)
     } else if (this.#isReconnecting) this.#suspend(error)
-    this.#lost.takeFrom(connection, error, this.#sessionId === this.settings.session?.id)
+    this.#lost.takeFrom(connection, error)
     // A listener of the state may have closed the client.
     if (this.#isOver) this.#lost.abandon()
     if (this.#closing !== null) return this.#finish('closed', error)

@@ -20,6 +20,11 @@ type Body = (out: ByteWriter) => void
 /** A request, the error code of its lost reply, and the body of that reply. */
 type Kept = readonly [request: Received, code: number, body: Body | null]
 
+const NO_OUTCOMES: Body = (out) => {
+  out.writeBoolean(true)
+  out.writeLong(-1n)
+}
+
 function version(version: number): Body {
   return (out) => writeStatOf(out, { version })
 }
@@ -30,7 +35,8 @@ function bytesOf(body: Body): Uint8Array {
   return out.toBytes()
 }
 
-async function stage(options: ClientOptions = {}) {
+/** `first` says how the server answers the question on the first connection. */
+async function stage(options: ClientOptions = {}, first: 'with a body' | 'without a body' | 'not yet' = 'with a body') {
   const world = new VirtualWorld()
   const server = world.server('a:2181')
   server.answersSetWatches = false
@@ -94,6 +100,11 @@ async function stage(options: ClientOptions = {}) {
   /** The paths of the reads and writes on the present connection. It consumes the bodies of the requests. */
   const paths = async () =>
     (await received()).filter(({ op }) => op === Op.setData || op === Op.getData).map(({ body }) => body.readString())
+  if (options.retryWrites !== false && first !== 'not yet') {
+    outcomeOf(zk.get('/first'))
+    await reply(Op.setWatches, first === 'with a body' ? NO_OUTCOMES : undefined, 0, 1n)
+    await reply(Op.getData, nodeBody(''), 0, 1n)
+  }
   return { world, server, zk, received, reply, cut, untilConnected, reconnect, passFence, answer, setAll, paths }
 }
 
@@ -143,22 +154,24 @@ test('a write that is sent again has its original data, even if the caller has m
 })
 
 test('reads are sent again without a fence', async () => {
-  const { zk, received, reconnect, reply } = await stage()
+  const { zk, received, reconnect, answer, reply } = await stage()
   const read = outcomeOf(zk.get('/a'))
   await reconnect()
-  expect(await received()).toHaveLength(1)
+  await answer([])
+  expect((await received()).map(({ op }) => op)).toEqual([Op.setWatches, Op.getData])
   await reply(Op.getData, nodeBody('value'))
   expect(read.value?.text()).toBe('value')
 })
 
 test('a linearizable read gets a new fence on the new connection', async () => {
-  const { world, server, zk, received, reconnect, reply } = await stage()
+  const { world, server, zk, received, reconnect, answer, reply } = await stage()
   const read = outcomeOf(zk.get('/a', { linearizable: true }))
   const confirmed: Body = (out) => out.writeString(CONFIRMED_SYNC_PATH)
   await reply(Op.sync, confirmed)
   await reconnect()
+  await answer([])
   await reply(Op.sync, confirmed)
-  const [, fence, get] = (await received()) as [Received, Received, Received]
+  const [, fence, get] = (await received()).slice(1) as [Received, Received, Received]
   expect([fence.body.readString(), get.op, read.isSettled]).toEqual([LINEARIZABLE_SYNC_PATH, Op.getData, false])
   server.last.reply(fence, 5n, confirmed)
   server.last.reply(get, 5n, nodeBody('fresh'))
@@ -246,10 +259,9 @@ test.each([
   const { calls } = await setAll('/a')
   outcomeOf(zk.get('/read'))
   await reconnect()
-  if (isFencePassed) {
-    await passFence()
-    await reply(Op.setWatches)
-  } else await reply(Op.multi, undefined, ErrorCode.NOT_READ_ONLY)
+  if (isFencePassed) await passFence()
+  else await reply(Op.multi, undefined, ErrorCode.NOT_READ_ONLY)
+  await reply(Op.setWatches)
   expect([results(calls), await paths()]).toMatchObject([[UNKNOWN], ['/read']])
 })
 
@@ -266,7 +278,7 @@ test.each(['breaks', 'reports a moved session'])('the client starts over if the 
   }
   await passFence()
   // The reply to the first fence had a later zxid, which must not become the start of the question.
-  expect(await answer([[sent[0], 0, version(1)]])).toBe(0n)
+  expect(await answer([[sent[0], 0, version(1)]])).toBe(1n)
   expect(results(calls)).toMatchObject([{ version: 1 }])
 })
 
@@ -333,19 +345,51 @@ test.each([false, true])(
   },
 )
 
-test('a client that has taken over a session asks for outcomes only after it has seen a zxid', async () => {
+test('a client that has taken over a session asks only for the outcomes after its first answer', async () => {
   const session = { id: 0x99n, password: new Uint8Array(16).fill(7) }
-  const { reconnect, received, reply, passFence, answer, setAll } = await stage({ session })
-  const early = await setAll('/early')
-  await reconnect()
-  expect([results(early.calls), await received()]).toMatchObject([[UNKNOWN], []])
-  await setAll('/answered')
-  await reply(Op.setData, version(1), 0, 4n)
-  const { calls, sent } = await setAll('/late')
+  const { zk, reconnect, reply, passFence, answer, paths } = await stage({ session }, 'not yet')
+  outcomeOf(zk.set('/a', ''))
+  await reply(Op.setWatches, NO_OUTCOMES, 0, 4n)
   await reconnect()
   await passFence()
-  expect(await answer([[sent[0], 0, version(2)]])).toBe(4n)
-  expect(results(calls)).toMatchObject([{ version: 2 }])
+  expect([await answer([]), await paths()]).toEqual([4n, ['/a']])
+})
+
+test('each connection asks once, and not before there is a call to send', async () => {
+  const { zk, received, reconnect, answer, reply } = await stage({}, 'not yet')
+  const ops = async () => (await received()).map(({ op }) => op)
+  for (const since of [0n, 5n]) {
+    expect(await ops()).toEqual([])
+    outcomeOf(zk.set('/a', ''))
+    expect(await answer([])).toBe(since)
+    await reply(Op.setData, version(1))
+    outcomeOf(zk.set('/b', ''))
+    await reply(Op.setData, version(2))
+    expect(await ops()).toEqual([Op.setWatches, Op.setData, Op.setData])
+    await reconnect()
+  }
+})
+
+test('if the old server had answered without a body, a lost write settles only by its outcome', async () => {
+  const { reconnect, passFence, answer, setAll, paths } = await stage({}, 'without a body')
+  const { calls, sent } = await setAll('/a', '/b', '/c')
+  await reconnect()
+  await passFence()
+  await answer([[sent[1], 0, version(2)]])
+  expect([results(calls), await paths()]).toMatchObject([[UNKNOWN, { version: 2 }, UNKNOWN], []])
+  // The new server has answered with a body.
+  await setAll('/d')
+  await reconnect()
+  await passFence()
+  await answer([])
+  expect(await paths()).toEqual(['/d'])
+})
+
+test('if the server refuses the question for lack of authentication, the first call gets that error', async () => {
+  const { zk, reply } = await stage({}, 'not yet')
+  const call = outcomeOf(zk.set('/a', ''))
+  await reply(Op.setWatches, undefined, ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH)
+  expect([call.error, zk.state]).toMatchObject([{ code: 'SESSION_CLOSED_REQUIRE_SASL_AUTH', path: '/a' }, 'auth-failed'])
 })
 
 test('a write that ends every connection is sent again five times, and the client then works on', async () => {

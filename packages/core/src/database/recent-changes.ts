@@ -64,12 +64,7 @@ export class RecentChanges {
    * watched them.
    */
   covers(zxid: number, sessionId: bigint): boolean {
-    return this.pageCountMax > 0 && zxid >= this.completeAfter && zxid >= this.startOf(sessionId)
-  }
-
-  /** The zxid at which the session began, or 0 if it is from a snapshot. */
-  startOf(sessionId: bigint): number {
-    return this.sessionStarts.get(sessionId) ?? 0
+    return this.pageCountMax > 0 && zxid >= this.completeAfter && zxid >= (this.sessionStarts.get(sessionId) ?? 0)
   }
 
   /** Marks the changes and outcomes up to `zxid` as missing or unreliable. */

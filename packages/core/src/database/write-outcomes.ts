@@ -82,20 +82,13 @@ export class WriteOutcomes {
   /**
    * Writes the answer to a session's question for its outcomes after `since`. A session's password follows from its id, so the
    * caller may be a stranger. It gets a created path only if `mayKnowChildren` accepts the ACL that the parent had.
-   * `mayHaveBeenLocal` says that the session may have written as a local session, before its createSession.
    */
-  answer(
-    sessionId: bigint,
-    since: number,
-    mayKnowChildren: (parentAcl: AclList) => boolean,
-    out: ByteWriter,
-    mayHaveBeenLocal = false,
-  ): void {
+  answer(sessionId: bigint, since: number, mayKnowChildren: (parentAcl: AclList) => boolean, out: ByteWriter): void {
     const { database } = this
     const { recent } = database
     if (recent.pageCountMax === 0 || !database.sessions.has(sessionId) || since > database.lastZxid) return
     const keptAfter = Math.max(recent.outcomesAfter, database.exactAfter)
-    out.writeBoolean(Math.max(since, mayHaveBeenLocal ? 0 : recent.startOf(sessionId)) >= keptAfter)
+    out.writeBoolean(since >= keptAfter)
     const restAt = out.position
     out.writeNumber(-1)
     const after = Math.max(since, keptAfter)

@@ -34,9 +34,9 @@ function stage(pageCount = 8) {
     return prepared.header.cxid
   }
   /** One answer; null if it has no body. */
-  const ask = (since: number, { session = 1n, mayKnow = true, mayHaveBeenLocal = false } = {}) => {
+  const ask = (since: number, { session = 1n, mayKnow = true } = {}) => {
     const out = new ByteWriter()
-    database.outcomes.answer(session, since, () => mayKnow, out, mayHaveBeenLocal)
+    database.outcomes.answer(session, since, () => mayKnow, out)
     if (out.position === 0) return null
     expect(out.position).toBeLessThan(OUTCOMES_BYTES_MAX)
     const input = new ByteReader(out.toBytes())
@@ -144,7 +144,7 @@ test('an answer is incomplete only if outcomes after its zxid were evicted', () 
     { isComplete: true, xids: [kept] },
   ])
   bench.run(bench.createSession(3n))
-  expect(ask(0, { session: 3n })).toMatchObject({ isComplete: true, xids: [] })
+  expect(ask(database.lastZxid, { session: 3n })).toMatchObject({ isComplete: true, xids: [] })
 })
 
 test('outcomes in several pages come in several answers, each once and in order', () => {
@@ -191,12 +191,12 @@ test('a second createSession for a session from a snapshot does not hide that ea
   expect(ask(since, { session: 3n })).toMatchObject({ isComplete: false, xids: [] })
 })
 
-test('outcomes from before a createSession count as missing only if the session may have been local', () => {
+test('outcomes from before a createSession count as missing, because the session may have been local', () => {
   const { bench, database, run, ask } = stage()
   database.recent.forgetUpTo(database.lastZxid)
   run(bench.createSession(3n))
-  const isComplete = (mayHaveBeenLocal: boolean) => ask(0, { session: 3n, mayHaveBeenLocal })?.isComplete
-  expect([isComplete(false), isComplete(true)]).toEqual([true, false])
+  const isComplete = (since: number) => ask(since, { session: 3n })?.isComplete
+  expect([isComplete(database.lastZxid), isComplete(0)]).toEqual([true, false])
 })
 
 test('a created path is withheld from a caller that the ACL of the parent did not admit', () => {

@@ -70,6 +70,7 @@ test('a container is pinned if the read before its first write is sent again and
   vi.spyOn(proxied, 'isContainer').mockResolvedValue(null)
   await zk.create('/value', '', { mode: 'container' })
   await zk.create('/value/child')
+  await proxied.exists('/value')
   world.proxy.swallowsReplies = true
   const publishing = new Configuration(proxied, '/value', textCodec).publish('kept', { version: 0 })
   await until(async () => (await zk.get('/value')).text() === 'kept')

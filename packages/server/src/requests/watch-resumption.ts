@@ -19,15 +19,13 @@ export class WatchResumption {
   private readonly schemes: AclSchemes
   private readonly isAclSkipped: boolean
   private readonly knowsOutcomes: boolean
-  private readonly hasLocalSessions: boolean
   /** The connections that have used their free pages. */
   private readonly served = new WeakSet<ClientConnection>()
   private pageCredit = 0
   private creditedMs = Number.NEGATIVE_INFINITY
 
   /** `knowsOutcomes` is false if a write from a session's old connection could still be applied after the session has moved here. */
-  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: boolean, hasLocalSessions: boolean) {
-    this.hasLocalSessions = hasLocalSessions
+  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: boolean) {
     this.knowsOutcomes = knowsOutcomes
     this.database = database
     this.schemes = schemes
@@ -42,7 +40,7 @@ export class WatchResumption {
     if (since === null || session === null || !this.knowsOutcomes || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
       isAllowed(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
-    this.database.outcomes.answer(session.id, Number(since), mayKnowChildren, out, this.hasLocalSessions)
+    this.database.outcomes.answer(session.id, Number(since), mayKnowChildren, out)
   }
 
   /** `input` is at the record of a valid setWatches2. Its watches have just been set, so no event can be lost in between. */

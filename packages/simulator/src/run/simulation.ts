@@ -233,11 +233,14 @@ class Simulation {
     this.pastTreeCount = await comparePastTrees(ensemble.node(1 + (scenario.seed % ensemble.nodes.length)), invariants.history)
   }
 
-  /** Whether the server at "host:port" has the outcomes of all the session's writes after the zxid. */
-  private knowsOutcomes(server: string, sessionId: bigint, zxid: number): boolean {
+  /** See `CountingParts`. */
+  private knowsOutcomes(servers: readonly string[], sessionId: bigint, zxid: number): boolean {
     const { traits, voterCount } = this.scenario
-    const node = this.ensemble.nodes.find(({ machine }) => server === `${machine.address}:${CLIENT_PORT}`)
-    if (node === undefined || (traits.hasObserverMasters && node.id > voterCount)) return false
+    const nodes = servers.map((server) =>
+      this.ensemble.nodes.find(({ machine }) => server === `${machine.address}:${CLIENT_PORT}`),
+    )
+    const node = nodes.at(-1)
+    if (node === undefined || (traits.hasObserverMasters && nodes.some((used) => (used?.id ?? 0) > voterCount))) return false
     const database = databaseOf(node.machine.name)
     // A local session may have been upgraded since the server answered.
     if (database === null || traits.areSessionsLocal || !this.invariants.nodes.isAlive(sessionId)) return false

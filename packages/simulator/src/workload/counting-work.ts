@@ -17,8 +17,11 @@ const SEQUENTIAL = { mode: 'persistent-sequential' } as const
 export interface CountingParts {
   readonly nodes: NodeHistory
   readonly calls: CallLedger
-  /** Whether the server at "host:port" has the outcomes of all the session's writes after the zxid. */
-  readonly knowsOutcomes: (server: string, sessionId: bigint, zxid: number) => boolean
+  /**
+   * Whether a client that has used these servers ("host:port") during a call can learn from the last one the outcomes of all the
+   * session's writes after the zxid.
+   */
+  readonly knowsOutcomes: (servers: readonly string[], sessionId: bigint, zxid: number) => boolean
 }
 
 interface Write {
@@ -34,6 +37,8 @@ export class CountingWork {
   private readonly created: string[] = []
   /** For each session, a zxid that the client had seen before it sent any write that is still unanswered. */
   private readonly seenZxids = new Map<SessionView, number>()
+  /** The servers that each client has connected to, oldest first. */
+  private readonly visited = new WeakMap<ZooKeeper, string[]>()
 
   constructor(parts: CountingParts, newValue: () => string) {
     this.parts = parts
@@ -47,6 +52,8 @@ export class CountingWork {
     if (!hasCounter) zk.create(COUNTER_PATH).catch(() => {})
     const call = calls.begin(view, mark, hasCounter ? [code] : [code, 'OK', 'NO_NODE'])
     const [seenNow, seenEarlier] = [Number(zk.lastZxid), this.seenZxids.get(view) ?? 0]
+    const servers = this.serversOf(zk)
+    const firstServer = Math.max(0, servers.length - 1)
     try {
       const results = await start(zk, deadlineMs === null ? {} : { deadlineMs })
       call.outcome = { results }
@@ -54,14 +61,32 @@ export class CountingWork {
       return `${kind} ${mark} ${results.map(({ path }) => path).join(' ')}`
     } catch (error) {
       call.outcome = { error }
-      if (isUnknown(error) && isZooKeeperError(error, 'CONNECTION_LOSS')) this.checkUnknown(zk, view, mark, seenEarlier)
+      if (isUnknown(error) && isZooKeeperError(error, 'CONNECTION_LOSS'))
+        this.checkUnknown(zk, view, mark, seenEarlier, servers.slice(firstServer))
       throw error
     }
   }
 
+  private serversOf(zk: ZooKeeper): readonly string[] {
+    const known = this.visited.get(zk)
+    if (known !== undefined) return known
+    const servers = zk.server === null ? [] : [zk.server]
+    zk.on('state', ({ server }) => {
+      if (server !== null) servers.push(server)
+    })
+    this.visited.set(zk, servers)
+    return servers
+  }
+
   /** A connected client has asked its server for the outcome, so it may only give up if that server does not have it. */
-  private checkUnknown({ server, sessionId }: ZooKeeper, { who }: SessionView, mark: string, seenZxid: number): void {
-    if (server === null || !this.parts.knowsOutcomes(server, sessionId, seenZxid)) return
+  private checkUnknown(
+    { server, sessionId }: ZooKeeper,
+    { who }: SessionView,
+    mark: string,
+    seenZxid: number,
+    used: readonly string[],
+  ): void {
+    if (server === null || !this.parts.knowsOutcomes([...used, server], sessionId, seenZxid)) return
     throw new Violation('outcomes are known', `${who} has no outcome for ${mark}, although ${server} can know it`)
   }
 
