@@ -1,6 +1,6 @@
-import { tmpdir, userInfo } from 'node:os'
 import { delimiter, sep } from 'node:path'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
+import { processUser } from '../runtime/node/machine.ts'
 import type { Settings } from './settings.ts'
 
 /** The SASL settings. They have no effect without a JAAS login file. */
@@ -89,23 +89,14 @@ function readJavaPath(text: string | null, workingDirectory: string): string | n
 
 /** The properties that a login file can refer to: the given ones, and those that Java sets for the user and for paths. */
 export function loginFileProperties(given: ReadonlyMap<string, string>, workingDirectory: string): ReadonlyMap<string, string> {
-  const { username, homedir } = currentUser()
+  const { username, homedir } = processUser()
   return new Map([
     ['user.name', username],
     ['user.home', homedir],
     ['user.dir', workingDirectory],
-    ['java.io.tmpdir', process.platform === 'linux' ? '/tmp' : tmpdir()],
+    ['java.io.tmpdir', '/tmp'],
     ['file.separator', sep],
     ['path.separator', delimiter],
     ...given,
   ])
-}
-
-function currentUser(): { username: string; homedir: string } {
-  try {
-    return userInfo()
-  } catch {
-    // A container's user may have no account. Java then uses a question mark.
-    return { username: '?', homedir: '?' }
-  }
 }
