@@ -412,7 +412,8 @@ export class Connection implements TransportHandler {
       return this.fail('the server is older than release 3.5: the client falls back to older operations', null)
     }
     request.fail(errorFromWire(wireCode, name, request.path))
-    if (wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH) this.#owner.onAuthRequired(this)
+    // The login itself decides whether its refusal is final.
+    if (wireCode === ErrorCode.SESSION_CLOSED_REQUIRE_SASL_AUTH && name !== 'sasl') this.#owner.onAuthRequired(this)
   }
 
   #receiveSpecial(view: DataView, start: number, xid: number): void {

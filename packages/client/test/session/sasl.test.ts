@@ -140,7 +140,7 @@ test('the refusal of a ticket that is older than the client is retried, and the 
   state.ageMs = 60_000
   await world.run(10)
   state.ageMs = 0
-  server.last.refuse(server.last.request(Op.sasl), -115)
+  server.last.refuse(server.last.request(Op.sasl), -124)
   await world.run(2_000)
   expect([client.state, state.hosts.length]).toEqual(['connecting', 2])
   server.last.refuse(server.last.request(Op.sasl), -115)
@@ -148,21 +148,24 @@ test('the refusal of a ticket that is older than the client is retried, and the 
   expect(client.state).toBe('auth-failed')
 })
 
-test('after a login has succeeded, neither an expired ticket nor a refusal ends the session', async () => {
-  const { state, world, server, client, accept } = tickets()
-  await world.run(10)
-  await accept()
-  const { sessionId } = client
-  server.last.breakOff()
-  await world.run(100)
-  state.next = () => Promise.reject(new Error('the ticket has expired'))
-  server.last.refuse(server.last.request(Op.sasl), -115)
-  await world.run(15_000)
-  expect(client.state).toBe('suspended')
-  state.next = async () => encodeText('ticket')
-  await accept()
-  expect(client).toMatchObject({ state: 'connected', sessionId })
-})
+test.each([-115, -124])(
+  'after a login has succeeded, neither an expired ticket nor the refusal %i ends the session',
+  async (code) => {
+    const { state, world, server, client, accept } = tickets()
+    await world.run(10)
+    await accept()
+    const { sessionId } = client
+    server.last.breakOff()
+    await world.run(100)
+    state.next = () => Promise.reject(new Error('the ticket has expired'))
+    server.last.refuse(server.last.request(Op.sasl), code)
+    await world.run(15_000)
+    expect(client.state).toBe('suspended')
+    state.next = async () => encodeText('ticket')
+    await accept()
+    expect(client).toMatchObject({ state: 'connected', sessionId })
+  },
+)
 
 function fail(): never {
   throw new Error('the request did not come')
