@@ -32,13 +32,14 @@ export class WriteReplies {
     const { op } = request
     this.database.watches.catchUp(connection)
     if (!this.isAwaited(connection)) return
-    // A failed multi reports its errors in the body, not in the header.
-    const code = op === Op.multi && database.type === Op.multi ? ErrorCode.OK : database.code
-    if (code === ErrorCode.SESSION_MOVED) {
-      // The session has moved to another server, so its old connection must get no more replies.
+    if (database.code === ErrorCode.SESSION_MOVED) {
+      // The session has moved to another server, so its old connection must get no more replies. Apache's leader
+      // logs this error for a multi in its parts.
       connection.destroy()
       return
     }
+    // A failed multi reports its errors in the body, not in the header.
+    const code = op === Op.multi && database.type === Op.multi ? ErrorCode.OK : database.code
     const out = connection.replies()
     const start = beginReply(out)
     if (code === ErrorCode.OK) database.writeResult(op, out)
