@@ -6,6 +6,7 @@ test('a command whose request gets no answer says that its change may have been 
   const lost = new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied: true })
   await expect(inSteps('/a', () => Promise.reject(lost))).rejects.toMatchObject({
     code: 'CONNECTION_LOSS',
+    hint: null,
     message: 'KeeperErrorCode = ConnectionLoss for /a\nThe answer to a request was lost: its change may have been made',
   })
 })

@@ -29,6 +29,8 @@ const plainTexts: Readonly<Record<string, string>> = {
   RECONFIG_DISABLED: 'KeeperErrorCode = Reconfig is disabled',
 }
 
+export const LOST_ANSWER = 'The answer to a request was lost: its change may have been made'
+
 /** Converts an error to a `ShellError`. `path` is used if the error has none. */
 export function describeFailure(error: unknown, path: string | null): ShellError {
   return failureAbout(error, isZooKeeperError(error) ? (error.path ?? path) : path)
@@ -39,7 +41,10 @@ export function failureAbout(error: unknown, path: string | null): ShellError {
   if (error instanceof ShellError) return error
   if (error instanceof TextError) return new ShellError(error.message, { code: error.code, cause: error })
   if (!isZooKeeperError(error)) throw error
-  return new ShellError(failureText(error, path), { code: error.code, path, cause: error })
+  const text = failureText(error, path)
+  // The client's own message already says that the outcome is unknown.
+  const hint = error.mayHaveBeenApplied && text !== error.message ? LOST_ANSWER : null
+  return new ShellError(text, { code: error.code, path, hint, cause: error })
 }
 
 /** `KeeperErrorCode = NoNode for /x`. */

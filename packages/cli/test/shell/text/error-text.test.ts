@@ -39,3 +39,13 @@ test('an error that does not come from the client is rethrown', () => {
   const mistake = new TypeError('a mistake of the program')
   expect(() => describeFailure(mistake, null)).toThrow(mistake)
 })
+
+test('a write with an unknown outcome keeps its message and gets a hint', () => {
+  const lost = (mayHaveBeenApplied: boolean) =>
+    describeFailure(new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied }), '/x')
+  const message = 'KeeperErrorCode = ConnectionLoss for /x'
+  expect([lost(true), lost(false)]).toMatchObject([
+    { message, hint: 'The answer to a request was lost: its change may have been made' },
+    { message, hint: null },
+  ])
+})
