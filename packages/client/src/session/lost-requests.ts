@@ -54,13 +54,21 @@ export class LostRequests {
     this.#onRecovered = onRecovered
   }
 
+  get isAsking(): boolean {
+    return this.#isAsking
+  }
+
   /**
    * Returns whether the request may be sent now, and asks the question if it is due. An idle connection does not ask, because a
    * server that requires authentication would close it before the program has called `addAuth`.
    */
   admit(connection: Connection, request: AnyRequest): boolean {
     if (this.#isQuestionDue && !this.#isAsking && request.isRepeatable) this.#probe(connection, request)
-    return !this.#isAsking
+    if (this.#isAsking) return false
+    // A request that was lost repeatedly goes first, and the others wait for a question behind it. Otherwise an unreliable link
+    // could break under a long pipeline each time before the first reply arrives.
+    if (request === this.#oldest && this.#oldestLossCount > 1) this.#isQuestionDue = true
+    return true
   }
 
   /** Takes over the requests of a connection that has closed. */
@@ -95,7 +103,7 @@ export class LostRequests {
     this.#doubts.clear()
   }
 
-  /** Asks only to learn whether the server answers with a body. `first` is the call that waits for the answer. */
+  /** Asks the question, and ignores the outcomes in the answer. `first` is the call that waits for the answer. */
   #probe(connection: Connection, first: AnyRequest | null): void {
     this.#isQuestionDue = false
     const answered = (outcomes: Outcomes | null): void => {

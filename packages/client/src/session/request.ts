@@ -193,7 +193,7 @@ export function limitRequest(
 ): void {
   const { signal } = options
   const timer = afterDeadline(runtime, deadlineMs, () =>
-    request.giveUp('TIMEOUT', `no answer within ${deadlineMs} ms`, undefined),
+    request.giveUp('TIMEOUT', `no answer within ${Math.round(deadlineMs ?? 0)} ms`, undefined),
   )
   const onAbort = (): void => {
     if (request.status !== RequestStatus.settled) request.giveUp('ABORTED', 'aborted by the caller', signal?.reason)

@@ -98,9 +98,9 @@ export class ServerSearch {
     this.#hosts.connected()
   }
 
-  /** Called when an established connection is lost. */
-  lost(): void {
-    this.#hosts.lost()
+  /** Called when an established connection is lost. The backoff continues unless `succeeded` was called for it. */
+  lost(hadSucceeded: boolean): void {
+    if (hadSucceeded) this.#hosts.lost()
     this.#probe?.stop()
     this.#probe = null
   }

@@ -74,6 +74,11 @@ export class Session implements ConnectionOwner, ServerUser {
   #connection: Connection | null = null
   /** The current connection once it accepts requests, else null. */
   #ready: Connection | null = null
+  /**
+   * Whether the ready connection counts as a successful attempt. If it begins with a question for outcomes, it counts only once
+   * that is answered.
+   */
+  #hasSucceeded = false
   /** The fences of the ready connection. */
   #fence: ReadFence | null = null
   #rollbackProbe: RollbackProbe | null = null
@@ -116,6 +121,7 @@ export class Session implements ConnectionOwner, ServerUser {
       xids: settings.retryWrites ? keptXids(settings.runtime) : plainXids(),
     }
     this.#lost = new LostRequests(this.#context.lastZxid, (repeated) => {
+      this.#succeed()
       this.#waiting.prepend(repeated)
       this.#sendWaiting()
     })
@@ -268,13 +274,13 @@ export class Session implements ConnectionOwner, ServerUser {
     if (this.#connection !== connection) return
     this.#connection = null
     const wasEstablished = this.#ready === connection
+    const hadSucceeded = this.#hasSucceeded
+    this.#hasSucceeded = false
     this.#ready = null
     this.#fence = null
     this.#login?.stop()
-    if (wasEstablished) {
-      this.#search.lost()
-      this.#startedMs = this.#runtime.clock.monotonicMs()
-    }
+    if (wasEstablished) this.#search.lost(hadSucceeded)
+    if (hadSucceeded) this.#startedMs = this.#runtime.clock.monotonicMs()
     this.#renewal?.stop()
     this.#renewal = null
     this.watches.hold(this.lastZxid)
@@ -294,7 +300,7 @@ export class Session implements ConnectionOwner, ServerUser {
     if (this.#closing !== null) return this.#finish('closed', error)
     // A host name may resolve to addresses that have no listener, as localhost often does. Try the next address immediately.
     if (this.#search.tryNextAddress(connection)) return
-    const hasWaitedTooLong = !wasEstablished && this.#hasWaitedTooLong()
+    const hasWaitedTooLong = !hadSucceeded && this.#hasWaitedTooLong()
     if (hasWaitedTooLong) {
       this.#lost.abandon()
       this.#waiting.abandon('CONNECTION_LOSS', error)
@@ -375,7 +381,6 @@ export class Session implements ConnectionOwner, ServerUser {
    */
   #becomeReady(connection: Connection, grant: SessionGrant): void {
     if (this.#connection !== connection) return
-    this.#search.succeeded()
     this.#connectErrors.end()
     this.#ready = connection
     this.#fence = new ReadFence(connection, () => this.#sendWaiting())
@@ -392,8 +397,15 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#renewal.start(connection)
     this.#lost.recover(connection)
     this.#sendWaiting()
+    if (!this.#lost.isAsking) this.#succeed()
     isQueueSent = true
     proceed()
+  }
+
+  #succeed(): void {
+    if (this.#hasSucceeded || this.#ready === null) return
+    this.#hasSucceeded = true
+    this.#search.succeeded()
   }
 
   #becomeConnected(connection: Connection, grant: SessionGrant): void {

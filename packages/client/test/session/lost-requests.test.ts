@@ -312,6 +312,47 @@ test('without a server, calls reject after one session timeout', async () => {
   expect(results(calls)).toMatchObject([UNKNOWN, NOT_APPLIED])
 })
 
+test('connections that break before the answer count as failed attempts, with pauses and a limit', async () => {
+  const { world, server, zk, cut, setAll } = await stage()
+  const { calls } = await setAll('/a')
+  await cut()
+  calls.push(outcomeOf(zk.set('/unsent', '')))
+  const breakConnectionsFor = async (durationMs: number) => {
+    for (let passedMs = 0; passedMs < durationMs; passedMs += 50) {
+      await world.run(50)
+      if (zk.state === 'connected') await cut()
+    }
+  }
+  await breakConnectionsFor(8_500)
+  expect(results(calls)).toEqual(['pending', 'pending'])
+  expect(server.attempts.length).toBeLessThan(45)
+  await breakConnectionsFor(3_000)
+  expect(results(calls)).toMatchObject([UNKNOWN, NOT_APPLIED])
+})
+
+test('a request that was lost twice is sent alone, and the others follow after its reply', async () => {
+  const { server, zk, received, reconnect, passFence, answer, setAll } = await stage()
+  const read = outcomeOf(zk.get('/read'))
+  await setAll('/a', '/b')
+  for (let loss = 0; loss < 2; loss++) {
+    await reconnect()
+    await passFence()
+    await answer([])
+  }
+  const repeated = async () => (await received()).slice(2).map(({ op }) => op)
+  expect(await repeated()).toEqual([Op.getData, Op.setWatches])
+  server.last.reply((await received())[2] as Received, 5n, nodeBody('value'))
+  await answer([])
+  expect([read.value?.text(), await repeated()]).toEqual(['value', [Op.getData, Op.setWatches, Op.setData, Op.setData]])
+})
+
+test('the message of a deadline has whole milliseconds', async () => {
+  const { world, zk } = await stage()
+  const call = outcomeOf(zk.set('/a', '', { deadlineMs: 899.9987 }))
+  await world.run(1_000)
+  expect(call.error).toMatchObject({ message: expect.stringContaining('no answer within 900 ms') })
+})
+
 test('close without a connection rejects lost writes as unknown', async () => {
   const { world, zk, cut, server, setAll } = await stage()
   const { calls } = await setAll('/a')
