@@ -109,10 +109,11 @@ async function loseReplies(): Promise<unknown> {
     [1, 3],
   ] as const) {
     const parent = `/from-${from}-to-${to}`
-    const expected =
-      ensemble.targets.get(to) === 'ours'
-        ? { outcomes: [`${parent}/n-0000000000`, `${parent}/n-0000000001`], nodeCount: 2 }
-        : { outcomes: ['unknown', 'unknown'], nodeCount: 1 }
+    const [isFromOurs, isToOurs] = [from, to].map((id) => ensemble.targets.get(id) === 'ours')
+    // A write that was sent to Apache's server is never sent again.
+    const isRepeated = isFromOurs && isToOurs
+    const outcomes = [isToOurs ? `${parent}/n-0000000000` : 'unknown', isRepeated ? `${parent}/n-0000000001` : 'unknown']
+    const expected = { outcomes, nodeCount: isRepeated ? 2 : 1 }
     checkEqual(await loseReply(ensemble, from, to, parent), expected, `a session that moves from server ${from} to server ${to}`)
   }
   return null
