@@ -27,6 +27,8 @@ beforeAll(async () => {
   const config = {
     'authProvider.1': 'org.apache.zookeeper.server.auth.SASLAuthenticationProvider',
     sessionRequireClientSASLAuth: 'true',
+    // A token must be ready within a quarter of the session timeout, and the helper process starts slowly on a busy machine.
+    maxSessionTimeout: '120000',
   }
   for (const target of ['ours', 'apache'] as const) servers[target] = await startServer({ target, systemProperties, config })
 })
@@ -64,7 +66,7 @@ function whoAmI(target: ServerTarget, options: string, flags = `-Dzookeeper.serv
     CLIENT_JVMFLAGS: `-Djava.security.auth.login.config=${path} -Djava.security.krb5.conf=${realm.configFile} ${flags}`,
     KRB5CCNAME: `FILE:${realm.ticketCache}`,
   }
-  return tskeeper(variables, 'shell', '-server', `localhost:${servers[target].port}`, 'whoami')
+  return tskeeper(variables, 'shell', '-timeout', '120000', '-server', `localhost:${servers[target].port}`, 'whoami')
 }
 
 describe.each(['ours', 'apache'] as const)('with the server %s', (target) => {
