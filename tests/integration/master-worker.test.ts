@@ -75,16 +75,16 @@ async function untilThere(zk: ZooKeeper, name: string, isThere: boolean): Promis
   for await (const { value } of zk.observe(`/workers/${name}`)) if ((value !== null) === isThere) break
 }
 
-test('a master stays the master although it loses the reply to each check of its role', async () => {
+test('a master stays the master although it loses the replies to its election and to a check of its role', async () => {
   await using server = await startServer(OPTIONS)
   await using proxy = await new UnreliableProxy(server.port).listen()
   await using zk = await connectTo(server)
   const proxyPort = proxy.port
-  // The process becomes the master, but loses that reply and the replies to its checks of the master node and the epoch.
-  const lostAtFirst = [proxy.loseReplyTo(RawOp.multi), proxy.loseReplyTo(RawOp.getData)]
+  // The process becomes the master, but loses that reply. With `retryWrites` it learns the result without a read.
+  const lostAtFirst = proxy.loseReplyTo(RawOp.multi)
   using active = new Program(proxyPort, { file: 'master-worker/master.mjs', SESSION_MS: LONG_SESSION_MS }, 'master')
   await active.says('master is the master of epoch 1')
-  await Promise.all(lostAtFirst)
+  await lostAtFirst
   // Another master starts a new epoch, so an assignment is refused, and the answer with the current epoch gets lost.
   await zk.set('/epoch', 'somebody')
   const lostAtLast = proxy.loseReplyTo(RawOp.getData)
