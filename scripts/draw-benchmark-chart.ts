@@ -7,7 +7,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 
-/** The rows of the chart, and their labels. They include the row in which tskeeper gains least. */
+/** The rows of the chart, and their labels. They include the rows in which tskeeper gains least. */
 const LABELS: Readonly<Record<string, string>> = {
   'get 64x32': 'reads, pipelined',
   'get 128x1': 'reads, 128 clients',

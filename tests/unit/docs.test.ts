@@ -43,12 +43,13 @@ test('the figures on the benchmarks page match the recorded results', () => {
   const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
   // The later chapters have figures of other programs than the comparison.
   const [compared = ''] = read('docs/internals/benchmarks.md').split('\n## At size\n')
-  const [single = '', ensemble = ''] = compared.split('\nAn ensemble of three:\n')
+  const [single = '', ensemble = '', etcd = ''] = compared.split(/\n(?:An ensemble of three:|## Linearizable reads)\n/)
   const rows = (text: string): string[][] =>
     [...text.matchAll(/^\| (.+) \| ([\d.,]+) \| ([\d.,]+) \| ([\d.]+) \|$/gm)].map((row) => row.slice(1))
   for (const [text, results] of [
     [single, 'standalone'],
     [ensemble, 'ensemble'],
+    [etcd, 'etcd'],
   ] as const) {
     const lines = read(`packages/bench/results/${results}.md`).split('\n')
     expect(rows(text).length).toBeGreaterThan(2)
