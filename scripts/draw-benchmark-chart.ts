@@ -47,6 +47,9 @@ export function renderChart(): string {
   const length = (ratio: number): number => Math.round((ratio / largest) * BARS_WIDTH)
   const bottom = TOP + names.length * ROW_HEIGHT
   const peer = series[0]?.peer
+  const other = series.find((one) => one.peer !== peer)
+  if (other !== undefined)
+    throw new Error(`the results compare with ${peer} and with ${other.peer}: measure both against one release`)
   const title = `Throughput of tskeeper as a multiple of ${peer}'s`
   const legend = series.flatMap(({ label, color }, index) => [
     bar(LEFT + index * 120, 36, BAR_HEIGHT, color),

@@ -39,7 +39,8 @@ export class GrpcConnection {
     socket.on('data', (chunk: Buffer) => this.receive(chunk))
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
-      for (const stream of this.calls.keys()) this.finish(stream)
+      // A copy, because a callback may make another call.
+      for (const stream of [...this.calls.keys()]) this.finish(stream)
     })
     socket.write(Buffer.concat([PREFACE, frame(Frame.settings, 0, 0, Buffer.alloc(0)), windowUpdate(WINDOW_BYTES)]))
   }
