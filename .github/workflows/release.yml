@@ -1,4 +1,4 @@
-# Makes a release from a tag such as v0.3.0: packages, archives, checksums and the container image.
+# Makes a release from a tag such as v0.4.0: packages, archives, checksums and the container image.
 name: Release
 
 on:
