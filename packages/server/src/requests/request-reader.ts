@@ -1,12 +1,6 @@
 // Finds the requests in the input of the connections, and passes them to the router one by one. The reader also applies back-pressure.
-// Requests wait in the connection's input, and the socket is paused, while
-//   - the server opens the client's session,
-//   - too many requests of all clients are in progress,
-//   - the client does not read: its replies fill the socket and one buffer,
-//   - the connection has used up its time budget,
-//   - the session's lease has ended, and the next request is not a write,
-//   - a long transaction is half applied, and the next request could see that,
-//   - or the next request is a write, and many reads or parts of multis in front of it are unanswered.
+// While a connection has a `PauseReason`, its requests wait in its input or in the socket. A request that waits for the server,
+// for example for a lease or for the end of a long transaction, does so behind an output slot.
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
 import { isWriteOp } from '@tskeeper/protocol/server'
@@ -42,7 +36,7 @@ const READS_BEFORE_WRITE_MAX = 16
 const READ_BYTES_BEFORE_WRITE_MAX = 4096
 /** A write also waits while this many multi parts precede it, so that one client cannot fill the shared write queue. */
 const PARTS_BEFORE_WRITE_MAX = 2048
-/** While a connection waits for an output slot, its socket is still read until this much input is buffered. */
+/** While a connection has queued output, its socket is still read until this much input is buffered. */
 const HEARD_BYTES_MAX = 64 * 1024
 /** With this many requests in progress, the server counts as busy. */
 const BUSY_REQUESTS_MIN = 64
@@ -168,9 +162,8 @@ export class RequestReader {
     pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size > 0)
     if (!pause.holdsRequests || input.size === 0) connection.waitingSinceMs = -1
     else if (connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
-    // A client that waits for an output slot must not lose its session, so its pings are still read.
-    const isHeard = connection.hasSlot && input.size < HEARD_BYTES_MAX
-    pause.apply(connection.socket, isHeard ? PauseReason.REPLIES_UNREAD : 0)
+    // A client must not lose its session while it waits for a slot or receives a long backlog, so its pings are still read.
+    pause.apply(connection.socket, connection.hasQueuedOutput && input.size < HEARD_BYTES_MAX)
   }
 
   // --- frames ----------------------------------------------------------------------------------
@@ -279,7 +272,7 @@ export class RequestReader {
       connection.flush()
       this.parts.share.flushed()
     }
-    // No more replies are made for a client that does not read them.
+    // No more replies are made while they cannot be sent.
     return !connection.isBlocked
   }
 
@@ -345,7 +338,7 @@ export class RequestReader {
     }
   }
 
-  /** The client has read its replies, so its waiting requests can continue. */
+  /** The output is no longer blocked, so the waiting requests can continue. */
   drained(connection: ClientConnection): void {
     this.limits.drained(connection)
     connection.flush()

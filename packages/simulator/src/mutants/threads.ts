@@ -50,8 +50,8 @@ export const THREADS: readonly Mutant[] = [
     ClientConnection,
     'block',
     (own) =>
-      function (this: ClientConnection): void {
-        own.call(this)
+      function (this: ClientConnection, reason: never): void {
+        own.call(this, reason)
         this.socket.holdReads?.(false)
       },
   ),

@@ -15,7 +15,7 @@ import type { ConnectionList } from './connection-list.ts'
 import type { ConnectionService } from './connection-service.ts'
 import { ConnectionStatistics } from './connection-statistics.ts'
 import { KeptInput } from './kept-input.ts'
-import { PauseReason, ReadPause } from './read-pause.ts'
+import { type OutputReason, PauseReason, ReadPause } from './read-pause.ts'
 import { RequestQueue } from './request-queue.ts'
 
 /** In the order in which a connection goes through them. */
@@ -164,9 +164,9 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
 
   // --- output ----------------------------------------------------------------------------------
 
-  /** Replies cannot be sent: the socket still holds the previous buffer, or an earlier output slot is still open. */
+  /** Replies cannot be sent, because of the client (`REPLIES_UNREAD`) or because of the server (`SLOT_OPEN`). */
   get isBlocked(): boolean {
-    return this.pause.has(PauseReason.REPLIES_UNREAD)
+    return this.pause.blocksOutput
   }
 
   /** More than `bytes` bytes of replies wait for the next flush. */
@@ -204,7 +204,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
       return
     }
     if (output.send(output.gathered)) this.releaseReads()
-    else this.block()
+    else this.block(PauseReason.REPLIES_UNREAD)
     this.checkMemory()
     if (this.endsWhenDone) this.service.endIfDone(this)
   }
@@ -213,10 +213,10 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
    * Holds back all further output, including events. The I/O thread must not answer reads or pings meanwhile: its reply could
    * reveal a change, or the change's zxid, before the client has received the event.
    */
-  private block(): void {
+  private block(reason: OutputReason): void {
     if (!this.areReadsHeld) this.socket.holdReads?.(true)
     this.areReadsHeld = true
-    this.pause.add(PauseReason.REPLIES_UNREAD)
+    this.pause.setOutputReason(reason)
     this.service.blocked(this)
   }
 
@@ -238,18 +238,27 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     if (!this.isOpen) return slot
     if (this.sharedEvents !== null) this.replies()
     this.output.keep(slot)
-    if (!this.isBlocked) this.block()
-    this.output.sendAhead()
+    if (!this.isBlocked) this.block(PauseReason.SLOT_OPEN)
+    this.sendAhead()
     return slot
   }
 
-  get hasSlot(): boolean {
-    return this.output.hasSlot
+  /** The output has a slot, or a backlog of events that fills several buffers. */
+  get hasQueuedOutput(): boolean {
+    return this.output.hasQueue
+  }
+
+  /** For a blocked connection: sends the queued output. Returns true if all has been sent, and else records what it waits for. */
+  private sendAhead(): boolean {
+    const { output, pause } = this
+    if (output.sendAhead()) return true
+    pause.setOutputReason(output.isHeldBySocket ? PauseReason.REPLIES_UNREAD : PauseReason.SLOT_OPEN)
+    return false
   }
 
   continueOutput(): void {
-    if (!this.isBlocked || !this.output.sendAhead()) return
-    this.pause.remove(PauseReason.REPLIES_UNREAD)
+    if (!this.isBlocked || !this.sendAhead()) return
+    this.pause.setOutputReason(0)
     // Reports the freed memory first, so that the next replies count as new growth.
     this.checkMemory()
     this.service.drained(this)
@@ -369,7 +378,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     this.dropInput()
     this.output.close()
     this.memory.release(this)
-    this.pause.remove(PauseReason.REPLIES_UNREAD)
+    this.pause.setOutputReason(0)
   }
 }
 

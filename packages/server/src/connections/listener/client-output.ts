@@ -80,8 +80,14 @@ export class ClientOutput {
     return isTaken
   }
 
-  get hasSlot(): boolean {
+  /** Slots or full buffers wait in front of `gathered`. */
+  get hasQueue(): boolean {
     return this.ahead.length > 0
+  }
+
+  /** The socket has not yet sent all the bytes that it was given. */
+  get isHeldBySocket(): boolean {
+    return this.sent !== null || this.isSendingAhead
   }
 
   /** Appends a slot to the output. */
@@ -106,7 +112,7 @@ export class ClientOutput {
 
   /** Sends the output in `ahead`, as far as it is ready and the socket accepts it. Returns true when all of it has been sent. */
   sendAhead(): boolean {
-    while (this.sent === null && !this.isSendingAhead) {
+    while (!this.isHeldBySocket) {
       const first = this.ahead[0]
       if (first === undefined) return true
       if (first instanceof ByteWriter) {

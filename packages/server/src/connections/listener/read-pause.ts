@@ -1,10 +1,10 @@
 import type { NetworkConnection } from '../../runtime/network.ts'
 
-/** The reasons for which a connection's socket is paused. */
+/** The reasons for which a connection's socket is paused. docs/internals/connections.md lists the code that sets and clears each. */
 export const PauseReason = {
   /** The session is still being opened, and further requests have already arrived. */
   CONNECTING: 1,
-  /** The output is blocked: the client is not reading, or an output slot is still open. */
+  /** The output waits for the client: the socket still holds the previous buffer. */
   REPLIES_UNREAD: 2,
   /**
    * The next request is a write, and it waits because many earlier reads or multi operations of the connection are unanswered.
@@ -14,11 +14,27 @@ export const PauseReason = {
   REQUEST_LIMIT: 8,
   /** The connection has requests in progress, and `globalOutstandingLimit` is exceeded. */
   OUTSTANDING_LIMIT: 16,
+  /** The output waits for the server: everything in front of an open `OutputSlot` has been sent. */
+  SLOT_OPEN: 32,
+
+  // An I/O thread uses `REPLIES_UNREAD` and the following reasons.
+
+  /** The connection has used up its time, and waits for the scheduler to resume it. */
+  SHARE_USED: 64,
+  /** The main thread has one of its own reasons. */
+  PAUSED_BY_MAIN: 128,
+  /** Too many bytes of forwarded requests are unanswered. */
+  REQUESTS_UNANSWERED: 256,
+  /** The thread holds much memory, and the memory guard has not yet approved the growth of this connection's buffers. */
+  MEMORY_UNAPPROVED: 512,
 } as const
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
+export type OutputReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
 
+/** While one of these reasons applies, no replies can be sent. */
+const BLOCKS_OUTPUT = PauseReason.REPLIES_UNREAD | PauseReason.SLOT_OPEN
 /** While one of these reasons applies, complete requests may be waiting in the connection's input. */
-const HOLDS_REQUESTS = PauseReason.REPLIES_UNREAD | PauseReason.WRITE_WAITS | PauseReason.REQUEST_LIMIT
+const HOLDS_REQUESTS = BLOCKS_OUTPUT | PauseReason.WRITE_WAITS | PauseReason.REQUEST_LIMIT
 
 /**
  * The current reasons to pause a connection. They may change many times while requests are handled, so `apply` pauses or resumes
@@ -30,6 +46,10 @@ export class ReadPause {
 
   has(reason: PauseReason): boolean {
     return (this.reasons & reason) !== 0
+  }
+
+  get blocksOutput(): boolean {
+    return (this.reasons & BLOCKS_OUTPUT) !== 0
   }
 
   get holdsRequests(): boolean {
@@ -50,9 +70,14 @@ export class ReadPause {
     else this.remove(reason)
   }
 
-  /** Pauses the socket if there is a reason other than `ignored`, and resumes it if there is none. */
-  apply(socket: NetworkConnection, ignored: PauseReason | 0 = 0): void {
-    const isPaused = (this.reasons & ~ignored) !== 0
+  /** Replaces the reason for which the output is blocked. 0 means that it is no longer blocked. */
+  setOutputReason(reason: OutputReason | 0): void {
+    this.reasons = (this.reasons & ~BLOCKS_OUTPUT) | reason
+  }
+
+  /** Pauses the socket if there is a reason, and resumes it if there is none. With `readsPings`, blocked output is no reason. */
+  apply(socket: NetworkConnection, readsPings = false): void {
+    const isPaused = (readsPings ? this.reasons & ~BLOCKS_OUTPUT : this.reasons) !== 0
     if (isPaused === this.isPaused) return
     this.isPaused = isPaused
     if (isPaused) socket.pause()

@@ -8,6 +8,7 @@ import type { Clock } from '../../runtime/runtime.ts'
 import type { FairShare } from '../fair-share.ts'
 import { InputSpares, KeptInput } from '../listener/kept-input.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
+import { PauseReason, ReadPause } from '../listener/read-pause.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
 import { IoOutput } from './io-output.ts'
 import { ReadPermit } from './read-permit.ts'
@@ -28,6 +29,16 @@ const GATHERED_BYTES_MAX = 256 * 1024
  * It then forwards all reads, and pauses connections whose buffers have grown.
  */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
+
+/** In the order in which a connection goes through them. */
+const State = {
+  OPEN: 0,
+  /** The main thread has closed the connection. The remaining output is still sent, and input is discarded. */
+  ENDING: 1,
+  /** The socket is destroyed or closed. */
+  CLOSED: 2,
+} as const
+type State = (typeof State)[keyof typeof State]
 
 /** The state that all connections of a thread share. */
 export interface IoConnectionParts {
@@ -62,6 +73,8 @@ export class IoConnection implements ConnectionHandler {
   private readonly input = new KeptInput(inputSpares)
   private readonly output: IoOutput
   readonly permit: ReadPermit = new ReadPermit()
+  private state: State = State.OPEN
+  private readonly readPause = new ReadPause()
   /** True while input is being handled. The output is flushed afterwards. */
   private isHandling = false
   /**
@@ -76,13 +89,7 @@ export class IoConnection implements ConnectionHandler {
   private unansweredBytes = 0
   /** The remaining length of a reply that the main thread has sent only in part. */
   private frameRest = 0
-  /** The connection has used up its time, and waits for the scheduler to resume it. */
-  private hasYielded = false
-  private isPausedByMain = false
-  private isPaused = false
   private isConfirmationDue = false
-  private isEnding = false
-  private isOver = false
   private reportedBytes = 0
   /** The number of growth reports (`HOLDS`) that the main thread has not acknowledged. */
   private unaccountedCount = 0
@@ -100,7 +107,7 @@ export class IoConnection implements ConnectionHandler {
   // --- from the client -------------------------------------------------------------------------
 
   onData(bytes: Uint8Array, view: DataView, length: number): void {
-    if (this.isOver || this.isEnding) return
+    if (this.state !== State.OPEN) return
     const { input } = this
     if (input.size > 0) {
       input.append(bytes, 0, length)
@@ -126,18 +133,22 @@ export class IoConnection implements ConnectionHandler {
     this.parts.share.begin(this, this.parts.clock.monotonicMs(), chunkBytes)
   }
 
+  private get hasYielded(): boolean {
+    return this.readPause.has(PauseReason.SHARE_USED)
+  }
+
   private yieldThread(): void {
-    this.hasYielded = true
+    this.readPause.add(PauseReason.SHARE_USED)
     this.parts.share.resumeLater(() => this.onTurn())
   }
 
   private onTurn(): void {
-    this.hasYielded = false
+    this.readPause.remove(PauseReason.SHARE_USED)
     this.resume()
   }
 
   private resume(): void {
-    if (this.input.size > 0 && !this.isOver) this.continueInput(0)
+    if (this.input.size > 0 && this.state !== State.CLOSED) this.continueInput(0)
     else this.settle()
   }
 
@@ -230,7 +241,7 @@ export class IoConnection implements ConnectionHandler {
   }
 
   onClose(): void {
-    this.isOver = true
+    this.state = State.CLOSED
     this.reportReads()
     this.parts.held.bytes -= this.reportedBytes
     this.input.drop()
@@ -244,7 +255,7 @@ export class IoConnection implements ConnectionHandler {
 
   /** Sends the main thread's replies and events to the client. */
   deliver({ bytes, view }: ByteArea, start: number, end: number): void {
-    if (this.isOver) return
+    if (this.state === State.CLOSED) return
     if (!this.isRaw) this.countReplies(view, start, end)
     this.output.buffer(end - start).writeBytes(bytes.subarray(start, end))
     this.settle()
@@ -272,18 +283,18 @@ export class IoConnection implements ConnectionHandler {
   }
 
   pause(isPaused: boolean): void {
-    this.isPausedByMain = isPaused
+    this.readPause.set(PauseReason.PAUSED_BY_MAIN, isPaused)
     this.updatePause()
   }
 
   end(): void {
     this.permit.revoke()
-    this.isEnding = true
+    if (this.state === State.OPEN) this.state = State.ENDING
     this.settle()
   }
 
   destroy(): void {
-    this.isOver = true
+    this.state = State.CLOSED
     this.permit.revoke()
     this.socket.destroy()
   }
@@ -292,13 +303,13 @@ export class IoConnection implements ConnectionHandler {
 
   /** Flushes the output, and performs the actions that waited for the socket to accept all of it. */
   private settle(): void {
-    if (this.isOver || this.isHandling) return
+    if (this.state === State.CLOSED || this.isHandling) return
     this.output.flush()
     if (!this.output.isBlocked) {
       if (this.isConfirmationDue) this.send(ToMain.TAKEN)
       this.isConfirmationDue = false
       if (this.isEndDue && !this.hasYielded) this.reportEnd()
-      if (this.isEnding) this.socket.end()
+      if (this.state === State.ENDING) this.socket.end()
     }
     this.reportHeld()
     this.updatePause()
@@ -307,7 +318,7 @@ export class IoConnection implements ConnectionHandler {
   private reportHeld(): void {
     const heldBytes = this.input.bytes.length + this.output.heldBytes
     const bytes = heldBytes < HELD_BYTES_MIN ? 0 : heldBytes
-    if (bytes === this.reportedBytes || this.isOver) return
+    if (bytes === this.reportedBytes || this.state === State.CLOSED) return
     this.parts.held.bytes += bytes - this.reportedBytes
     if (bytes > this.reportedBytes) this.unaccountedCount++
     this.reportedBytes = bytes
@@ -323,14 +334,11 @@ export class IoConnection implements ConnectionHandler {
   }
 
   private updatePause(): void {
-    const awaitsGuard = this.unaccountedCount > 0 && this.parts.held.bytes > HELD_BYTES_MAX
-    const isBlocked = this.hasYielded || this.output.isBlocked
-    const isHeld = awaitsGuard || this.isPausedByMain || isBlocked || this.unansweredBytes > UNANSWERED_BYTES_MAX
-    // A closing connection must keep reading to see the end of its input.
-    const isPaused = isHeld && !this.isEnding
-    if (isPaused === this.isPaused || this.isOver) return
-    this.isPaused = isPaused
-    if (isPaused) this.socket.pause()
-    else this.socket.resume()
+    const { readPause, socket, state } = this
+    readPause.set(PauseReason.REPLIES_UNREAD, this.output.isBlocked)
+    readPause.set(PauseReason.REQUESTS_UNANSWERED, this.unansweredBytes > UNANSWERED_BYTES_MAX)
+    readPause.set(PauseReason.MEMORY_UNAPPROVED, this.unaccountedCount > 0 && this.parts.held.bytes > HELD_BYTES_MAX)
+    if (state === State.OPEN) readPause.apply(socket)
+    else if (state === State.ENDING) readPause.release(socket)
   }
 }

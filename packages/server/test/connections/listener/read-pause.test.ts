@@ -42,3 +42,18 @@ test('the socket of a closing connection is resumed despite its pause reasons', 
   pause.release(socket)
   expect(calls).toEqual(['pause', 'resume'])
 })
+
+test('blocked output has one reason at a time, and does not pause a socket whose pings are read', () => {
+  const { calls, socket } = recordingSocket()
+  const pause = new ReadPause()
+  pause.setOutputReason(PauseReason.REPLIES_UNREAD)
+  pause.setOutputReason(PauseReason.SLOT_OPEN)
+  expect([pause.has(PauseReason.REPLIES_UNREAD), pause.blocksOutput, pause.holdsRequests]).toEqual([false, true, true])
+  pause.apply(socket, true)
+  expect(calls).toEqual([])
+  pause.add(PauseReason.REQUEST_LIMIT)
+  pause.apply(socket, true)
+  expect(calls).toEqual(['pause'])
+  pause.setOutputReason(0)
+  expect([pause.blocksOutput, pause.has(PauseReason.REQUEST_LIMIT)]).toEqual([false, true])
+})
