@@ -1,22 +1,32 @@
-// Uses a release's servers to write the data directories for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of a release (0.3.0 or later) to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
-import { cpSync, rmSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-import { CREATOR_ALL_ACL, connect, type ZooKeeper } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
 import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
 import { removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 
 const [path, version] = process.argv.slice(2)
 if (path === undefined || version === undefined) throw new Error('usage: generate-data-fixtures.ts BUILT_CHECKOUT VERSION')
 const checkout = resolve(path)
+const load = createRequire(join(checkout, 'package.json'))
+const { CREATOR_ALL_ACL, connect } = load('tskeeper/client') as typeof import('@tskeeper/client')
+const { AtomicCounter, Barrier, Configuration, FifoQueue, textCodec } = load(
+  'tskeeper/recipes',
+) as typeof import('@tskeeper/recipes')
 const target = fileURLToPath(new URL(`../packages/storage/test/golden/${version}`, import.meta.url))
 /** Several small logs and snapshots. */
 const config = { snapCount: 10, preAllocSize: 8, extendedTypesEnabled: 'true', forceSnapshotSync: 'true' }
 /** The longest that the protocol allows: 34 years. */
 const TTL_MS = 2 ** 40 - 1
+/** Servers update `tskeeper.alive` once a second. */
+const HEARTBEATS_MS = 2500
 
 async function withClient(port: number, work: (zk: ZooKeeper) => Promise<unknown>): Promise<void> {
   const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: 'digest', auth: 'user:secret' }] })
@@ -36,12 +46,35 @@ async function fill(zk: ZooKeeper): Promise<void> {
   await zk.create('/zookeeper/quota/plain/zookeeper_stats', 'count=0,bytes=0')
   await zk.transaction().set('/plain', 'four').create('/more', '0').commit()
   for (const value of ['1', '2', '3']) await zk.set('/more', value)
+  await zk.create('/numbered', '')
+  await zk.create('/numbered/job-', 'open', { mode: 'persistent-sequential' })
+  for (let i = 0; i < 2; i++) await zk.delete(await zk.create('/numbered/job-', '', { mode: 'persistent-sequential' }))
+  await useRecipes(zk)
   await zk.create('/gone', '', { mode: 'ephemeral' })
 }
 
+async function useRecipes(zk: ZooKeeper): Promise<void> {
+  // A recipe pins a container when it writes to it.
+  for (const name of ['/limits', '/visits', '/gate']) await zk.create(name, '', { mode: 'container' })
+  await new Configuration(zk, '/limits', textCodec).publish('ten')
+  await new AtomicCounter(zk, '/visits').add(7n)
+  await new Barrier(zk, '/gate').shut()
+
+  const queue = new FifoQueue(zk, '/mails')
+  for (const text of ['failed', 'retried', 'released', 'new']) await queue.put(text)
+  const [failed, retried, released] = [await queue.take(), await queue.take(), await queue.take()]
+  await failed.fail()
+  await retried.retry({ delayMs: 0 })
+  await released.release()
+}
+
 rmSync(target, { recursive: true, force: true })
+mkdirSync(target)
 const server = await startServer({ target: 'ours', checkout, config })
 await withClient(server.port, fill)
+const shell = [join(checkout, 'packages/cli/dist/bundle/main.js'), 'shell', '-server', `127.0.0.1:${server.port}`]
+writeFileSync(join(target, 'numbered.jsonl'), execFileSync(process.execPath, [...shell, 'export', '/numbered']))
+await sleep(HEARTBEATS_MS)
 await server.stop()
 cpSync(join(server.directory, 'data'), join(target, 'alone'), { recursive: true })
 removeServerDirectory(server.directory)
@@ -57,6 +90,7 @@ await withClient(ensemble.portsOf(await ensemble.whenServing()).client, (zk) => 
 // The old leader gets a snapshot, so it sets its own files aside.
 await ensemble.launch(first)
 await ensemble.whenServing()
+await sleep(HEARTBEATS_MS)
 await Promise.all(ensemble.ids.map((id) => ensemble.stop(id)))
 for (const id of ensemble.ids)
   cpSync(join(ensemble.serverDirectory(id), 'data'), join(target, `member-${id}`), { recursive: true })
