@@ -76,6 +76,9 @@ jobs:
       SUITE: ${{ matrix.suite.name }}
     steps:
       - uses: actions/checkout@v7
+        with:
+          # The previous release comes from the history.
+          fetch-depth: 0
       - if: matrix.suite.hasSetUp
         uses: mamba-org/setup-micromamba@v2
         with:

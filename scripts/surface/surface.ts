@@ -22,12 +22,17 @@ const NUMERIC_TYPES = ['integer', 'long', 'ratio', 'hours', 'port']
 const INTERNAL_MODULES = ['@tskeeper/core', '@tskeeper/storage/*', '@tskeeper/history/*', '@tskeeper/server/internals']
 
 export async function readSurface(root: string): Promise<Surface> {
-  const load = (path: string): Promise<unknown> => import(pathToFileURL(join(root, 'packages', path)).href)
+  // Further paths are the places that the module had in earlier releases.
+  const load = (path: string, ...earlier: string[]): Promise<unknown> => {
+    const found = [path, ...earlier].find((each) => existsSync(join(root, 'packages', each))) ?? path
+    return import(pathToFileURL(join(root, 'packages', found)).href)
+  }
   const { configEntries, fileNames, propertyNames } = (await load(
     'server/dist/config/config-table.js',
   )) as typeof import('../../packages/server/src/config/config-table.ts')
   const { METRICS } = (await load(
     'server/dist/telemetry/metrics/metric-table.js',
+    'server/dist/metrics/metric-table.js',
   )) as typeof import('../../packages/server/src/telemetry/metrics/metric-table.ts')
   const { WORDS } = (await load(
     'server/dist/admin/four-letter-words.js',
@@ -150,7 +155,9 @@ function routeFacts(root: string): string[] {
 /** The environment variables that the code names. The launchers use the prefix `TSKEEPER_` among themselves. */
 function variableFacts(root: string): string[] {
   const ofLaunchers = codeOf(root, 'bin').match(/(?<=\$\{?)(ZOO|ZK_|NODE_)\w+/g) ?? []
-  const program = codeOf(root, 'packages/cli/src', 'packages/server/src', 'packages/storage/src', 'packages/history/src')
+  // Before 0.3.0, storage and history were parts of the server.
+  const parts = ['packages/storage/src', 'packages/history/src'].filter((folder) => existsSync(join(root, folder)))
+  const program = codeOf(root, 'packages/cli/src', 'packages/server/src', ...parts)
   const ofProgram = program.match(/(?<=')((ZOO|ZK_|TSKEEPER_|ALLOW_)\w+|\w+FLAGS)(?=')|\bZOO\w+(?=:)/g) ?? []
   return [...ofLaunchers.map((name) => `variable ${name} of the launchers`), ...ofProgram.map((name) => `variable ${name}`)]
 }

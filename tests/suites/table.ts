@@ -1,5 +1,7 @@
 // The suites that follow `npm test`. `.ci/run` and the GitHub workflows read this table through `run.ts`.
 
+import { RELEASES } from '../upgrade/releases.ts'
+
 export interface Suite {
   readonly name: string
   /** A line for bash, run in the root of the repository. `$TSKEEPER_SEED` has the seed. */
@@ -45,6 +47,12 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: 'npx vitest run packages/{cli,client,server,storage,history,testing}',
   },
   { stage: 1, lane: 1, name: 'runtimes', command: 'npx vitest run --config tests/runtimes/vitest.config.ts' },
+  {
+    stage: 1,
+    lane: 1,
+    name: 'previous release',
+    command: `npx vitest run --config tests/upgrade/vitest.config.ts -t ${RELEASES[0].version}`,
+  },
 
   // These rebuild the bundles, so only the linters can run beside them.
   { stage: 2, lane: 1, name: 'release', packages: 'iproute2', command: 'npm run --silent test:release' },

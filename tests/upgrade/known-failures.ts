@@ -6,7 +6,7 @@ import type { Version } from './releases.ts'
 interface KnownFailure {
   readonly versions: readonly Version[]
   readonly reason: string
-  /** `FILE: NAME`, or `FILE` if it cannot be loaded. */
+  /** As the suite prints them: `FILE: NAME`, or `FILE` if it cannot be loaded. */
   readonly tests: readonly string[]
 }
 

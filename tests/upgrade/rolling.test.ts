@@ -1,6 +1,7 @@
 // Replaces the members of an ensemble one by one while clients write: from each release to today's, and back.
 
 import { connect } from '@tskeeper/client'
+import { SERVER_VERSION } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
 import { judgeHistory } from '../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../support/ensemble-load.ts'
@@ -25,11 +26,11 @@ async function write(ensemble: ProcessEnsemble, id: number, data: Uint8Array): P
 /** A new leader refuses large writes until its old followers have answered its probe. */
 const patiently = { timeout: 30_000, interval: 200 }
 
-const WAYS = RELEASES.flatMap(({ version }) => (['last', 'first'] as const).map((leader) => ({ version, leader })))
+const WAYS = RELEASES.flatMap((release) => (['last', 'first'] as const).map((leader) => ({ ...release, leader })))
 
 test.each(WAYS)(
   'from $version and back, the leader $leader: no write is lost, and large writes keep working',
-  async ({ version, leader }) => {
+  async ({ version, reports, leader }) => {
     const checkouts = new Map([1, 2, 3].map((id) => [id, checkoutOf(version)]))
     const options = { config: { 'jute.maxbuffer': MAX_BUFFER }, checkout: (id: number) => checkouts.get(id) }
     await using ensemble = await ProcessEnsemble.start(MEMBERS, options)
@@ -51,9 +52,8 @@ test.each(WAYS)(
           checkouts.set(id, checkout)
           await ensemble.launch(id)
           await ensemble.whenServing()
-          // Both releases call themselves 0.1.0.
           const status = await fourLetterWord(ensemble.portsOf(id).client, 'srvr')
-          expect(status.includes('tskeeper.0.1.0,')).toBe(checkout !== REPOSITORY)
+          expect(status).toContain(`tskeeper.${checkout === REPOSITORY ? SERVER_VERSION : reports},`)
           await load.untilMore(20)
           for (const each of ensemble.ids) await expect.poll(() => write(ensemble, each, LARGE), patiently).toBe('written')
         }

@@ -19,6 +19,7 @@ const KNOWN: Record<Version, readonly RegExp[]> = {
     /^parameter [35] of @tskeeper\/server\/history-thread askInThread\b/,
     /^server\/HistoryOrder\.(isTrusted|rights) /,
   ],
+  '0.3.0': [],
 }
 
 test.each(RELEASES)('the public surface of $version is still available', async ({ version }) => {
