@@ -8,10 +8,10 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { REPOSITORY } from '../release/released.ts'
+import { checkoutOf, RELEASES_WITH_CHART } from '../upgrade/releases.ts'
 import { Cluster, SET } from './cluster.ts'
 import { DOMAIN } from './name-server.ts'
 
-const PREVIOUS = process.env['TSKEEPER_PREVIOUS'] ?? ''
 const CHART = join(REPOSITORY, 'conf/kubernetes/tskeeper')
 const IMAGE = 'registry.example.org/tskeeper'
 const CURRENT = `image.repository=${IMAGE},image.tag=current`
@@ -24,7 +24,7 @@ let cluster: Cluster
 
 beforeEach(({ onTestFailed }) => {
   cluster = new Cluster()
-  cluster.kubelet.images.set(`${IMAGE}:current`, REPOSITORY).set(`${IMAGE}:0.1.0`, PREVIOUS)
+  cluster.kubelet.images.set(`${IMAGE}:current`, REPOSITORY)
   onTestFailed(() => console.log(cluster.kubelet.log.join('\n')))
 })
 
@@ -250,13 +250,15 @@ test('a set grows and shrinks after the password has changed', async () => {
   expectWritesWentOn()
 })
 
-test('an installation of 0.2.0 is upgraded, and keeps its data and passwords', async () => {
+test.each(RELEASES_WITH_CHART)('an installation of $version is upgraded, and keeps its data and passwords', async (release) => {
+  const previous = checkoutOf(release.version)
+  cluster.kubelet.images.set(`${IMAGE}:${release.reports}`, previous)
   await cluster.start(3)
   const settings = 'settings=tickTime=2000\ninitLimit=30\nsyncLimit=5\nconsole.password=opensesame'
   await cluster.helm(
     'install',
     'zk',
-    join(PREVIOUS, 'conf/kubernetes/tskeeper'),
+    join(previous, 'conf/kubernetes/tskeeper'),
     '--set',
     `image.repository=${IMAGE},${settings}`,
   )

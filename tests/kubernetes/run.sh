@@ -10,13 +10,11 @@ chmod 755 "$work"
 export PATH="$work:$PATH"
 tests/operations/install.sh "$work" helm kubernetes
 
-# The version from which an installation is upgraded. TSKEEPER_PREVIOUS may name a checkout of it that is built already.
-if [ -z "${TSKEEPER_PREVIOUS:-}" ]; then
-  export TSKEEPER_PREVIOUS="$work/previous"
-  mkdir "$TSKEEPER_PREVIOUS"
-  git archive --output "$work/previous.tar" 327d08fd
-  (cd "$TSKEEPER_PREVIOUS" && tar -xf ../previous.tar && npm ci --silent --ignore-scripts && npm run --silent build)
-fi
+# The releases from which installations are upgraded. They are built here, because the namespace has no network.
+export TSKEEPER_RELEASES="${TSKEEPER_RELEASES:-$work}"
+npx tsx --input-type=module --eval "
+  import { checkoutOf, RELEASES_WITH_CHART } from './tests/upgrade/releases.ts'
+  for (const { version } of RELEASES_WITH_CHART) checkoutOf(version)"
 
 TMPDIR=$work unshare --net --pid --mount-proc --kill-child sh -ec '
   ip link set lo up
