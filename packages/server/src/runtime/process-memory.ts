@@ -61,24 +61,50 @@ export interface MemoryHolder {
 /** A connection that holds less is not reported to the memory guard, so ordinary requests avoid that cost. */
 export const HELD_BYTES_MIN: number = 128 * 1024
 
-/**
- * The usable fraction of V8's heap limit. The rest is needed for the young generation, and for growing tables, which briefly hold
- * both their old and their new array.
- */
+/** The usable fraction of the old generation. The rest is for growing tables, which briefly hold both their old and their new array. */
 const HEAP_SHARE_MAX = 0.5
+const MIB = 1 << 20
+/** With less room than this, garbage in the young generation must not count as used. */
+const HEAP_ROOM_LOW_BYTES = 16 * MIB
+
+/**
+ * The limit of V8's old generation, where lasting objects end up. V8 reports only its sum with the young generation, which is 48 MiB on
+ * Node 20 and 22, 192 MiB on Node 24 and 96 MiB on Node 26, however small `--max-old-space-size` is. Without these flags V8 derives
+ * both sizes from the machine's memory, and the young generation is a small share.
+ */
+export function oldGenerationBytes(heapLimitBytes: number, flags: string, machineBytes: number): number {
+  const valueOf = (name: string): number => {
+    const values = [...flags.replaceAll('_', '-').matchAll(new RegExp(`--${name}[= ]"?([\\d.]+)`, 'g'))]
+    return Number(values.at(-1)?.[1] ?? 0)
+  }
+  const givenBytes = (valueOf('max-old-space-size-percentage') / 100) * machineBytes || valueOf('max-old-space-size') * MIB
+  // The young generation has three semi-spaces.
+  return Math.min(heapLimitBytes, givenBytes || heapLimitBytes - 3 * valueOf('max-semi-space-size') * MIB)
+}
+
+function collectGarbage(type: 'major' | 'minor'): void {
+  // The flag exposes `gc` only in contexts created after it is set.
+  process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc')
+  process
+    .getBuiltinModule('node:vm')
+    .runInNewContext(type === 'major' ? 'globalThis.gc?.()' : "globalThis.gc?.({ type: 'minor' })")
+}
+
+function heapLimitBytes(): number {
+  limits ??= readLimits()
+  return limits.heapBytes
+}
 
 export const processMemory: MemoryMeter = {
-  collect() {
-    // V8 does not know the process's memory limit, so it may collect too late. The flag exposes `gc` only in contexts created
-    // after it is set.
-    process.getBuiltinModule('node:v8').setFlagsFromString('--expose-gc')
-    process.getBuiltinModule('node:vm').runInNewContext('globalThis.gc?.()')
-  },
+  // V8 does not know the process's memory limit, so it may collect too late.
+  collect: () => collectGarbage('major'),
   heapRoomBytes() {
-    const heap = process.getBuiltinModule('node:v8').getHeapStatistics()
-    return heap.heap_size_limit * HEAP_SHARE_MAX - heap.used_heap_size
+    const room = (): number =>
+      heapLimitBytes() * HEAP_SHARE_MAX - process.getBuiltinModule('node:v8').getHeapStatistics().used_heap_size
+    if (room() < HEAP_ROOM_LOW_BYTES) collectGarbage('minor')
+    return room()
   },
-  heapLimitBytes: () => process.getBuiltinModule('node:v8').getHeapStatistics().heap_size_limit,
+  heapLimitBytes,
   read(configuredBytes) {
     const { residentBytes, mappedBytes, dataBytes, virtualBytes } = readUse()
     limits ??= readLimits()
@@ -102,6 +128,7 @@ interface Limits {
   /** This and `virtualBytes` are Infinity if there is no limit. */
   readonly dataBytes: number
   readonly virtualBytes: number
+  readonly heapBytes: number
 }
 
 /** Cached, because the limits do not change while the process runs. */
@@ -112,10 +139,14 @@ function readLimits(): Limits {
   const limitOf = (name: string): number =>
     Number(new RegExp(`^Max ${name}\\s+(\\d+)`, 'm').exec(text)?.[1] ?? Number.POSITIVE_INFINITY)
   const limitBytes = readMemoryMaxBytes()
+  const heap = process.getBuiltinModule('node:v8').getHeapStatistics()
+  // The command line overrides the variable.
+  const flags = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ')
   return {
     machine: { limitBytes, limitedBy: limitBytes < totalmem() ? 'the limit of the container' : 'the memory of the machine' },
     dataBytes: limitOf('data size'),
     virtualBytes: limitOf('address space'),
+    heapBytes: oldGenerationBytes(heap.heap_size_limit, flags, limitBytes),
   }
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { processMemory } from '../../src/runtime/process-memory.ts'
+import { oldGenerationBytes, processMemory } from '../../src/runtime/process-memory.ts'
 
 test('the meter reports the memory use and the limit of the process', () => {
   const { usedBytes, limitBytes, limitedBy } = processMemory.read(null)
@@ -10,4 +10,17 @@ test('the meter reports the memory use and the limit of the process', () => {
 
 test('a configured limit replaces the limit of the machine', () => {
   expect(processMemory.read(1000)).toMatchObject({ limitBytes: 1000, limitedBy: 'memoryLimit' })
+})
+
+test.each([
+  ['', 4288, 4288],
+  ['--max-old-space-size=64', 112, 64],
+  ['--max-old-space-size=64', 256, 64],
+  ['--max-old-space-size=4096 --max_old_space_size=64', 256, 64],
+  ['--max-old-space-size=64 --max-old-space-size-percentage=25', 448, 256],
+  ['--max-semi-space-size=128', 896, 512],
+  ['--max-old-space-size=64 --max-semi-space-size=4', 76, 64],
+])('with the flags %j and a heap limit of %d MiB, the old generation has %d MiB', (flags, limit, old) => {
+  const mib = 1 << 20
+  expect(oldGenerationBytes(limit * mib, flags, 1024 * mib)).toBe(old * mib)
 })
