@@ -4,10 +4,10 @@
 export type JournalEvent =
   /** The first line of each file identifies the server. A standalone server has the id 0. */
   | { readonly event: 'server'; readonly server: number }
-  /** The server started. */
-  | { readonly event: 'start'; readonly server: number; readonly version: string }
+  /** The server started. `log` is the first zxid of its newest log, or 0. Releases before 0.4.0 leave it out. */
+  | { readonly event: 'start'; readonly server: number; readonly version: string; readonly log?: number }
   /** The server is stopping; `why` is null for a requested stop. A killed server does not write this line. */
-  | { readonly event: 'stop'; readonly why: string | null }
+  | { readonly event: 'stop'; readonly why: string | null; readonly log?: number }
   /** The member stopped serving and is looking for a leader. */
   | { readonly event: 'looking'; readonly why: string | null }
   /** The member has a leader, which may be itself. */
@@ -53,11 +53,12 @@ const isTextOrNull: Check = (value) => value === null || isText(value)
 const isTextList: Check = (value) => Array.isArray(value) && value.every(isText)
 const isBoolean: Check = (value) => typeof value === 'boolean'
 const isNumber: Check = Number.isFinite
+const isNumberOrMissing: Check = (value) => value === undefined || isNumber(value)
 
 const FIELDS: { readonly [Event in JournalEvent as Event['event']]: Record<Exclude<keyof Event, 'event'>, Check> } = {
   server: { server: isNumber },
-  start: { server: isNumber, version: isText },
-  stop: { why: isTextOrNull },
+  start: { server: isNumber, version: isText, log: isNumberOrMissing },
+  stop: { why: isTextOrNull, log: isNumberOrMissing },
   looking: { why: isTextOrNull },
   joined: { leader: isNumber, epoch: isNumber },
   connected: { session: isText, client: isText, users: isTextList, isNew: isBoolean, timeoutMs: isNumber },

@@ -1,5 +1,5 @@
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { listJournals } from './journal.ts'
+import { listJournals, newestLog } from './journal.ts'
 import { isJournalEntry, type JournalEntry } from './journal-event.ts'
 import { PathBytes } from './path-bytes.ts'
 import type { Reader } from './readable-changes.ts'
@@ -9,6 +9,8 @@ export type ServerEntry = JournalEntry & {
   readonly writer: number | null
   /** On a `start` entry: the time of the server's previous entry, if there is one. */
   readonly lastSignMs?: number
+  /** On a `stop` entry: a server without a journal wrote to the directory before the next start. */
+  readonly isTakenOver?: boolean
 }
 
 const SESSION_KEY = '"session":"'
@@ -23,6 +25,16 @@ export function readJournals(disk: Disk, directories: readonly string[], session
   for (const directory of new Set(directories)) {
     let writer: number | null = null
     let lastLine = ''
+    /** The index of a `stop` entry that no start has followed yet. */
+    let stopIndex = -1
+    const endStop = (log: number | undefined): void => {
+      const stop = entries[stopIndex]
+      if (stop?.event === 'stop' && stop.log !== undefined && log !== undefined && log > stop.log)
+        entries[stopIndex] = { ...stop, isTakenOver: true }
+      stopIndex = -1
+    }
+    // List the logs first, so that they cannot be those of a server that starts while the journal is read.
+    const presentLog = newestLog(disk, directory)
     for (const path of listJournals(disk, directory)) {
       for (const line of Buffer.from(disk.readFile(path)).toString('utf8').split('\n')) {
         const before = lastLine
@@ -34,10 +46,13 @@ export function readJournals(disk: Disk, directories: readonly string[], session
         const entry = parseEntry(line)
         if (entry === null) continue
         if (entry.event === 'server' || entry.event === 'start') writer = entry.server
+        if (entry.event === 'start') endStop(entry.log)
+        if (entry.event === 'stop') stopIndex = entries.length
         const sign = entry.event === 'start' ? parseEntry(before) : null
         entries.push(sign === null ? { ...entry, writer } : { ...entry, writer, lastSignMs: sign.ms })
       }
     }
+    endStop(presentLog)
   }
   return entries.sort((left, right) => left.ms - right.ms)
 }

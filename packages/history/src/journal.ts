@@ -7,7 +7,7 @@
 import { type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { filesIn } from '@tskeeper/storage/disk/file-names'
+import { filesIn, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
 import { boundedText } from './bounded-text.ts'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
 
@@ -80,6 +80,16 @@ export class Journal {
     this.lines.push(line)
     this.waitingBytes += Buffer.byteLength(line)
     this.writeSoon()
+  }
+
+  /** Records a start or a stop, together with the newest log. If that changes after a stop, another server has used the directory. */
+  noteRun(event: Extract<JournalEvent, { event: 'start' | 'stop' }>): void {
+    try {
+      this.note({ ...event, log: newestLog(this.parts.disk, this.parts.directory) })
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      this.note(event)
+    }
   }
 
   /** Records a pause if a timer fired at least `PAUSE_MIN_MS` late. */
@@ -244,6 +254,11 @@ function boundTexts(_key: string, value: unknown): unknown {
 }
 
 const LINE_END = new Uint8Array([0x0a])
+
+/** The first zxid of the newest log; 0 if there is none. Every server, Apache's too, begins a new log after its start. */
+export function newestLog(disk: Disk, directory: string): number {
+  return listNamed(disk, directory, LOG_PREFIX).reduce((newest, { zxid }) => Math.max(newest, zxid), 0)
+}
 
 /** The paths of the journal files in a directory, oldest first. */
 export function listJournals(disk: Disk, directory: string): string[] {

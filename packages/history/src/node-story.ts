@@ -13,7 +13,7 @@ import { endedSnapshots, findOrigin, type NodeOrigin, readStoredNode, type Store
 import { PathBytes } from './path-bytes.ts'
 import { ReadableChanges, type Reader } from './readable-changes.ts'
 import { findReplaced, type ReplacedHistory } from './replaced-history.ts'
-import { type ServerTrouble, troublesOf } from './server-trouble.ts'
+import { isTakenOver, type ServerTrouble, troublesOf } from './server-trouble.ts'
 import { clientsOf, type SessionClient } from './session-clients.ts'
 import type { SessionLife } from './session-life.ts'
 
@@ -216,7 +216,9 @@ function troublesBefore(
   const { endedMs, timeoutMs } = session
   if (endedMs === null) return []
   const heardMs = clients.at(-1)?.heardMs ?? endedMs - (timeoutMs ?? 0)
-  return troublesOf(entries).filter(
-    ({ fromMs, toMs }) => fromMs <= endedMs + MARGIN_MS && (toMs === null || toMs >= heardMs - MARGIN_MS),
-  )
+  const id = hexText(session.id)
+  const isNoted = entries.some((entry) => entry.event === 'expired' && entry.session === id)
+  return troublesOf(entries)
+    .filter(({ fromMs, toMs }) => fromMs <= endedMs + MARGIN_MS && (toMs === null || toMs >= heardMs - MARGIN_MS))
+    .map((trouble) => (isTakenOver(trouble, isNoted ? null : endedMs) ? { ...trouble, isTakenOver: true } : trouble))
 }

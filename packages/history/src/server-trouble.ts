@@ -17,6 +17,8 @@ export interface ServerTrouble {
   /** Null if the journal does not record the end. */
   toMs: number | null
   readonly why: string | null
+  /** For `stopped` and `killed`: a server without a journal, such as Apache's, ran on the directory within this period. */
+  readonly isTakenOver?: boolean
 }
 
 /** Returns all problems, sorted by start time. `entries` must be sorted by time. */
@@ -47,7 +49,14 @@ export function troublesOf(entries: readonly ServerEntry[]): ServerTrouble[] {
         break
       case 'stop':
         end('no leader', server, ms)
-        begin({ type: 'stopped', server, fromMs: ms, toMs: null, why: entry.why })
+        begin({
+          type: 'stopped',
+          server,
+          fromMs: ms,
+          toMs: null,
+          why: entry.why,
+          ...(entry.isTakenOver === true ? { isTakenOver: true } : {}),
+        })
         break
       case 'start':
         end('no leader', server, ms)
@@ -64,4 +73,18 @@ export function troublesOf(entries: readonly ServerEntry[]): ServerTrouble[] {
     }
   }
   return troubles.sort((left, right) => left.fromMs - right.fromMs)
+}
+
+/** Allows for transactions that are dated shortly after the journal's last entry. */
+const MARGIN_MS = 1000
+
+/**
+ * Whether another server ran during the trouble, given a transaction at `loggedMs` that no journal accounts for. A standalone
+ * server logs nothing while it is down. A member's logs prove nothing, because it catches up later.
+ */
+export function isTakenOver(trouble: ServerTrouble, loggedMs: number | null): boolean {
+  const { type, server, fromMs, toMs } = trouble
+  if (trouble.isTakenOver === true) return true
+  if (server !== 0 || loggedMs === null || (type !== 'stopped' && type !== 'killed')) return false
+  return loggedMs > fromMs + MARGIN_MS && (toMs === null || loggedMs < toMs)
 }

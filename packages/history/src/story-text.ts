@@ -189,6 +189,10 @@ function silence(story: NodeStory): string {
   const client = clients.at(-1)
   if (client === undefined) return '.'
   const { server, heardMs, endedMs, endedBy } = client
+  // The client may have continued with the other server, so the journal's last sign of it says nothing.
+  const isLeftBehind = ({ isTakenOver, fromMs, server: own }: ServerTrouble): boolean =>
+    isTakenOver === true && own === server && fromMs >= client.sinceMs
+  if (endedBy !== 'client' && troubles.some(isLeftBehind)) return '.'
   const isServerDown = troubles.some((trouble) => trouble.server === server && DOWN.has(trouble.type))
   if (heardMs === null) {
     return isServerDown
@@ -227,7 +231,11 @@ function serverName(server: number | null): string {
   return server === null || server === 0 ? 'the server' : `server ${server}`
 }
 
-function troubleText({ type, server, fromMs, toMs, why }: ServerTrouble): string {
+function troubleText({ type, server, fromMs, toMs, why, isTakenOver }: ServerTrouble): string {
+  if (isTakenOver === true) {
+    const span = toMs === null ? `After ${timeText(fromMs)}` : `Between ${timeText(fromMs)} and ${timeText(toMs)}`
+    return `${span} a server without a journal, such as Apache's, ran in place of ${server === 0 ? 'this one' : serverName(server)}. What happened to its clients is not recorded.`
+  }
   const span = toMs === null ? `At ${timeText(fromMs)}` : `From ${timeText(fromMs)} to ${timeText(toMs)}`
   const reason = `${why === null ? '' : `: ${shownText(why)}`}${toMs === null ? '. Its journal does not tell for how long' : ''}`
   switch (type) {

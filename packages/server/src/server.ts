@@ -82,12 +82,12 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     const slowRequests = tracing?.requests ?? null
     threads = await threadsOf(config, options.runtime, logger)
     const kept = { ...options, logger, sasl, peerTls, auditLog, journal, threads, slowRequests }
-    journal?.note({ event: 'start', server, version: SERVER_VERSION })
+    journal?.noteRun({ event: 'start', server, version: SERVER_VERSION })
     const running = await (config.isDistributed ? startQuorumPeer(config, kept) : startStandaloneServer(config, kept))
     if (slowRequests !== null) slowRequests.role = () => running.mode
     journal?.open()
     void running.closed.then((error) => {
-      journal?.note({ event: 'stop', why: error?.message ?? null })
+      journal?.noteRun({ event: 'stop', why: error?.message ?? null })
       journal?.close()
       end()
     })

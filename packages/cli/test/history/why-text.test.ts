@@ -66,6 +66,59 @@ test('explains a session that its client closed', async () => {
   expect(await why(untilEnd(9), [connected])).toBe(`${DELETED} its client closed.\n${DATA}`)
 })
 
+const TAKEN_OVER = "a server without a journal, such as Apache's, ran in place of"
+const alone = noted(0, { event: 'server', server: 0 })
+
+test.each<[string, JournalEntry[], string]>([
+  [
+    'a standalone server was stopped, and has returned',
+    [
+      alone,
+      connected,
+      gone(10, 9, 'server'),
+      noted(10, { event: 'stop', why: null }),
+      noted(60, { event: 'start', server: 0, version: '1' }),
+    ],
+    `Between 13:30.000Z and 14:20.000Z ${TAKEN_OVER} this one.`,
+  ],
+  [
+    'a standalone server was stopped for good',
+    [alone, connected, gone(10, 9, 'server'), noted(10, { event: 'stop', why: null })],
+    `After 13:30.000Z ${TAKEN_OVER} this one.`,
+  ],
+  [
+    'a standalone server was killed',
+    [alone, connected, noted(60, { event: 'start', server: 0, version: '1' })],
+    `Between 13:21.000Z and 14:20.000Z ${TAKEN_OVER} this one.`,
+  ],
+  [
+    'a member finds a newer log at its start',
+    [
+      connected,
+      gone(10, 9, 'server'),
+      noted(10, { event: 'stop', why: null, log: 0 }),
+      noted(60, { event: 'start', server: 2, version: '1', log: 1 }),
+    ],
+    `Between 13:30.000Z and 14:20.000Z ${TAKEN_OVER} server 2.`,
+  ],
+  [
+    "a stopped member's directory has a newer log",
+    [connected, gone(10, 9, 'server'), noted(10, { event: 'stop', why: null, log: 0 })],
+    `After 13:30.000Z ${TAKEN_OVER} server 2.`,
+  ],
+])('blames no stop for a time in which another server ran: %s', async (_, journal, line) => {
+  const text = await why(untilEnd(0), journal)
+  expect(text).toContain(`${DELETED} expired after a time-out of 30 s.\n${line} What happened to its clients is not recorded.\n`)
+  expect(text).not.toMatch(/was stopped|was killed/)
+})
+
+test('blames the stop of a member whose logs have not changed meanwhile', async () => {
+  const stop = noted(10, { event: 'stop', why: null, log: 1 })
+  expect(await why(untilEnd(0), [connected, stop])).toContain('At 13:30.000Z server 2 was stopped.')
+  const start = noted(60, { event: 'start', server: 2, version: '1', log: 1 })
+  expect(await why(untilEnd(0), [connected, stop, start])).toContain('to 14:20.000Z server 2 was stopped.')
+})
+
 test('explains a session that an operator ended', async () => {
   const journal = [connected, noted(50, { event: 'expired', session: hexText(SESSION), by: 'operator' }), gone(50, 49, 'server')]
   expect(await why(untilEnd(0), journal)).toBe(`${DELETED} an operator ended.\n${DATA}`)

@@ -20,6 +20,8 @@ export function eventWords(event: EnsembleEvent): EventWords {
     case 'no leader':
       return words('bad', `${who} had no leader ${span}`, event.why)
     case 'stopped':
+      if (event.isTakenOver === true)
+        return words('neutral', `${who} was replaced by a server without a journal, such as Apache's`, event.why)
       return words(event.why === null ? 'warning' : 'bad', `${who} was stopped ${span}`, event.why)
     case 'killed':
       return words(

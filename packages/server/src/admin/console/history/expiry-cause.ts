@@ -2,7 +2,7 @@
 // client fell silent.
 
 import type { Expiry } from '@tskeeper/history/ensemble-past'
-import type { ServerTrouble } from '@tskeeper/history/server-trouble'
+import { isTakenOver, type ServerTrouble } from '@tskeeper/history/server-trouble'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 
 export interface Surroundings {
@@ -40,7 +40,8 @@ export function causeOf(
     // If the server recorded the end of the connection, it was still running then, so a later kill is not the cause.
     return server === client.server && client.sinceMs <= fromMs && (type !== 'killed' || client.endedMs === null)
   }
-  const fitting = troubles.filter(fits)
+  // The client may have continued with a server that ran in place of ours.
+  const fitting = troubles.filter((trouble) => fits(trouble) && !isTakenOver(trouble, expiry.timeMs))
   // A server that stops or stalls also loses its leader. Prefer the root cause.
   return fitting.find(({ type }) => type !== 'no leader') ?? fitting[0] ?? null
 }
