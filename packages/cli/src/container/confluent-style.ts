@@ -55,6 +55,12 @@ export function listsMembers(variables: Variables): boolean {
   return /:\d+:\d+\D.*:\d+:\d/s.test(list) || (variables.peek('ZOOKEEPER_SERVER_ID') !== null && /;.*:/s.test(list))
 }
 
+/** Whether KAFKA_OPTS is the only sign of this style, and names a login file of another container, which shares the environment. */
+export function hasOnlyKafkasFlags(variables: Variables): boolean {
+  const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(variables.peek('KAFKA_OPTS') ?? '')?.[1]
+  return path !== undefined && variables.names(confluentStyle.signs).length === 1 && variables.isMissingFile(path)
+}
+
 export const confluentStyle: ImageStyle = {
   name: 'confluent',
   signs: new RegExp(`^(${OWN_NAMES}|ZOOKEEPER_(SERVER_ID|SSL_\\w+_CLASS)|KAFKA_OPTS)$`),

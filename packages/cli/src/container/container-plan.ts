@@ -3,8 +3,9 @@
 
 import { CommandError } from '../command-error.ts'
 import { bitnamiStyle, FILE_VARIABLES } from './bitnami-style.ts'
-import { confluentStyle, listsMembers } from './confluent-style.ts'
+import { confluentStyle, hasOnlyKafkasFlags, listsMembers } from './confluent-style.ts'
 import type { Directories, ImageStyle, Setup } from './image-style.ts'
+import { restrictsNothing } from './lost-settings.ts'
 import { addedLines, officialStyle, SHARED_ROWS } from './official-style.ts'
 import type { Variables } from './variables.ts'
 
@@ -80,8 +81,10 @@ function chooseStyle(variables: Variables, volumes: Volumes): ImageStyle {
   // ZOO_CFG_EXTRA and ADDITIONAL_ZOOKEEPER_n work in every style. But do not skip it if ZOO_MY_ID or SERVER_ID is set.
   const isProtected = STYLES.some(({ protections }) => variables.names(protections).some((name) => !isNo(name, variables)))
   const givesWay = isProtected && variables.names(/^(ZOO_MY_ID|SERVER_ID)$/).length === 0
+  const isPassedOver = (style: ImageStyle): boolean =>
+    style === officialStyle ? givesWay : style === confluentStyle && hasOnlyKafkasFlags(variables)
   return (
-    STYLES.find((style) => isSigned(style) && !(givesWay && style === officialStyle)) ??
+    STYLES.find((style) => isSigned(style) && !isPassedOver(style)) ??
     (variables.names(/^ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)/).length > 0 ? bitnamiStyle : officialStyle)
   )
 }
@@ -141,15 +144,19 @@ function isNo(name: string, variables: Variables): boolean {
   return /^(no|false|0)$/i.test(variables.peek(name) ?? '')
 }
 
+/** For a variable that matches a style's `protections`. Applications that share the environment set key stores and passwords, too. */
+function asksForProtection(name: string, variables: Variables): boolean {
+  return !isNo(name, variables) && (name.startsWith('ZOO_CFG_') || !restrictsNothing(name))
+}
+
 function refuseMixture(style: ImageStyle, variables: Variables): void {
   const unused = variables.unused()
   const lists = ['ZOO_SERVERS', 'ZOO_SERVERS_FILE'].filter((name) => variables.peek(name) !== null)
   if (listsMembers(variables)) lists.push('ZOOKEEPER_SERVERS')
   const isVital = (name: string): boolean => {
     if (lists.includes(name)) return lists.every((list) => unused.includes(list))
-    if (name === 'KAFKA_OPTS') return /auth|ssl/i.test(variables.peek(name) ?? '')
     if (name.startsWith('ALLOW_')) return isNo(name, variables)
-    return !isNo(name, variables) && STYLES.some((other) => other !== style && other.protections.test(name))
+    return asksForProtection(name, variables) && STYLES.some((other) => other !== style && other.protections.test(name))
   }
   const vital = unused.filter(isVital)
   if (vital.length === 0) return

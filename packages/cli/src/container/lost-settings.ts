@@ -41,6 +41,10 @@ const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SE
 const HARMLESS_NAMES =
   /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
 
+export function restrictsNothing(name: string): boolean {
+  return HARMLESS_NAMES.test(name.replace(/^ZOO(?:KEEPER)?_/, ''))
+}
+
 /** Returns the names of the `ignored` variables that ask for a protection which this file and these `-D` flags lack. */
 export function ignoredProtections(
   ignored: ReadonlyMap<string, string>,
@@ -52,16 +56,25 @@ export function ignoredProtections(
     if (!SECURITY_NAMES.test(name) || configured.includes(plain(name + value))) return false
     if (/^(no|false|0|off|none)$/i.test(value)) return /(^|_)(ALLOW|SKIP)_/.test(name)
     if (HARMLESS_NAMES.test(name)) return false
-    if (/^(yes|true|1|on)$/i.test(value)) return true
+    if (/^(yes|true|1|on)$/i.test(value) && !/_(HOSTNAME_VERIFICATION|CRL|OCSP)$/.test(name)) return true
     if (/SECURE\w*_PORT$/.test(name)) return !file.has('secureClientPort')
     // Other values, such as the path of a trust store, matter only if that listener uses TLS.
     const listener = name.includes('QUORUM') ? /sslquorumtrue/ : /secureclientport|clientportunificationtrue/
     return /SSL|TLS|TRUST/.test(name) && listener.test(configured)
   }
   return [...ignored].flatMap(([name, value]) => {
+    if (name === 'KAFKA_OPTS') return zookeeperFlags(value).some(([flag, text]) => asksForProtection(flag, text)) ? name : []
     const [, rest = ''] = /^ZOO(?:KEEPER)?_(.+)/.exec(name) ?? []
     return asksForProtection(rest, value) ? name : []
   })
+}
+
+/** The flags `-Dzookeeper.a.bC=value`, as `A_B_C` and the value. Other flags, as for JMX or a login file, keep no client out. */
+function zookeeperFlags(flags: string): [name: string, value: string][] {
+  return [...flags.matchAll(/-Dzookeeper\.([\w.]+)=["']?([^\s"']*)/g)].map(([, key = '', value = '']) => [
+    key.replace(/\.|(?<=[a-z\d])(?=[A-Z])/g, '_').toUpperCase(),
+    value,
+  ])
 }
 
 /** Removes case and punctuation, so that a variable can be compared with a key. */

@@ -97,6 +97,15 @@ export class Variables {
     return found
   }
 
+  isMissingFile(path: string): boolean {
+    try {
+      this.readFile(path)
+      return false
+    } catch (error) {
+      return error instanceof Error && 'code' in error && error.code === 'ENOENT'
+    }
+  }
+
   unused(): string[] {
     return this.names(FAMILIES).filter((name) => !this.used.has(name) && !READ_LATER.test(name))
   }

@@ -275,7 +275,6 @@ test.each<[Texts, string]>([
   [{ ZOOKEEPER_SSL_CONTEXT_SUPPLIER_CLASS: 'a.B' }, 'names a Java class'],
   [{ ZOO_MY_ID: '1', ZOO_ENABLE_AUTH: 'yes' }, 'would ignore ZOO_ENABLE_AUTH'],
   [{ ZOO_MY_ID: '1', ALLOW_ANONYMOUS_LOGIN: 'no' }, 'would ignore ALLOW_ANONYMOUS_LOGIN'],
-  [{ ZOO_MY_ID: '1', KAFKA_OPTS: '-Djava.security.auth.login.config=/j' }, 'would ignore KAFKA_OPTS'],
   [{ ZOO_SERVER_ID: '1', ZOOKEEPER_SECURE_CLIENT_PORT: '2182' }, 'would ignore ZOOKEEPER_SECURE_CLIENT_PORT'],
   [{ TSKEEPER_IMAGE_STYLE: 'other' }, 'write official, bitnami or confluent'],
 ])('%j stops the start, and the message has no password', (given, message) => {
@@ -292,4 +291,13 @@ test("with an explicit style, another image's variables are logged instead of re
 test("with an explicit style, only another image's variables are exempt from the check for protections", () => {
   const given = { TSKEEPER_IMAGE_STYLE: 'bitnami', ZOO_TLS_CLIENT_ENABLED: 'yes', ZOOKEEPER_SSL_QUORUM: 'true' }
   expect([...plan(given).ignored]).toEqual([['ZOO_TLS_CLIENT_ENABLED', 'yes']])
+})
+
+test("Kafka's variables in a shared environment are logged, and do not stop the start", () => {
+  const login = { KAFKA_OPTS: '-Djava.security.auth.login.config=/j' }
+  const store = { ZOOKEEPER_SSL_CLIENT_ENABLE: 'true', ZOOKEEPER_SSL_KEYSTORE_PASSWORD: 'x' }
+  for (const given of [login, { ...login, ZOO_MY_ID: '1' }, { ...login, ...store, ZOO_MY_ID: '1' }])
+    expect(plan(given).log).toContain('no effect (style official): KAFKA_OPTS')
+  expect(plan(login, { files: { '/j': '' } }).exported.get('SERVER_JVMFLAGS')).toBe(login.KAFKA_OPTS)
+  expect(plan({ ...login, ZOOKEEPER_CLIENT_PORT: '2181' }).exported.get('SERVER_JVMFLAGS')).toBe(login.KAFKA_OPTS)
 })

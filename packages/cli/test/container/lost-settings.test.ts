@@ -50,3 +50,21 @@ test.each([
 ])('ignoring %s loses no protection with the file %s and the flags %j', (ignored, file, flags) => {
   expect(ignoredProtections(keysOf(ignored), keysOf(file), flags)).toEqual([])
 })
+
+test.each([
+  ['-Dcom.sun.management.jmxremote.authenticate=false -Dcom.sun.management.jmxremote.ssl=false', 'a=1', false],
+  ['-Djava.security.auth.login.config=/j -Dzookeeper.sasl.client=true -Dzookeeper.sasl.clientconfig=Client', 'a=1', false],
+  ['-Dzookeeper.authProvider.1=SASLAuthenticationProvider -Dzookeeper.requireClientAuthScheme=sasl', 'a=1', false],
+  [
+    '-Dzookeeper.client.secure=true -Dzookeeper.ssl.trustStore.location=/t -Dzookeeper.ssl.hostnameVerification=true',
+    'a=1',
+    false,
+  ],
+  ['-Dzookeeper.sessionRequireClientSASLAuth=true', 'sessionRequireClientSASLAuth=true', false],
+  ['-Xmx1g -Dzookeeper.sessionRequireClientSASLAuth=true', 'a=1', true],
+  ['-Dzookeeper.enforce.auth.enabled=true', 'a=1', true],
+  ['-Dzookeeper.allowSaslFailedClients=false', 'a=1', true],
+  ['-Dzookeeper.ssl.trustStore.location=/t', 'secureClientPort=1', true],
+])('ignoring KAFKA_OPTS=%s with the file %s loses a protection: %s', (flags, file, isLost) => {
+  expect(ignoredProtections(new Map([['KAFKA_OPTS', flags]]), keysOf(file), '')).toEqual(isLost ? ['KAFKA_OPTS'] : [])
+})
