@@ -32,7 +32,7 @@ function connect(options: object = {}): Promise<Loose> {
   return loose.connect(server.connectString, { logger: silentLogger, ...options })
 }
 
-describe('a mistake that would change the result is refused with the right form', () => {
+describe('a mistake that would lose data, change a mode, drop a version check or open access is refused with the right form', () => {
   const world = { scheme: 'world', id: 'anyone' }
   const mistakes: [() => unknown, string][] = [
     [
@@ -44,9 +44,6 @@ describe('a mistake that would change the result is refused with the right form'
     [() => zk.create('/x', '', { temporary: 'yes' }), "write { mode: 'ephemeral' }"],
     [() => zk.create('/x', '', { permissions: READ_ACL }), 'write { acl: ... }'],
     [() => zk.put('/v', 'lost', { overwrite: false }), 'use create'],
-    [() => zk.delete('/v', { recursive: 'perhaps' }), 'it must be true or false'],
-    [() => connect({ username: 'bob', password: 'secret' }), "write { auth: [{ scheme: 'digest'"],
-    [() => connect({ namespace: 'app' }), 'put it into the connect string'],
     [() => zk.create('/x', '', { mdoe: 'ephemeral' }), 'write { mode: ... }'],
     [() => zk.create('/x', '', { mode: 'constructor' }), "it must be one of 'persistent', 'ephemeral'"],
     [() => zk.create('/x', '', { acls: READ_ACL }), 'write { acl: ... }'],
@@ -55,50 +52,39 @@ describe('a mistake that would change the result is refused with the right form'
     [() => zk.create('/x', '', READ_ACL), 'options is an Array'],
     [() => zk.create('/x', '', null, 1), 'argument 4 is 1'],
     [() => zk.create('/x', { mode: 'ephemeral' }), 'The call is create(path, data, options)'],
-    [() => zk.create('/x', '', noop), 'Calls take no callback'],
     [() => zk.create(Promise.resolve('/x')), 'path is a Promise (is an await missing?)'],
     [() => zk.put('/v', 'lost', 0), 'options is 0'],
     [() => zk.set('/v', 'lost', 0), 'set /v: options is 0; it must be an object such as { version: 3 }'],
     [() => zk.set('/v', 'lost', { vesion: 0 }), 'write { version: ... }'],
     [() => zk.set('/v', 'lost', { version: '0' }), 'options.version is the string "0"'],
     [() => zk.set('/v', 'lost', zk.exists('/v')), 'is an await missing?'],
-    [() => zk.set('/v', 'lost', -1, noop), 'a function that would never be called'],
     [async () => zk.set('/v', 'lost', await zk.get('/v')), 'write { version: stat.version }'],
     [() => zk.delete('/v', 0), '{ version: 3 }'],
     [() => zk.setAcl('/v', READ_ACL, { aversion: 7 }), 'write { version: ... }'],
     [() => zk.setAcl('/v'), 'acl is undefined'],
-    [() => zk.get('/v', true), '{ watch: (event) => ... }'],
-    [() => zk.get('/v', { watch: true }), 'it must be a function'],
-    [() => zk.get('/v', { timeout: 5 }), 'write { deadlineMs: ... }'],
-    [() => zk.get('/v', { linearisable: true }), 'write { linearizable: ... }'],
     [() => zk.get('/v', { signal: new AbortController() }), 'controller.signal'],
-    [() => zk.get('/v', new AbortController().signal), 'options is an AbortSignal'],
-    [() => zk.get('/v', { retry: 3 }), 'retries.bounded'],
-    [() => zk.getAcl('/v', { watch: noop }), 'this call sets no watch'],
     [() => zk.transaction().set('/v', 'lost', 0).create('/x').commit(), 'transaction().set /v: options is 0'],
     [() => zk.transaction().create('/x', '', { ephemeral: true }).operations, "mode: 'ephemeral'"],
     [() => zk.multi([{ type: 'delete', path: '/v', expectedVersion: 0 }]), 'operations[0] has the unknown key'],
     [() => zk.multiRead([{ type: 'getData', path: '/v' }]), 'operations[0].type is the string "getData"'],
     [() => zk.addWatch('/v', noop), 'The call is addWatch(path, mode, listener, options)'],
-    [() => zk.addWatch('/v', 'persistent', noop, { recursive: true }), "use the mode 'persistent-recursive'"],
-    [() => zk.children('/v', { recursive: true }), 'this call lists one level'],
     [() => zk.addAuth('bob:secret', 'digest'), 'scheme is a string; it must be a name without a colon'],
-    [() => zk.observe('/v', { recursive: true }), 'use observeTree'],
     [() => zk.on('expired', noop), "it must be 'state' or 'suspect'"],
     [() => zk.addAuth('digest', 'bob', 'secret'), 'argument 3 is a string'],
     [() => zk.reconfig({ leaving: [9], version: 1n }), 'write { fromVersion: ... }'],
     [() => zk.connect({ tls: {} }), 'tls is an option of the client'],
+    [() => connect({ defaultAcl: READ_ACL }), 'pass { acl } to each create'],
+    [() => connect({ tls: { caFile: 'ca.pem' } }), 'write { ca: ... }'],
+    [() => connect({ tls: { minVersion: 'TLSv1.3' } }), 'write { versionMin: ... }'],
+    [() => connect({ tls: { checkServerIdentity: noop } }), 'write { serverName: ... }'],
+    [() => loose.connect(server.connectString, Promise.resolve({ tls: {} })), 'is an await missing?'],
+    [() => zk.create('/x', '', 'ephemeral'), "such as { mode: 'ephemeral', acl }"],
+    [() => zk.create('/x', '', { ttl: 5000 }), 'write { ttlMs: ... }'],
+    [() => zk.set('/v', 'lost', undefined, { version: 0 }), 'argument 4 is an object'],
     [() => connect({ ssl: {} }), 'write { tls: ... }'],
-    [() => connect({ tls: { cert: 'pem' } }), 'write { certificate: ... }'],
-    [() => connect({ sessionTimeout: 5000 }), 'write { sessionTimeoutMs: ... }'],
     [() => connect({ sessionTimeoutMs: '5000' }), 'options.sessionTimeoutMs is the string "5000"'],
-    [() => connect({ chroot: '/app' }), 'put it into the connect string'],
     [() => connect({ auth: 'bob:secret' }), 'options.auth is a string; it must be an array'],
-    [() => new loose.ZooKeeper(server.connectString, {}, noop), 'would never be called'],
-    [() => loose.retries.bounded({ maxAttempts: 2 }), 'write { attemptsMax: ... }'],
     [() => loose.digestMd5('bob'), 'password is undefined'],
-    [async () => (await zk.get('/v')).text('hex'), 'Buffer.from(value.data)'],
-    [() => zk.get('/x').catch((error: unknown) => loose.isZooKeeperError(error, 'NoNode')), "write 'NO_NODE'"],
   ]
 
   test.each(mistakes)('%s', async (call, message) => {
@@ -108,6 +94,55 @@ describe('a mistake that would change the result is refused with the right form'
     })
     expect(await zk.exists('/x')).toBeNull()
     expect(await zk.exists('/v')).toMatchObject({ version: 1, aversion: 0 })
+  })
+})
+
+describe('any other mistake that an earlier release accepted gets a warning with the right form', () => {
+  const warn = vi.fn()
+  const logger = { ...silentLogger, warn }
+  const opened = async (options: object) => (await connect({ ...options, logger })).close()
+  const mistakes: [(client: Loose) => unknown, string][] = [
+    [() => opened({ user: 'bob', password: 'secret' }), "write { auth: [{ scheme: 'digest'"],
+    [() => opened({ namespace: '/app' }), 'put it into the connect string'],
+    [() => opened({ chroot: '/other' }), 'put it into the connect string'],
+    [() => opened({ timeout: 5 }), 'write { deadlineMs: ... }'],
+    [() => opened({ sessionTimeout: 5000 }), 'write { sessionTimeoutMs: ... }'],
+    [() => opened({ sessionId: 'abc' }), 'write { session: ... }'],
+    [() => opened({ retry: 3 }), 'retries.bounded'],
+    [() => new loose.ZooKeeper(server.connectString, { logger }, noop).close(), 'is never called'],
+    [() => new loose.ZooKeeper(server.connectString, { logger, tls: { cert: 'pem' } }).close(), 'write { certificate: ... }'],
+    [(client) => client.connect({ auth: [{ scheme: 'digest', auth: 'a:b' }] }), 'auth is an option of the client'],
+    [(client) => client.delete('/none', { recursive: 'perhaps', missingOk: true }), 'it must be true or false'],
+    [(client) => client.create('/called', '', noop), 'Calls take no callback'],
+    [(client) => client.set('/', '', -1, noop), 'is never called'],
+    [(client) => client.get('/v', true), '{ watch: (event) => ... }'],
+    [(client) => client.get('/v', { watch: true }), 'it must be a function'],
+    [(client) => client.get('/v', { timeout: 0.001 }), 'write { deadlineMs: ... }'],
+    [(client) => client.get('/v', { linearisable: true }), 'write { linearizable: ... }'],
+    [(client) => client.get('/v', AbortSignal.abort()), 'passed as the options is ignored'],
+    [(client) => client.getAcl('/v', { watch: noop }), 'this call sets no watch'],
+    [(client) => client.addWatch('/v', 'persistent', noop, { recursive: true }), "'persistent-recursive'"],
+    [(client) => client.children('/v', { recursive: true }), 'this call lists one level'],
+    [(client) => client.observe('/v', { recursive: true }), 'use observeTree'],
+    [(client) => client.on('disconnected', noop), "counts as 'suspect'"],
+  ]
+
+  test.each(mistakes)('%s', async (call, message) => {
+    warn.mockClear()
+    await using client = await connect({ logger })
+    await call(client)
+    expect(warn.mock.calls).toEqual([[expect.stringContaining(message)]])
+    expect(String(warn.mock.calls)).not.toContain('secret')
+  })
+
+  test('a call without a client warns through the process', async () => {
+    using emitted = vi.spyOn(process, 'emitWarning').mockImplementation(noop)
+    loose.retries.bounded({ maxAttempts: 2 })
+    expect((await zk.get('/v')).text('hex')).toBe('second')
+    expect(await zk.get('/x').catch((error: unknown) => loose.isZooKeeperError(error, 'NoNode'))).toBe(false)
+    expect(emitted.mock.calls.map(([message]) => String(message))).toEqual(
+      ['write { attemptsMax: ... }', 'Buffer.from(value.data)', "write 'NO_NODE'"].map((part) => expect.stringContaining(part)),
+    )
   })
 })
 
@@ -140,7 +175,9 @@ test('every public entry refuses a value that it cannot use, or is known to need
   // Helpers for libraries and result classes need no check. The platform checks the arguments of the two decoders.
   const others =
     'TransactionBuilder TransactionError ZooKeeperError afterChange afterDeadline decodeJson decodeText isZooKeeperError makeUuid nodeRuntime whenAborted'
-  expect(unchecked.sort().join(' ')).toBe(others)
+  // These take only options that can be ignored, so they warn.
+  const warning = ['transaction.commit', 'zk.getConfig', 'zk.whoAmI']
+  expect(unchecked.sort()).toEqual([...others.split(' '), ...warning].sort())
 })
 
 test('loose arguments that give the right result keep working', async () => {

@@ -105,11 +105,11 @@ test('an old copy of the data is usable as far as a live node proves that the se
   for (const path of ['/app/queue', '/app/emptied']) await stage.client.delete(path, { recursive: true })
   expect(await revert('/app/config', String(Date.now()), ...copy)).toEqual(refusal('before that moment'))
   expect(await revert('/app/config', end, ...copy)).toEqual(refusal('share it after'))
-  expect(await revert('/app', then, ...copy)).toEqual(refusal('cannot tell the sequence counter'))
   expect(await stage.text('/app/config')).toBe('new')
   expect((await revert('/app/config', then, ...copy)).exitCode).toBe(0)
   expect(await stage.text('/app/config')).toBe('old')
-  expect(await revert('/app/emptied', then, ...copy)).toMatchObject({ exitCode: 0, err: expect.stringContaining('may repeat') })
+  for (const path of ['/app/emptied', '/app/queue'])
+    expect(await revert(path, then, ...copy)).toMatchObject({ exitCode: 0, err: expect.stringContaining('may repeat') })
 })
 
 test('a copy made after a deletion can undo that deletion', async () => {

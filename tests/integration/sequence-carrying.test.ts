@@ -1,4 +1,4 @@
-// The counters of sequential nodes survive copies and the console's restore, or nothing is written.
+// The counters of sequential nodes survive copies and the console's restore, or the command warns.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -78,7 +78,7 @@ test('importing an export without counters continues above its sequential names,
   expect((await stage.shell.enter('import bad /y')).err).toContain('counter must be a whole number from 0 to 2147483647')
 })
 
-test("an existing parent's counter is raised, step by step if necessary, and never lowered; otherwise the import refuses", async () => {
+test("an existing parent's counter is raised, step by step if necessary, and never lowered; otherwise the import warns", async () => {
   await using stage = await start()
   const { client, shell, write, next } = stage
   await client.create('/steps', 'before', { acl: anyone(15) })
@@ -86,12 +86,15 @@ test("an existing parent's counter is raised, step by step if necessary, and nev
   write('high', { path: '/', data: 'new', counter: 3_000_001 }, { path: '/n-0003000000' })
   write('jam', { path: '/', data: 'new', counter: 1200 }, { path: '/n-0000001100' })
   write('low', { path: '/', data: 'new', counter: 1200 }, { path: '/plain' })
-  for (const line of ['import -f high /steps', 'import -n -f high /steps'])
-    expect((await shell.enter(line)).err).toMatch(
-      /^Nothing was changed: the sequence counters must rise by 3000000.*-counters all/s,
-    )
-  expect((await shell.enter('import -f jam /sealed')).err).toMatch(/^Nothing was changed: .*\nInsufficient permission/)
+  expect((await shell.enter('import -f -counters all jam /sealed')).err).toMatch(
+    /^Nothing was changed: .*\nInsufficient permission/,
+  )
+  const jam = expect.stringContaining('may sort before its children, or fail because their name exists')
+  expect(await shell.enter('import -n -f high /steps')).toMatchObject({ exitCode: 0, err: jam })
   for (const path of ['/steps', '/sealed']) expect((await client.get(path)).stat).toMatchObject({ version: 0, cversion: 0 })
+  for (const line of ['import -f high /steps', 'import -f jam /sealed'])
+    expect(await shell.enter(line), line).toMatchObject({ exitCode: 0, err: jam })
+  expect([await client.children('/steps'), await client.children('/sealed')]).toEqual([['n-0003000000'], ['n-0000001100']])
   for (const expected of [1200, 1201]) {
     expect((await shell.enter('import -f low /steps')).exitCode).toBe(0)
     expect(await next('/steps')).toBe(expected)
@@ -115,7 +118,21 @@ test('a counter that cannot be raised only causes a warning if no sequential chi
     expect(await shell.enter(`import -f ${file} /${file}`)).toMatchObject({ exitCode: 0, err: warning })
     expect(await next(`/${file}`)).toBe(number)
   }
-  expect((await shell.enter('import -f queue /old')).err).toContain('Nothing was changed')
+  expect(await shell.enter('import -f queue /old')).toMatchObject({
+    exitCode: 0,
+    err: expect.stringContaining('may sort before'),
+  })
+})
+
+test('account numbers are no sequence numbers, and never stop an import where counters cannot jump', async () => {
+  await using stage = await start()
+  const { client, shell, write, next } = stage
+  write('apart', { path: '/' }, { path: '/acct-0412345678' }, { path: '/acct-0498765432' })
+  write('adjacent', { path: '/' }, { path: '/acct-0412345678' }, { path: '/acct-0412345679' })
+  expect(await shell.enter('import apart /apart')).toMatchObject({ exitCode: 0, err: '' })
+  await client.create('/adjacent', '', { acl: anyone(15) })
+  expect(await shell.enter('import -f adjacent /adjacent')).toMatchObject({ exitCode: 0 })
+  expect([await next('/apart'), await next('/adjacent')]).toEqual([2, 2])
 })
 
 test('an empty node that was never used keeps its counter, since it may be a container', async () => {

@@ -131,11 +131,53 @@ test('an import that fails halfway reports what it has created', async () => {
   expect(await stage.ask('getAcl /t')).toBe("'world,'anyone\n: r\n")
 })
 
+test('import warns once of each unknown field that holds nothing of the node', async () => {
+  await using server = await ServerFixture.start()
+  await using stage = await shellOf(server)
+  writeLines('notes.jsonl', [
+    { path: '/', comment: 'top', date: '2026-01-01' },
+    { path: '/a', data: '5', comment: 'workers', value: 5, ephemeral: false },
+  ])
+  const { err, exitCode } = await stage.enter('import notes.jsonl /app')
+  expect(exitCode).toBe(0)
+  expect(err.trimEnd().split('\n')).toEqual(
+    [
+      '1: the unknown field "comment"',
+      '1: the unknown field "date"',
+      '2: the unknown field "value"',
+      '2: the unknown field "ephemeral"',
+    ].map((text) => `notes.jsonl, line ${text} is ignored`),
+  )
+  expect(await stage.ask('get /app/a')).toBe('5\n')
+})
+
+test('the shell lists no pin and deletes it with its node, but copies it', async () => {
+  await using server = await ServerFixture.start()
+  await using stage = await shellOf(server)
+  for (const line of [
+    'create /a',
+    'create -c /a/job value',
+    'create /a/job/_tskeeper_pin',
+    'cp -r /a /b',
+    'cp -r /a /c',
+    'mv /c /d',
+  ])
+    expect(await stage.enter(line), line).toMatchObject({ exitCode: 0 })
+  expect([await stage.ask('ls /a/job'), await stage.ask('ls -R /a')]).toEqual(['[]\n', '/a\n/a/job\n'])
+  expect(await stage.ask('export /d -')).toContain('"/job/_tskeeper_pin"')
+  for (const line of ['delete /a/job', 'delete /a', 'deleteall /b', 'deleteall /d'])
+    expect(await stage.enter(line), line).toMatchObject({ exitCode: 0 })
+  expect(await stage.ask('ls /')).toBe('[zookeeper]\n')
+})
+
 test.each([
   [{ path: '/a/../b', data: '' }, 'Invalid path string "/a/../b" caused by relative paths not allowed @4'],
   [{ path: '/a/b', data: '' }, null],
   [{ path: '/', acls: ['world:anyone:r'] }, 'there is no field "acls". Did you mean acl?'],
-  [{ path: '/', value: '5' }, 'there is no field "value". The fields are path, data, '],
+  [{ path: '/', value: '5' }, 'there is no field "value". Did you mean data? The fields are path, data, '],
+  [{ path: '/', data: 'YQ==', encodng: 'base64' }, 'there is no field "encodng". Did you mean encoding?'],
+  [{ path: '/', ephemeral: true }, 'there is no field "ephemeral". Did you mean kind?'],
+  [{ path: '/', children: [{ path: '/a' }] }, 'there is no field "children". Write each node in a line of its own.'],
   [{ path: '/', data: 5 }, 'data must be text or null, not 5'],
   [{ path: '/', data: '@', encoding: 'base64' }, 'data must be base64 as encoding says, not "@"'],
   [{ path: '/', data: '\ud800' }, 'data must be text that UTF-8 can hold, not "\\ud800"'],

@@ -1,32 +1,13 @@
 // Argument validation that client and recipes share, built on the protocol package's `rules`.
 
 import { type Acl, Perm } from '@tskeeper/protocol'
-import { type Logger, rules } from '@tskeeper/protocol/basics'
+import { rules } from '@tskeeper/protocol/basics'
 import { badArguments } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
-import { platformRuntime } from './runtime/default-runtime.ts'
-import type { ClientRuntime } from './runtime/runtime.ts'
-import { warningLogger } from './warning-logger.ts'
+import { type Warned, warn } from './warning-logger.ts'
 
 export { printedCopy, withJson } from './json-form.ts'
-export { rules }
-
-/** The part of a client that receives warnings. */
-export interface Warned {
-  readonly logger?: Logger | undefined
-  readonly runtime?: ClientRuntime | undefined
-}
-
-/** The default logger drops warnings, so without a custom logger the message is emitted as a platform warning. */
-function warn(message: string, client: Warned | null): void {
-  // For `connect`, `client` is the options object, which has not been validated yet.
-  const runtime = client?.runtime ?? platformRuntime()
-  if (runtime === null || typeof runtime !== 'object') return
-  const logger = typeof client?.logger?.warn === 'function' ? client.logger : warningLogger(runtime)
-  if (!rules.isNewWarning(logger, message)) return
-  if (logger === warningLogger(runtime)) runtime.warn?.(`client: ${message}`, null)
-  else logger.warn(message)
-}
+export { rules, type Warned, warn }
 
 function error(message: string, path: string | null): Error {
   return badArguments(path, message)
@@ -85,12 +66,14 @@ function isDeadline(value: unknown): boolean {
   return value === null || (typeof value === 'number' && !Number.isNaN(value))
 }
 
-export const version: rules.Rule = rules.byDefault(
-  -1,
-  rules.rule(
-    'a 32-bit whole number such as stat.version, or -1 for any',
-    (value) => typeof value === 'number' && (value | 0) === value,
-  ),
+const versionNumber = rules.rule(
+  'a 32-bit whole number such as stat.version, or -1 for any',
+  (value) => typeof value === 'number' && (value | 0) === value,
+)
+
+export const version: rules.Rule = rules.vital(
+  rules.byDefault(-1, versionNumber),
+  (value) => rules.isNumeric(value) && Number(value) !== -1,
 )
 
 const ACL_ENTRY = "{ perms: Perm.read | Perm.write, scheme: 'world', id: 'anyone' }"
@@ -104,13 +87,19 @@ const aclEntry = rules.options<Acl>(
   { example: ACL_ENTRY },
 )
 
-export const acl: rules.Rule = rules.byDefault(isOpenAcl, rules.list(`an array such as OPEN_ACL or [${ACL_ENTRY}]`, aclEntry))
+export const acl: rules.Rule = rules.vital(
+  rules.byDefault(isOpenAcl, rules.list(`an array such as OPEN_ACL or [${ACL_ENTRY}]`, aclEntry)),
+  (value) => Array.isArray(value) && !isOpenAcl(value),
+)
 
 function isOpenAcl(value: unknown): boolean {
   return Array.isArray(value) && value.length === 1 && value[0]?.scheme === 'world' && value[0].perms === Perm.all
 }
 
-const retryPolicy = rules.implementing('a policy such as retries.bounded({ attemptsMax: 3 })', 'nextDelayMs')
+const retryPolicy = rules.lenient(
+  'retry',
+  rules.implementing('a policy such as retries.bounded({ attemptsMax: 3 })', 'nextDelayMs'),
+)
 
 /** `false` and 0 mean no retries, as in earlier releases. */
 export const retry: rules.Rule = {
@@ -122,15 +111,6 @@ export const retry: rules.Rule = {
 }
 
 export const operationOptions: rules.Table<OperationOptions> = { signal, deadlineMs, retry }
-
-/**
- * Whether a value passed instead of the options of a waiting call can be ignored, because it does not look like a timeout. For
- * example, `promise.then(lock.acquire)` passes the promise's result.
- */
-export function isNoLimit(value: unknown): boolean {
-  if (rules.isNumeric(value)) return !Number.isFinite(Number(value)) || Number(value) < 0
-  return typeof value !== 'string' || !/^[\d.]+ ?(?:ms|s|m|h|sec|min)$/.test(value)
-}
 
 /** Maps common wrong option names to the right ones. */
 export const waitAdvice: Readonly<Record<string, string>> = {

@@ -1,4 +1,5 @@
 import { type ErrorName, errorEntry, parentPath } from '@tskeeper/protocol'
+import { warn } from './warning-logger.ts'
 
 /** Error codes that originate in the client. No server sends them. */
 export type ClientErrorCode =
@@ -105,9 +106,10 @@ export function isZooKeeperError<Code extends ErrorCode = ErrorCode>(
   if (!hasBrand(error, brand)) return false
   const { code: own, wireCode } = error as ZooKeeperError
   if (code === undefined || code === own) return true
-  // Other clients spell codes as `NoNode` or -101. Returning false for those would hide the caller's mistake.
-  if (letters(code) !== letters(own) && (wireCode === null || (code as unknown) !== wireCode)) return false
-  throw new ZooKeeperError('BAD_ARGUMENTS', `isZooKeeperError: code is ${code}; write '${own}'`, { cause: error })
+  // Other clients spell codes as `NoNode` or -101. The result is false, but the caller must learn why.
+  if (letters(code) === letters(own) || (wireCode !== null && (code as unknown) === wireCode))
+    warn(`isZooKeeperError: the code ${code} matches no error; write '${own}'`, null)
+  return false
 }
 
 function letters(code: unknown): string {

@@ -98,6 +98,12 @@ export interface WatchOptions extends ReadOptions {
   readonly watch?: WatchFn
 }
 
+/** Options of `children` and `childrenWithStat`. */
+export interface ChildrenOptions extends WatchOptions {
+  /** Also lists `_tskeeper_pin`, the child with which recipes keep a container that holds a value. For tools that copy trees. */
+  readonly withPin?: boolean
+}
+
 /** Options of `removeWatches`. */
 export interface RemoveWatchesOptions extends OperationOptions {
   /** If there is no connection, remove the watches from the client immediately instead of waiting for one. */

@@ -37,7 +37,10 @@ export class ReadValue implements ReadableValue {
       /^utf-?8$/i.test(String(name)),
     )
     // `json` checks its own argument, so that its errors can name the node.
-    checkMethods<ReadValue>(ReadValue.prototype, '', { text: { throws: { encoding: rules.optional(encoding) } }, json: null })
+    checkMethods<ReadValue>(ReadValue.prototype, '', {
+      text: { throws: { encoding: rules.optional(rules.lenient('the encoding', encoding)) } },
+      json: null,
+    })
   }
 
   constructor(data: Uint8Array | null, stat: Stat, path: string | null) {

@@ -30,11 +30,11 @@ export interface BoundedRetryOptions {
   readonly repeatsAmbiguousWrites?: boolean
 }
 
-const time = rules.numeric(rules.number('a number of milliseconds'))
+const time = rules.lenient('a time', rules.numeric(rules.number('a number of milliseconds')))
 
 const BOUNDED = rules.options<BoundedRetryOptions>(
   {
-    attemptsMax: rules.byDefault(5, rules.numeric(rules.number('a number'))),
+    attemptsMax: rules.byDefault(5, rules.lenient('attemptsMax', rules.numeric(rules.number('a number')))),
     delayMs: rules.byDefault(100, time),
     delayMsMax: rules.byDefault(10_000, time),
     elapsedMsMax: time,

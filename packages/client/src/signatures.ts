@@ -2,7 +2,7 @@
 
 import { PASSWORD_LENGTH } from '@tskeeper/protocol'
 import { rules, shownText } from '@tskeeper/protocol/basics'
-import { acl, data, deadlineMs, isNoLimit, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './checks.ts'
+import { acl, data, deadlineMs, operationOptions, orOff, path, retry, signal, version, waitAdvice } from './checks.ts'
 import { CREATE_FLAGS } from './operations/arguments.ts'
 import type * as Options from './options.ts'
 import { SESSION_TIMEOUT_MS } from './session/session-settings.ts'
@@ -13,7 +13,23 @@ import type { ZooKeeper } from './zookeeper.ts'
 
 type Instead = NonNullable<rules.Advice['instead']>
 
-const { byDefault, callback, each, flag, list, oneOf, optional, options, required, rule, secret, text, truthyFlag } = rules
+const {
+  byDefault,
+  callback,
+  each,
+  flag,
+  lenient,
+  list,
+  oneOf,
+  optional,
+  options,
+  required,
+  rule,
+  secret,
+  text,
+  truthyFlag,
+  vital,
+} = rules
 
 // ---- connecting
 
@@ -31,7 +47,7 @@ const verification: rules.Rule = {
 
 const tlsOptions = options<TlsOptions>(
   {
-    ca: { check: (value, warn) => (typeof value === 'string' || rules.isBytes(value) ? value : pems.check(value, warn)) },
+    ca: vital({ check: (value, warn) => (typeof value === 'string' || rules.isBytes(value) ? value : pems.check(value, warn)) }),
     certificate: pem,
     key: pem,
     passphrase: secret(text),
@@ -41,8 +57,8 @@ const tlsOptions = options<TlsOptions>(
       check: (value, warn) => (typeof value === 'function' ? value : verification.check(value, warn)),
     },
     verifyHostName: verification,
-    versionMin: byDefault('TLSv1.2', text),
-    ciphers: text,
+    versionMin: vital(byDefault('TLSv1.2', text)),
+    ciphers: vital(text),
   },
   {
     instead: {
@@ -51,9 +67,13 @@ const tlsOptions = options<TlsOptions>(
       keyFile: 'key',
       minVersion: 'versionMin',
       rejectUnauthorized: 'verifyCertificate',
-      checkServerIdentity: 'serverName',
+      checkServerIdentity: ({ serverName }, check, key) => {
+        if (check && !serverName) throw rules.refusal(key, 'write { serverName: ... }')
+        return 'serverName'
+      },
     },
-    harmless: ['verifyCertificate', 'verifyHostName'],
+    // A string or bytes are probably the authority's certificate.
+    claims: () => true,
   },
 )
 
@@ -99,7 +119,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
       ),
     ),
   ),
-  tls: secret(tls),
+  tls: vital(secret(tls), (value) => value === true || /^(?:ssl|tls|secure)$/i.test(String(value))),
   retry,
   connectTimeoutMs: positive,
   readOnly: truthyFlag,
@@ -117,7 +137,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
   maxReplyBytes: positive,
   requestTimeoutMs: positive,
   renewSession: truthyFlag,
-  retryWrites: flag,
+  retryWrites: lenient('retryWrites', flag),
   logger: rules.logger,
   runtime: rule('a runtime such as nodeRuntime()', (value) =>
     ['clock', 'timers', 'random'].every((part) => part in Object(value)),
@@ -134,7 +154,10 @@ const CLIENT_ADVICE: Instead = {
   ...each('authData authInfo authorization', 'auth'),
   ...each('retryPolicy maxRetries retries', 'retry'),
   ...each('sessionId sessionPassword', 'session'),
-  ...each('defaultAcl aclProvider', 'pass { acl } to each create'),
+  ...each<Instead[string]>('defaultAcl aclProvider', (_, value, key) => {
+    if (value && !rules.isUsual(value, acl)) throw rules.refusal(key, 'pass { acl } to each create')
+    return null
+  }),
   ...each('watcher defaultWatcher', "use zk.on('state', listener)"),
   timeout: ({ sessionTimeoutMs }) => (sessionTimeoutMs === undefined ? 'deadlineMs' : null),
   connectionTimeoutMs: 'connectTimeoutMs',
@@ -156,7 +179,6 @@ export function clientSignature(servers: unknown, isWaiting: boolean): rules.Sig
     connectString,
     options: options(isWaiting ? { ...CLIENT_OPTIONS, ...waiting } : CLIENT_OPTIONS, {
       instead: { ...CLIENT_ADVICE, chroot, namespace: chroot, ...(isWaiting ? {} : { timeout: 'sessionTimeoutMs' }) },
-      harmless: ['retry'],
     }),
   }
 }
@@ -182,44 +204,34 @@ const READ_ADVICE: Instead = { ...OPERATION_ADVICE, ...each('sync consistent', '
  * writes are always linearizable.
  */
 function operation<T>(table: rules.Table<Omit<T, keyof Options.OperationOptions>>, advice: rules.Advice = {}): rules.Rule {
-  return options<unknown>(
-    { ...table, ...reading },
-    { ...advice, instead: { ...OPERATION_ADVICE, ...advice.instead }, harmless: ['retry', ...(advice.harmless ?? [])] },
-  )
+  return options<unknown>({ ...table, ...reading }, { ...advice, instead: { ...OPERATION_ADVICE, ...advice.instead } })
 }
 
-// A non-object in place of these options is ignored: it is usually the value that `then` or an event emitter passes.
-const plain = operation<Options.OperationOptions>({}, { isNone: () => true })
+const plain = operation<Options.OperationOptions>({})
 const read = options<Options.ReadOptions>(reading, {
   instead: { ...READ_ADVICE, ...NO_WATCH },
-  harmless: ['retry'],
-  isNone: () => true,
 })
 
-function watchedReadWith(instead: Instead): rules.Rule {
+function watchedReadWith(table: Readonly<Record<string, rules.Rule>>, instead: Instead): rules.Rule {
   const lasting: Instead[string] = ({ watch }) =>
     typeof watch === 'function' ? 'this watch fires once: use watch or observe' : null
   return options<Options.WatchOptions>(
-    { watch: orOff(callback), ...reading },
+    { watch: lenient('watch', orOff(callback)), ...reading, ...table },
     {
       instead: { ...READ_ADVICE, watcher: 'watch', ...each('persistent recursive', lasting), ...instead },
-      harmless: ['retry'],
-      // In other clients, `true` here requests a watch, so it must not be ignored.
-      isNone: (value) => value !== true,
       example: '{ watch: (event) => ... }',
     },
   )
 }
 
-const watchedRead = watchedReadWith({})
-const childrenRead = watchedReadWith({ recursive: 'this call lists one level: use observeTree' })
+const watchedRead = watchedReadWith({}, {})
+const childrenRead = watchedReadWith({ withPin: flag }, { recursive: 'this call lists one level: use observeTree' })
 
 const VERSION_ADVICE = {
   instead: {
     ...each('expectedVersion ifVersion withVersion dataVersion aclVersion aversion', 'version'),
-    stat: (given) => (given['version'] === undefined ? 'version: stat.version' : null),
+    stat: (given, stat) => (given['version'] === undefined && 'version' in Object(stat) ? 'version: stat.version' : null),
   },
-  isNone: (value) => !rules.isNumeric(value) && /^utf-?8$/i.test(String(value)),
   example: '{ version: 3 }',
 } satisfies rules.Advice
 
@@ -228,9 +240,14 @@ const versioned = operation<Options.VersionOptions>({ version }, VERSION_ADVICE)
 const MODES = Object.keys(CREATE_FLAGS)
 
 const creating: rules.Table<TransactionCreateOptions> = {
-  mode: byDefault('persistent', oneOf(...MODES)),
+  // Other clients take the mode as a word, as flags, or as `true` for ephemeral.
+  mode: vital(
+    byDefault('persistent', oneOf(...MODES)),
+    (value) =>
+      Object(value) !== value && (Number(String(value)) > 0 || /true|ephemeral|sequen|container|ttl/i.test(String(value))),
+  ),
   acl,
-  ttlMs: byDefault(0, rules.number('a number of milliseconds')),
+  ttlMs: vital(byDefault(0, rules.number('a number of milliseconds'))),
 }
 
 /**
@@ -257,8 +274,6 @@ const CREATE_ADVICE = {
     withProtection: 'protected',
     ...each('recursive makePath parents createParents creatingParentsIfNeeded mkdirp', 'withParents'),
   },
-  harmless: ['withParents'],
-  isNone: (value) => value === 0,
   example: "{ mode: 'ephemeral', acl }",
 } satisfies rules.Advice
 
@@ -299,7 +314,7 @@ const part = { type: text, path: required(path) }
 const transactionParts = byType(
   {
     create: options<Part<'create'>>(
-      { ...part, data, ...creating },
+      { ...part, data: vital(data), ...creating },
       { ...PART_ADVICE, instead: { ...PART_ADVICE.instead, value: 'data' } },
     ),
     set: options<Part<'set'>>({ ...part, data: required(data), version }, VERSION_ADVICE),
@@ -336,13 +351,15 @@ const serverLines = list("an array such as ['server.4=zk4:2888:3888;2181']", tex
 
 const reconfigOptions = operation<Options.ReconfigOptions>(
   {
-    joining: serverLines,
-    leaving: list(
-      'an array of ids such as [4]',
-      rule('the id of a server', (id) => ['string', 'number', 'bigint'].includes(typeof id)),
+    joining: vital(serverLines),
+    leaving: vital(
+      list(
+        'an array of ids such as [4]',
+        rule('the id of a server', (id) => ['string', 'number', 'bigint'].includes(typeof id)),
+      ),
     ),
-    members: serverLines,
-    fromVersion: byDefault(-1n, rules.long),
+    members: vital(serverLines),
+    fromVersion: vital(byDefault(-1n, rules.long), () => true),
   },
   {
     instead: {
@@ -362,9 +379,12 @@ const eventName: rules.Rule = {
       warn("there is no event 'error': failed calls reject their promises, and the event 'state' reports connection changes")
       return name
     }
-    // Earlier releases treated every other name as 'suspect'. Keep accepting similar spellings.
     if (typeof name === 'string' && /^(?:is)?susp[ei]c/i.test(name)) return 'suspect'
-    throw rules.mustBe("'state' or 'suspect'; changes such as { state: 'expired' } go to listeners of 'state'", name)
+    const form = "'state' or 'suspect'; changes such as { state: 'expired' } go to listeners of 'state'"
+    // A program that misses the end of its session keeps writing without its locks.
+    if (typeof name !== 'string' || /expir/i.test(name)) throw rules.mustBe(form, name)
+    warn(`${rules.shown(name)} counts as 'suspect'; the event must be ${form}`)
+    return 'suspect'
   },
 }
 
@@ -372,10 +392,10 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
   at: { throws: { path } },
   connect: {
     rejects: {
-      // The method rejects `tls`, `sasl` and `auth` unless the client was created with them.
+      // The method reports `tls`, `sasl` and `auth` unless the client was created with them.
       options: options<ConnectOptions & Pick<Options.ClientOptions, 'tls' | 'sasl' | 'auth'>>(
-        { ...waiting, tls, sasl: CLIENT_OPTIONS.sasl, auth: CLIENT_OPTIONS.auth },
-        { instead: { ...waitAdvice, ssl: 'tls' }, isNone: isNoLimit, example: '{ deadlineMs, signal }' },
+        { ...waiting, tls: CLIENT_OPTIONS.tls, sasl: CLIENT_OPTIONS.sasl, auth: CLIENT_OPTIONS.auth },
+        { instead: { ...waitAdvice, ssl: 'tls' }, example: '{ deadlineMs, signal }' },
       ),
     },
   },
@@ -402,7 +422,6 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
         {
           ...CREATE_ADVICE,
           instead: { ...CREATE_ADVICE.instead, ...VERSION_ADVICE.instead, overwrite: rules.whenOff('use create') },
-          isNone: (value) => value === -1,
         },
       ),
     },
@@ -411,11 +430,10 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
     rejects: {
       path,
       options: operation<Options.DeleteOptions>(
-        { version, recursive: flag, missingOk: flag },
+        { version, recursive: lenient('recursive', flag), missingOk: lenient('missingOk', flag) },
         {
           ...VERSION_ADVICE,
           instead: { ...VERSION_ADVICE.instead, deletingChildrenIfNeeded: 'recursive', ...each('force quietly', 'missingOk') },
-          harmless: ['recursive', 'missingOk'],
         },
       ),
     },
@@ -438,27 +456,31 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
       path,
       mode: oneOf('persistent', 'persistent-recursive'),
       listener: callback,
-      // The method refuses `recursive` unless the mode agrees.
-      options: operation<Options.OperationOptions & { readonly recursive?: boolean }>({ recursive: flag }),
+      options: operation<Options.OperationOptions>({}, { instead: { recursive: "use the mode 'persistent-recursive'" } }),
     },
   },
   removeWatches: {
     rejects: {
       path,
       kind: optional(oneOf('data', 'children', 'persistent', 'persistent-recursive', 'any')),
-      options: operation<Options.RemoveWatchesOptions>({ local: flag }),
+      options: operation<Options.RemoveWatchesOptions>({ local: lenient('local', flag) }),
     },
   },
   watch: {
     throws: {
       path,
       options: options<Parameters<ZooKeeper['watch']>[1]>(
-        { recursive: flag, signal },
+        { recursive: lenient('recursive', flag), signal },
         { instead: { ...ITERATION_ADVICE, mode: ({ mode }) => (mode === 'persistent' ? null : 'recursive') } },
       ),
     },
   },
-  observe: { throws: { path, options: options<Options.ObserveOptions>({ signal, resume: byDefault(true, flag) }, iteration) } },
+  observe: {
+    throws: {
+      path,
+      options: options<Options.ObserveOptions>({ signal, resume: lenient('resume', byDefault(true, flag)) }, iteration),
+    },
+  },
   observeChildren: { throws: { path, options: options<Options.IterationOptions>({ signal }, iteration) } },
   observeTree: { throws: { path, options: options<Options.IterationOptions>({ signal }, { instead: ITERATION_ADVICE }) } },
   getEphemerals: { rejects: { prefix: optional(path), options: read } },
@@ -466,12 +488,13 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
   whoAmI: { rejects: { options: read } },
   getConfig: { rejects: { options: watchedRead } },
   reconfig: { rejects: { options: { ...reconfigOptions, check: (value, warn) => reconfigOptions.check(value ?? 0, warn) } } },
-  addAuth: { rejects: { scheme, auth: { ...credentials, isNone: rules.isFields } } },
+  addAuth: { rejects: { scheme, auth: vital(credentials, (value) => !rules.isFields(value)) } },
   updateServers: { throws: { connectString } },
   // Invalid options must not prevent the close, because an open client keeps its locks.
   close: {
     rejects: {
-      options: rules.lenient(
+      options: lenient(
+        'options',
         options<{ readonly deadlineMs?: number }>({ deadlineMs: rules.numeric(deadlineMs) }, { instead: waitAdvice }),
       ),
     },

@@ -1,6 +1,6 @@
 import { type Acl, ReservedPath } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { checkArguments, checkMethods } from './checks.ts'
+import { checkArguments, checkMethods, warn } from './checks.ts'
 import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data.ts'
@@ -13,7 +13,8 @@ import { aclOrOpen, badArguments, checkPath, dataBytes, isSequentialKind } from 
 import { type AttemptContext, EARLIER_ATTEMPT } from './operations/attempts.ts'
 import { createFailure, createOnce, planCreate } from './operations/create.ts'
 import { deleteSubtree } from './operations/delete-tree.ts'
-import { multi, multiRead } from './operations/multi-operations.ts'
+import { multiRead } from './operations/multi-operations.ts'
+import { commitWithPins, deleteWithPin } from './operations/pins.ts'
 import { planReads, planTransaction } from './operations/plan-multi.ts'
 import { ProtectedCreate } from './operations/protected-create.ts'
 import {
@@ -22,6 +23,8 @@ import {
   getAllChildrenNumber,
   getChildren,
   getChildren2,
+  getChildren2WithPin,
+  getChildrenWithPin,
   getData,
   getEphemerals,
   isContainer,
@@ -29,9 +32,10 @@ import {
   whoAmI,
 } from './operations/read-operations.ts'
 import { Requester } from './operations/requester.ts'
-import { deleteNode, reconfig, setAcl, setData } from './operations/write-operations.ts'
+import { reconfig, setAcl, setData } from './operations/write-operations.ts'
 import type {
   AuthCredentials,
+  ChildrenOptions,
   ClientOptions,
   CreateOptions,
   DeleteOptions,
@@ -55,7 +59,7 @@ import type {
   TransactionResult,
   TreeObservation,
 } from './results.ts'
-import { defaultRuntime } from './runtime/default-runtime.ts'
+import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
 import { Session } from './session/session.ts'
 import { NO_AUTH, settingsFrom } from './session/session-settings.ts'
@@ -81,7 +85,7 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
  * Requests are sent in the order of the calls, without waiting for each other, and answered in that order. When the connection is
  * lost, the requests already sent reject with `CONNECTION_LOSS`, whose `mayHaveBeenApplied` says whether a write may have taken
  * effect. Requests made without a connection wait for the next one. Every promise rejects with a `ZooKeeperError` and nothing
- * else. A mistake in the arguments that would change the result is `BAD_ARGUMENTS`.
+ * else. Invalid arguments are `BAD_ARGUMENTS`, or cause a warning if they can safely be ignored.
  */
 export class ZooKeeper implements AsyncDisposable {
   /** The client's runtime (clock, timers, random numbers, connections), for libraries that build on the client. */
@@ -123,7 +127,9 @@ export class ZooKeeper implements AsyncDisposable {
     const given = [origin as string, second as ClientOptions | undefined, ...surplus] as const
     const [connectString, options = {}] = checkArguments('new ZooKeeper', clientSignature(origin, false), given, given[1])
     const servers = parseConnectString(connectString)
-    this.runtime = options.runtime ?? defaultRuntime()
+    const runtime = options.runtime ?? platformRuntime()
+    if (runtime === null) throw badArguments(null, 'options.runtime is missing, and this platform has no default runtime')
+    this.runtime = runtime
     const settings = settingsFrom(options, this.runtime)
     this.#chroot = new Chroot(servers.chroot)
     this.logger = settings.logger
@@ -198,8 +204,10 @@ export class ZooKeeper implements AsyncDisposable {
   async connect(options: ConnectOptions = {}): Promise<this> {
     for (const name of ['tls', 'sasl', 'auth'] as const) {
       const own = this.#session.settings[name]
-      if ((options as ClientOptions)[name] !== undefined && (own === null || own === NO_AUTH))
-        throw badArguments(null, `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`)
+      if ((options as ClientOptions)[name] === undefined || (own !== null && own !== NO_AUTH)) continue
+      const message = `connect: ${name} is an option of the client; write new ZooKeeper(connectString, { ${name} })`
+      if (name === 'tls') throw badArguments(null, message)
+      warn(message, this)
     }
     await untilConnected(this.#session, options)
     return this
@@ -309,7 +317,10 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** Deletes a node. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless `recursive`), `NO_AUTH`. */
+  /**
+   * Deletes a node, and a recipe's pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
+   * `recursive`), `NO_AUTH`.
+   */
   async delete(path: string, options: DeleteOptions = {}): Promise<void> {
     const version = options.version ?? -1
     checkPath(path)
@@ -319,7 +330,7 @@ export class ZooKeeper implements AsyncDisposable {
       if (options.recursive === true) await deleteSubtree(this.#session, this.#attempts, path, serverPath, version, options)
       else {
         await this.#requester.repeat(false, options, (limits) =>
-          this.#session.request(deleteNode, path, serverPath, version, null, limits),
+          deleteWithPin(this.#session, this.#attempts, { path, serverPath, version }, limits),
         )
       }
     } catch (error) {
@@ -327,14 +338,14 @@ export class ZooKeeper implements AsyncDisposable {
     }
   }
 
-  /** The names of a node's children, in no particular order. Rejects with `NO_NODE`, `NO_AUTH`. */
-  children(path: string, options?: WatchOptions): Promise<string[]> {
-    return this.#requester.read(getChildren, path, options)
+  /** The names of a node's children, in no particular order and without a recipe's pin. Rejects with `NO_NODE`, `NO_AUTH`. */
+  children(path: string, options?: ChildrenOptions): Promise<string[]> {
+    return this.#requester.read(options?.withPin === true ? getChildrenWithPin : getChildren, path, options)
   }
 
   /** Like `children`, but also returns the node's Stat. */
-  childrenWithStat(path: string, options?: WatchOptions): Promise<ChildrenValue> {
-    return this.#requester.read(getChildren2, path, options)
+  childrenWithStat(path: string, options?: ChildrenOptions): Promise<ChildrenValue> {
+    return this.#requester.read(options?.withPin === true ? getChildren2WithPin : getChildren2, path, options)
   }
 
   /**
@@ -372,7 +383,9 @@ export class ZooKeeper implements AsyncDisposable {
   /** Applies all operations atomically. Rejects with a `TransactionError` that names the failed operation. */
   async multi(operations: readonly TransactionOperation[], options?: OperationOptions): Promise<TransactionResult[]> {
     const parts = planTransaction(operations, this.#chroot)
-    const results = await this.#requester.ask(multi, parts, options)
+    const results = await this.#requester.repeat(false, options, (limits) =>
+      commitWithPins(this.#session, this.#attempts, parts, limits),
+    )
     return results.map((result) => (result.type === 'create' ? { ...result, path: this.#chroot.toClient(result.path) } : result))
   }
 
@@ -389,8 +402,6 @@ export class ZooKeeper implements AsyncDisposable {
    */
   async addWatch(path: string, mode: PersistentWatchMode, listener: WatchFn, options?: OperationOptions): Promise<WatchHandle> {
     checkPath(path)
-    if (mode === 'persistent' && Reflect.get(options ?? {}, 'recursive') === true)
-      throw badArguments(path, `addWatch ${path}: recursive is not an option; use the mode 'persistent-recursive'`)
     return this.#requester.repeat(true, options, (limits) =>
       this.#watches.add(path, this.#chroot.toServer(path), mode, listener, limits),
     )

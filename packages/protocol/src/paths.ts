@@ -119,3 +119,6 @@ function isForbidden(unit: number): boolean {
 function refusal(path: string, cause: string, position: number): string {
   return `Invalid path string "${path}" caused by ${cause} @${position}`
 }
+
+/** The name of a pin: a persistent child that keeps servers from deleting a container that holds a value. */
+export const PIN_NAME = '_tskeeper_pin'

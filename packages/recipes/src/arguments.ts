@@ -79,34 +79,45 @@ export const LINE_TABLE: Table<AccessOptions & LayoutOptions> = {
 
 export type Instead = NonNullable<checks.rules.Advice['instead']>
 
-/** The rule for `WaitOptions` plus the options in `table`. Values for which `isNone` is true count as no options. */
-export function waitingWith<T>(table: Table<T>, instead: Instead = {}, isNone: (value: unknown) => boolean = () => false): Rule {
+/** The rule for `WaitOptions` plus the options in `table`. */
+export function waitingWith<T>(table: Table<T>, instead: Instead = {}, claims: (value: unknown) => boolean = () => false): Rule {
   const waits: Table<WaitOptions> = { signal: checks.signal, deadlineMs: rules.numeric(checks.deadlineMs) }
-  return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, isNone })
+  return rules.options<object>({ ...table, ...waits }, { instead: { ...checks.waitAdvice, ...instead }, claims })
 }
 
 const WITHOUT_WAITING = 'use tryAcquire or poll, or write { deadlineMs: ... }'
 
 /** Hints for other libraries' options that turn blocking on or off. */
 export const BLOCKING: Instead = {
-  ...rules.each('blocking block', rules.whenOff(WITHOUT_WAITING)),
-  wait: rules.whenOff(WITHOUT_WAITING, (_, value) => (value === true ? null : 'deadlineMs')),
+  ...rules.each<Instead[string]>('blocking block', (_, value) => (rules.isOff(value) ? WITHOUT_WAITING : null)),
+  wait: (_, value) => (value === true ? null : WITHOUT_WAITING),
   ...rules.each('nonBlocking noWait', WITHOUT_WAITING),
 }
 
-export const WAIT: Rule = waitingWith({}, BLOCKING, checks.isNoLimit)
-
-/** Whether a value passed instead of the options of `tryAcquire` or `poll` can be ignored, because it does not ask to wait. */
-export function isNoWait(value: unknown): boolean {
-  return rules.isNumeric(value) ? Number(value) === 0 : value !== true && checks.isNoLimit(value)
+/**
+ * Like `waitingWith`, for a call that acquires a lock or a permit. If it ignored `timeoutMs` it could wait forever, so that key
+ * counts as `deadlineMs`. Keys without a unit, such as `timeout`, only cause a warning.
+ */
+export function acquiringWith<T>(table: Table<T>, instead: Instead = {}): Rule {
+  const inner = waitingWith(table, { ...BLOCKING, ...instead })
+  return {
+    ...inner,
+    check(value, warn) {
+      const { timeoutMs, deadlineMs, signal } = Object(value)
+      if (deadlineMs !== undefined || typeof timeoutMs !== 'number' || !(timeoutMs > 0)) return inner.check(value, warn)
+      warn('timeoutMs counts as deadlineMs; write { deadlineMs: ... }')
+      return inner.check({ ...Object(value), signal, timeoutMs: undefined, deadlineMs: timeoutMs }, warn)
+    },
+  }
 }
 
-export const TRY: Rule = waitingWith({}, {}, isNoWait)
+export const ACQUIRE: Rule = acquiringWith({})
+export const WAIT: Rule = waitingWith({}, BLOCKING)
+export const TRY: Rule = waitingWith({})
 
 /** Hints for calls that accept a signal but no deadline. */
 export const ONLY_SIGNAL: checks.rules.Advice = {
   instead: { abortSignal: 'signal', ...rules.each('deadlineMs timeoutMs', 'signal: AbortSignal.timeout(ms)') },
-  isNone: checks.isNoLimit,
 }
 
 // ---- methods
@@ -116,14 +127,14 @@ type Throwing = { readonly throws: Signature }
 
 /** A method that takes only `WaitOptions`, and waits for other clients. */
 export const WAITS: Rejecting = { rejects: { options: WAIT } }
-/** A method that waits only for the servers. It ignores non-object arguments, which `then` and event emitters pass. */
-export const ASKS: Rejecting = { rejects: { options: waitingWith({}, {}, () => true) } }
+/** A method that waits only for the servers. */
+export const ASKS: Rejecting = { rejects: { options: TRY } }
 export const CLOSES: Rejecting = { rejects: {} }
 
 export const LOCK_METHODS: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
-  acquire: WAITS,
+  acquire: { rejects: { options: ACQUIRE } },
   tryAcquire: { rejects: { options: TRY } },
-  withLock: { rejects: { task: rules.callback, options: WAIT } },
+  withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
 }
 
 // Some iterators take a signal and others `{ signal }`. All accept both forms, because an ignored signal would make a loop

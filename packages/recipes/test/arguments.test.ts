@@ -32,24 +32,14 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['new Lock(zk, path, options)', () => new R.Lock('/a')],
   ['write { acl: ... }', (zk) => new R.Lock(zk, '/a', { acls: [] })],
   ['without a slash', (zk) => new R.Lock(zk, '/a', { kind: 'b/c' })],
-  ['write { deadlineMs: ... }', (zk) => new R.Lock(zk, '/a').acquire({ timeoutMs: 100 })],
-  ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').acquire(100)],
-  ['use tryAcquire', (zk) => new R.Lock(zk, '/a').acquire({ blocking: false })],
-  ['use tryAcquire', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 1 }).acquire({ wait: false })],
-  ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').tryAcquire(100)],
   ['use add(difference)', (zk) => new R.AtomicCounter(zk, '/a').increment({ by: 5 })],
   ['options is 5', (zk) => new R.AtomicCounter(zk, '/a').decrement(5)],
-  ['is an AbortSignal', (zk) => new R.ReadWriteLock(zk, '/a').read.acquire(AbortSignal.abort())],
   ['controller.signal', (zk) => new R.Barrier(zk, '/a').wait({ signal: new AbortController() })],
   ['must be a function', (zk) => new R.Lock(zk, '/a').withLock(Promise.resolve())],
-  ['the options come last', (zk) => new R.ReentrantLock(zk, '/a').acquire({ deadlineMs: 100 })],
   ['MultiLock.of(zk, paths) takes paths', (zk) => new R.MultiLock(zk, ['/a', '/b'])],
   ['an array of paths', (zk) => R.MultiLock.of(zk, '/a')],
   ['{ permitsMax: 3 }', (zk) => new R.Semaphore(zk, '/a', 3)],
-  ['write { permits: ... }', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 3 }).acquire({ count: 2 })],
   ['is the string "2"', (zk) => new R.DoubleBarrier(zk, '/a', { participants: '2' })],
-  ['id is an object', (zk) => new R.LeaderLatch(zk, '/a', { id: { host: 'a' } })],
-  ['write { termsMax: ... }', (zk) => new R.LeaderSelector(zk, '/a').run(() => undefined, { maxTerms: 1 })],
   ['a bigint such as 1n', (zk) => new R.AtomicCounter(zk, '/a').add('1')],
   ['is 1.5', (zk) => new R.AtomicCounter(zk, '/a', { initial: 1.5 })],
   ['expected is the string "5"', (zk) => new R.AtomicCounter(zk, '/a').compareAndSet('5', 6n)],
@@ -59,21 +49,12 @@ const MISTAKES: readonly [string, (zk: ZooKeeper) => unknown][] = [
   ['is NaN', (zk) => new R.Configuration(zk, '/a', R.integerCodec).publish(Number.NaN)],
   ['is an await missing?', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).publish(Promise.resolve(1))],
   ['{ version, signal, deadlineMs }', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).publish(1, 0)],
-  ['subscription.states()', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).subscribe(() => undefined)],
   ['encodeJson(value)', (zk) => new R.FifoQueue(zk, '/a').put({ job: 1 })],
-  ['only a DelayQueue has it', (zk) => new R.FifoQueue(zk, '/a').put('job', { delayMs: 100 })],
-  ['only a PriorityQueue has it', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, priority: 1 })],
-  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { maxAttempts: 3 })],
-  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { retries: 3 })],
-  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').take({ attemptsMax: 3 })],
-  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').put('job', { attempts: 3 })],
-  ['above 0', (zk) => new R.FifoQueue(zk, '/a', { attemptsMax: 0 })],
   ['id is undefined', (zk) => new R.Group(zk, '/a').join(undefined)],
   ['without a slash', (zk) => new R.Group(zk, '/a').join('rack/7')],
   ['name is undefined', (zk) => new R.NameRegistry(zk, '/a').resolve()],
   ['without a slash', (zk) => new R.UniqueIds(zk, '/a').nextName('orders/')],
   ['an array of names', (zk) => new R.Partitioner(zk, '/a', 8)],
-  ['a finite number', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: Number.NaN })],
   ['address is undefined', (zk) => new R.ServiceRegistry(zk, '/a').register('billing', { host: 'a', port: 1 })],
   ['{ payload: (payload) => payload }', (zk) => new R.ServiceRegistry(zk, '/a').provider('billing')],
   ['balancers.roundRobin()', () => R.balancers.sticky(R.balancers.random)],
@@ -86,6 +67,43 @@ test.each(MISTAKES)('an invalid call changes nothing, and its error says: %s', a
   const zk = fresh()
   await expect((async () => call(zk))()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS', message: expect.stringContaining(part) })
   expect(await zk.exists('/')).toBe(null)
+})
+
+/** Mistakes that an earlier release accepted, and that lose no data. */
+const WARNED: readonly [string, (zk: ZooKeeper) => unknown][] = [
+  ['write { deadlineMs: ... }', (zk) => new R.Lock(zk, '/a').acquire({ timeout: 0.001 })],
+  ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').acquire(100)],
+  ['use tryAcquire', (zk) => new R.Lock(zk, '/a').acquire({ blocking: false })],
+  ['use tryAcquire', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 1 }).acquire({ wait: false })],
+  ['{ signal, deadlineMs }', (zk) => new R.Lock(zk, '/a').tryAcquire(100)],
+  ['is ignored', (zk) => new R.Lock(zk, '/a', 'host-7')],
+  ['is ignored', (zk) => new R.ReadWriteLock(zk, '/a').read.acquire(AbortSignal.abort())],
+  ['the options come last', (zk) => new R.ReentrantLock(zk, '/a').acquire({ deadlineMs: 100 })],
+  ['write { permits: ... }', (zk) => new R.Semaphore(zk, '/a', { permitsMax: 3 }).acquire({ count: 2 })],
+  ['id is ignored', (zk) => new R.LeaderLatch(zk, '/a', { id: { host: 'a' } }).close()],
+  ['subscription.states()', (zk) => new R.Configuration(zk, '/a', JSON_CODEC).subscribe(() => undefined).close()],
+  ['only a DelayQueue has it', (zk) => new R.FifoQueue(zk, '/a').put('job', { delayMs: 100 })],
+  ['only a PriorityQueue has it', (zk) => new R.DelayQueue(zk, '/a').put('job', { delayMs: 1, priority: 1 })],
+  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { maxAttempts: 3 })],
+  ['write { attemptsMax: ... }', (zk) => new R.FifoQueue(zk, '/a', { retries: 3 })],
+  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').poll({ attemptsMax: 3 })],
+  ["to the consumer's queue", (zk) => new R.FifoQueue(zk, '/a').put('job', { attempts: 3 })],
+  ['above 0', (zk) => new R.FifoQueue(zk, '/a', { attemptsMax: 0 })],
+  ['a finite number', (zk) => new R.ProgressReporter(zk, '/a', 'me', { done: Number.NaN }).close()],
+]
+
+test.each(WARNED)('a call that an earlier release accepted works, and its warning says: %s', async (part, call) => {
+  warnings.length = 0
+  await call(fresh())
+  expect(warnings).toEqual([expect.stringContaining(part)])
+})
+
+test('timeoutMs limits the wait for a lock, with a warning', async () => {
+  warnings.length = 0
+  const zk = fresh()
+  await using _ = await new R.Lock(zk, '/a').acquire()
+  await expect(new R.Lock(zk, '/a').acquire({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(warnings).toEqual(['Lock.acquire: timeoutMs counts as deadlineMs; write { deadlineMs: ... }'])
 })
 
 test('each constructor refuses a missing client', () => {
@@ -103,10 +121,7 @@ test('a bad value fails only its own call', async () => {
     '+-+--+',
   )
   const entry = await queue.take()
-  expect(await outcomes([5000, { delay: 5000 }, { requeue: false }].map((options) => entry.release(options)))).toBe('---')
-  expect(await outcomes([entry.retry(), entry.retry({ delayMs: -1 }), entry.release({ delayMs: 5 }), entry.acknowledge()])).toBe(
-    '---+',
-  )
+  expect(await outcomes([entry.retry(), entry.retry({ delayMs: -1 }), entry.acknowledge()])).toBe('--+')
   const counter = new R.AtomicCounter(zk, '/counter')
   expect(await outcomes([5n, '1', 0.5, 1].map((difference) => counter.add(difference)))).toBe('+--+')
   expect(await counter.get()).toBe(6n)
@@ -147,6 +162,7 @@ test('calls that gave the right result in earlier releases work, with at most on
   for (const job of 'abc') await queue.put(job)
   const calls = [
     async () => (await queue.take()).release('SIGTERM', 15),
+    async () => (await queue.take()).release({ delayMs: 5 }),
     async () => (await queue.poll(0)).release(),
     async () => (await queue.take()).acknowledge(true),
     async () => (await queue.take()).acknowledge(42),

@@ -1,4 +1,4 @@
-// The valid arguments of this package's functions. A mistake throws a `TypeError`, or emits a process warning if it is harmless.
+// The valid arguments of this package's functions. A mistake throws a `TypeError`, or emits a process warning if it can be ignored.
 
 import { entryOfFileKey, fileKeys, rules } from '@tskeeper/server/config'
 import type { TestEnsembleOptions } from './start-ensemble.ts'
@@ -46,8 +46,7 @@ const properties: rules.Rule = {
         continue
       }
       const meant = fileKeys().find((name) => rules.isMisspelling(key.replace(/^zookeeper\./, ''), name))
-      if (meant !== undefined) throw new rules.Mistake(`has the unknown key ${JSON.stringify(key)}; write ${meant}`)
-      warn(`the unknown property ${JSON.stringify(key)} is ignored`)
+      warn(`the unknown property ${JSON.stringify(key)} is ignored${meant === undefined ? '' : `; write ${meant}`}`)
     }
     return Object.fromEntries(lines)
   },
@@ -130,10 +129,15 @@ const sessionId: rules.Rule = {
 }
 
 /**
- * For parameterless methods. Rejects arguments that suggest a misunderstanding, and ignores others, which test hooks may pass.
+ * For parameterless methods. Warns of arguments that suggest a misunderstanding, and ignores others, which test hooks may pass.
  */
 function without(advice: string, isMistake: (value: unknown) => boolean): rules.Signature {
-  return { argument: { ...rule(`left out; ${advice}`, (value) => !isMistake(value)), isLenient: true } }
+  return {
+    argument: rules.lenient(
+      'the argument',
+      rule(`left out; ${advice}`, (value) => !isMistake(value)),
+    ),
+  }
 }
 
 const isNumber = (value: unknown): boolean => typeof value === 'number'

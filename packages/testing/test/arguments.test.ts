@@ -16,26 +16,34 @@ beforeAll(async () => {
 afterAll(() => ensemble[Symbol.asyncDispose]())
 
 test.each<[() => unknown, string | RegExp]>([
-  [() => kit.startServer(2181), 'startServer: options is 2181; it must be an object such as { port, '],
-  [() => kit.startServer({ tickTime: 50 }), 'write { properties: { "tickTime": ... } }'],
-  [() => kit.startServer({ properties: { ticktime: 50 } }), 'options.properties has the unknown key "ticktime"; write tickTime'],
   [() => kit.startServer({ properties: new Map() }), 'an object with keys of zoo.cfg'],
-  [() => kit.startServer({ dataDir: 'data' }), 'write { directory: ... }'],
   [() => kit.startServer({ disk: 'file' }), "it must be 'memory', 'files' or a Disk"],
   [() => kit.startEnsemble({ voters: 3 }), 'voters is an object'],
-  [() => kit.startEnsemble(3, { observer: 1 }), 'write { observers: ... }'],
-  [() => kit.startEnsemble(3, { time: {} }), 'only startServer takes it'],
   [() => ensemble.partition([1], [2, 3]), 'groups[0][0] is 1; it must be a server such as ensemble.server(1)'],
-  [() => ensemble.stop(1), 'server(id).stop() stops one member'],
-  [() => ensemble.heal([ensemble.server(1)]), 'heal() restores all links'],
-  [() => ensemble.server(1).kill('SIGSTOP'), 'use pause() and resume()'],
   [() => kit.startServer({ properties: { tickTime: 'fast' } }), /tickTime.*fast/],
   [() => ensemble.expireSession({ sessionId: 1n }), 'a bigint such as zk.sessionId'],
-  [() => ensemble.server(1).pause(500), 'until resume()'],
-  [() => ensemble.server(1).restart({ maxClientCnxn: 1 }), 'write maxClientCnxns'],
 ])('%s is refused', async (call, message) => {
   await expect(async () => await call()).rejects.toThrow(message)
   expect(ensemble.servers.map((server: Loose) => server.isRunning && !server.isPaused)).toEqual([true, true, true])
+})
+
+const stopped = async (starting: Promise<Loose>) => (await starting).stop()
+
+test.each<[() => unknown, string]>([
+  [() => stopped(kit.startServer(2181)), 'they must be an object such as { port, '],
+  [() => stopped(kit.startServer({ tickTime: 50 })), 'write { properties: { "tickTime": ... } }'],
+  [() => stopped(kit.startServer({ properties: { ticktime: 50 } })), '"ticktime" is ignored; write tickTime'],
+  [() => stopped(kit.startServer({ dataDir: 'data' })), 'write { directory: ... }'],
+  [() => stopped(kit.startEnsemble(2, { observer: 1 })), 'write { observers: ... }'],
+  [() => stopped(kit.startEnsemble(2, { time: {} })), 'only startServer takes it'],
+  [async () => (await kit.startEnsemble(2)).stop(1), 'server(id).stop() stops one member'],
+  [() => ensemble.heal([ensemble.server(1)]), 'heal() restores all links'],
+  [async () => (await kit.startServer()).kill('SIGSTOP'), 'use pause() and resume()'],
+  [() => [ensemble.server(1).pause(500), ensemble.server(1).resume()], 'until resume()'],
+])('%s works as in earlier releases, with a warning', async (call, message) => {
+  using warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+  await call()
+  expect(warn.mock.calls.map(([text]) => text)).toEqual([expect.stringContaining(message)])
 })
 
 test('every public entry with parameters refuses a value that it cannot use', async () => {
@@ -43,7 +51,7 @@ test('every public entry with parameters refuses a value that it cannot use', as
   for (const owner of [kit, ensemble, ensemble.server(1)]) {
     const names = owner === kit ? Object.keys(kit) : Object.getOwnPropertyNames(Object.getPrototypeOf(owner))
     for (const name of names.filter((each) => each !== 'constructor' && typeof owner[each] === 'function')) {
-      if (/^(?:stop|kill|pause|resume|heal|describe|followers|observers)$/.test(name)) continue
+      if (/^(?:startServer|stop|kill|pause|resume|heal|describe|followers|observers)$/.test(name)) continue
       const outcome = await (async () => owner[name](Promise.resolve()))().catch(String)
       if (!String(outcome).includes('is an await missing?')) unchecked.push(name)
     }

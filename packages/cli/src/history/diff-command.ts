@@ -35,8 +35,13 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const { from, to, json } = given.values
   const path = onlyPath(given.positionals, SYNTAX)
   const nowMs = Date.now()
-  const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs)
-  const question = { ask: 'difference', path, from: parseMoment('--from', from, nowMs), to: toMoment } as const
+  const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
+  const question = {
+    ask: 'difference',
+    path,
+    from: parseMoment('--from', from, nowMs, (line) => environment.error(line)),
+    to: toMoment,
+  } as const
   const output = new LineOutput(environment)
   let count = 0
   for await (const item of ask(given.values, question, environment)) {

@@ -53,7 +53,7 @@ async function print(
   const { recursive: isRecursive = false, json: isJson } = values
   const path = onlyPath(positionals, SYNTAX)
   const nowMs = Date.now()
-  const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs)
+  const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs, (line) => environment.error(line))
   const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
   const countMax = countOf(values.count)
   const question = { ask: 'changes', path, isRecursive, since, until, countMax } as const

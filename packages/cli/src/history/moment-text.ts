@@ -14,15 +14,19 @@ export const CLOCK_SKEW_MS = 5000
 export const MOMENT_HELP =
   'a time (14:03, 02:30Z, 2026-12-22 14:03:07.120+01:00, or as any command prints it), how long ago (90s, 1h30m, 10 minutes ago) or a zxid (0x300000a12)'
 
-/** Reads the value of `option`. Only `--until`, an upper limit, may lie in the future. Throws a `CommandError`. */
-export function parseMoment(option: string, text: string, nowMs: number): Moment {
+/**
+ * Reads the value of `option`. Throws a `CommandError`. A time in the future is an error, too, except for `--until`, an upper
+ * limit. A command that changes nothing passes `warn` to make it a warning.
+ */
+export function parseMoment(option: string, text: string, nowMs: number, warn?: (line: string) => void): Moment {
   const zxid = /^0x([0-9a-f]+)$/i.exec(text)?.[1]
   if (zxid !== undefined && zxid.length <= ZXID_HEX_DIGITS_MAX) return { zxid: Number.parseInt(zxid, 16) }
   const timeMs = timeOf(option, text, nowMs)
   if (timeMs <= nowMs + CLOCK_SKEW_MS || option === '--until') return { timeMs }
-  throw new CommandError(
-    `${option} ${text} is in the future: that is ${timeText(timeMs)}, and now it is ${timeText(nowMs)}. If a server's clock was ahead, name the zxid`,
-  )
+  const message = `${option} ${text} is in the future: that is ${timeText(timeMs)}, and now it is ${timeText(nowMs)}. If a server's clock was ahead, name the zxid`
+  if (warn === undefined) throw new CommandError(message)
+  warn(`${message}\n`)
+  return { timeMs }
 }
 
 function timeOf(option: string, text: string, nowMs: number): number {

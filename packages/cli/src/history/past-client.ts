@@ -1,7 +1,15 @@
 // Wraps a past tree in the client's read interface, so that the shell's read commands work on it.
 
-import { type AclValue, type ChildrenValue, type NodeValue, type Stat, ZooKeeperError } from '@tskeeper/client'
+import {
+  type AclValue,
+  type ChildrenOptions,
+  type ChildrenValue,
+  type NodeValue,
+  type Stat,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
+import { PIN_NAME } from '@tskeeper/protocol'
 import type { TreeClient } from '../shell/tree-client.ts'
 import type { TreeView } from './ask.ts'
 
@@ -23,13 +31,13 @@ export class PastClient implements TreeClient {
     return node?.stat ?? null
   }
 
-  async children(path: string): Promise<string[]> {
-    return [...this.node(path).children]
+  async children(path: string, options?: ChildrenOptions): Promise<string[]> {
+    return (await this.childrenWithStat(path, options)).children
   }
 
-  async childrenWithStat(path: string): Promise<ChildrenValue> {
+  async childrenWithStat(path: string, options?: ChildrenOptions): Promise<ChildrenValue> {
     const { children, stat } = this.node(path)
-    return { children: [...children], stat }
+    return { children: children.filter((name) => options?.withPin === true || name !== PIN_NAME), stat }
   }
 
   async getAcl(path: string): Promise<AclValue> {

@@ -55,7 +55,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   const output = new LineOutput(environment)
   try {
     const call = callOf(command, given.positionals)
-    const moment = at === undefined ? null : parseMoment('--at', at, Date.now())
+    const moment = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
     const path = call.words.length === 0 ? '/' : call.path
     const tree = await openTree(given.values, { path, isDeep: isDeep(call), at: moment }, environment)
     if (!tree.isExact) environment.error(DOUBT)

@@ -32,7 +32,7 @@ export async function runWhy(args: readonly string[], environment: Environment):
   if (given === null) return 0
   const path = onlyPath(given.positionals, SYNTAX)
   const { at } = given.values
-  const until = at === undefined ? null : parseMoment('--at', at, Date.now())
+  const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
   let exitCode = 0
   for await (const item of ask(given.values, { ask: 'story', path, until }, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)

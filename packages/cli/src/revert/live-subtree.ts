@@ -19,7 +19,7 @@ export async function readLive(client: ZooKeeper, root: string, operation: Opera
   const fetch = async (path: string): Promise<LiveNode & { readonly path: string; readonly children: readonly string[] }> => {
     const [value, names, { acl }] = await Promise.all([
       client.get(path, operation),
-      client.children(path, operation),
+      client.children(path, { ...operation, withPin: true }),
       client.getAcl(path, operation),
     ])
     const children = names

@@ -10,7 +10,7 @@ import type { HistoryPlace } from '../history/history-place.ts'
 import { type CounterRaise, counterAfter, counterOf, type WantedCounter } from '../shell/subtree/sequence-counters.ts'
 import type { LiveNode } from './live-subtree.ts'
 import type { RevertPlan } from './revert-plan.ts'
-import { type RevertRequest, type RevertSource, TRUST_HINT, withoutWarnings } from './revert-source.ts'
+import { type RevertRequest, type RevertSource, withoutWarnings } from './revert-source.ts'
 
 /**
  * A node's history after the target moment. If its sequence counter was `n` at that moment, the highest value since then is
@@ -29,7 +29,7 @@ interface LaterLife {
   readonly hasSurvived: boolean
 }
 
-/** Throws a `CommandError` if the counter of a node with sequential children cannot be determined. For other nodes it warns. */
+/** Warns of each node whose counter cannot be determined. */
 export async function wantedCounters(
   source: RevertSource,
   now: ReadonlyMap<string, LiveNode>,
@@ -64,7 +64,6 @@ export async function wantedCounters(
         life.deletedZxid === null
           ? source.successor !== null && knownUntil === Number.POSITIVE_INFINITY
           : life.deletedZxid <= knownUntil
-      if (!isKnown && isSequential) throw unknownCounter(path)
       if (!isKnown)
         request.environment.error(
           `The history cannot tell the last sequence counter of ${shownText(path)}, so numbers may repeat\n`,
@@ -171,11 +170,4 @@ async function readLivesAfterRestore(
     const name = baseName(item.change.path)
     if (parent !== undefined) parent.floor = Math.max(parent.floor, counterOfChildName(name) || counterAfterName(name))
   }
-}
-
-function unknownCounter(path: string): CommandError {
-  return new CommandError(
-    `Nothing was changed: the history lacks transactions between that moment and the deletion of ${shownText(path)}, so it cannot tell the ` +
-      `sequence counter, and new sequential nodes could repeat numbers. Use the history of another member. ${TRUST_HINT}`,
-  )
 }

@@ -3,7 +3,7 @@
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { shownData } from '@tskeeper/history/shown-text'
 import { isSameData } from '@tskeeper/history/tree-difference'
-import { type Acl, baseName, childPath, formatAcl, parentPath } from '@tskeeper/protocol'
+import { type Acl, baseName, childPath, formatAcl, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
 import type { TreeView } from '../history/ask.ts'
@@ -36,7 +36,6 @@ export interface RevertPlan {
 }
 
 const SYSTEM_PATH = '/zookeeper'
-const PIN = '_tskeeper_pin'
 /** The nodes in which the servers count the usage of a quota. */
 const QUOTA_USAGE = /^\/zookeeper\/quota\/.*\/zookeeper_stats$/
 
@@ -68,7 +67,7 @@ export function addPins(then: Map<string, PastNode>, mortalPaths: readonly strin
     if (node?.kind !== 'persistent' || (node.data?.length ?? 0) === 0) continue
     if (node.children.some((name) => then.get(childPath(path, name))?.kind === 'persistent')) continue
     const stat = { ...node.stat, cversion: 0, numChildren: 0 }
-    then.set(childPath(path, PIN), { ...node, data: new Uint8Array(0), children: [], stat })
+    then.set(childPath(path, PIN_NAME), { ...node, data: new Uint8Array(0), children: [], stat })
   }
 }
 
@@ -98,7 +97,7 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
     if (node.stat.ephemeralOwner !== 0n || kept.has(path)) {
       if (!then.has(path) || node.stat.ephemeralOwner === 0n) kept.add(path)
       kept.add(parentPath(path))
-    } else if (baseName(path) === PIN && node.stat.numChildren === 0 && wasLasting(parentPath(path))) pins.push(path)
+    } else if (baseName(path) === PIN_NAME && node.stat.numChildren === 0 && wasLasting(parentPath(path))) pins.push(path)
     else deletions.push({ type: 'delete', path, now: node })
   }
   return {

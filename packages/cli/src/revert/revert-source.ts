@@ -239,13 +239,14 @@ async function liveStats(client: ZooKeeper, root: string, hasNeighbours: boolean
     throw error
   }
   try {
-    for await (const { path, stat } of walkTree(client, root, {}, { onDenied: () => undefined })) stats.set(path, stat)
+    for await (const { path, stat } of walkTree(client, root, { withPin: true }, { onDenied: () => undefined }))
+      stats.set(path, stat)
   } catch (error) {
     orNothing(error)
   }
   for (let below = root; hasNeighbours && below !== '/'; below = parentPath(below)) {
     const above = parentPath(below)
-    const names = (await client.children(above).catch(orNothing)) ?? []
+    const names = (await client.children(above, { withPin: true }).catch(orNothing)) ?? []
     await forEachWide([above, ...names.slice(0, NEIGHBOURS_MAX).map((name) => childPath(above, name))], async (path) => {
       const stat = await client.exists(path).catch(orNothing)
       if (stat !== null) stats.set(path, stat)

@@ -1,6 +1,6 @@
 // Walks a subtree with many requests in flight, to avoid a network round trip for each node.
 
-import { isZooKeeperError, type OperationOptions, type Stat } from '@tskeeper/client'
+import { type ChildrenOptions, isZooKeeperError, type Stat } from '@tskeeper/client'
 import { childPath } from '@tskeeper/protocol'
 import type { TreeClient } from './tree-client.ts'
 
@@ -32,7 +32,7 @@ type Outcome<T> = { readonly value: T } | { readonly error: unknown }
 export function walkTree(
   client: TreeClient,
   root: string,
-  operation: OperationOptions,
+  operation: ChildrenOptions,
   limits: WalkLimits = {},
 ): AsyncGenerator<WalkedNode> {
   const fetch = async (path: string): Promise<WalkedNode> => {

@@ -121,3 +121,9 @@ test('formats times and durations', () => {
     ...['850 ms', '12.3 s', '1 min 5 s', '1 h', '3 h 20 min', '11 d 13 h'],
   ])
 })
+
+test('a command that changes nothing only warns of a time in the future', () => {
+  const lines: string[] = []
+  expect(parseMoment('--at', '2099-01-01T00:00Z', 0, (line) => lines.push(line))).toEqual({ timeMs: Date.UTC(2099, 0, 1) })
+  expect(lines).toEqual([expect.stringContaining('--at 2099-01-01T00:00Z is in the future')])
+})

@@ -5,7 +5,7 @@ import type { Session } from '../session/session.ts'
 import { badArguments } from './arguments.ts'
 import { type AttemptContext, Limits, mayHaveChanged, withRetries } from './attempts.ts'
 import { checks } from './multi-operations.ts'
-import { getChildren } from './read-operations.ts'
+import { getChildrenWithPin } from './read-operations.ts'
 import { deleteNode } from './write-operations.ts'
 
 /** The most requests that a recursive delete has in flight. */
@@ -93,7 +93,7 @@ async function listBelow(session: Session, top: string, options: () => Operation
 
 async function childrenOrNull(session: Session, path: string, options: OperationOptions): Promise<string[] | null> {
   try {
-    return await session.request(getChildren, path, path, undefined, null, options)
+    return await session.request(getChildrenWithPin, path, path, undefined, null, options)
   } catch (error) {
     if (isZooKeeperError(error, 'NO_NODE')) return null
     throw error

@@ -3,7 +3,7 @@ import { type ErrorCode, errorCodeOf, errorFromWire, TransactionError } from '..
 import type { ReadResult, TransactionResult } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat } from '../stat.ts'
-import { readNodeValue, readStrings } from './read-operations.ts'
+import { readChildren, readNodeValue } from './read-operations.ts'
 import { type CreateBody, writeCreate } from './write-operations.ts'
 
 /** A validated operation of a transaction. */
@@ -150,7 +150,7 @@ function readResult(input: ByteReader, op: number): TransactionResult {
 }
 
 /** Operations before the failed one report 0, and those after it RUNTIME_INCONSISTENCY. */
-function transactionError(wireCodes: readonly number[], parts: readonly TransactionPart[]): TransactionError {
+export function transactionError(wireCodes: readonly number[], parts: readonly TransactionPart[]): TransactionError {
   const tried = wireCodes.findIndex((code) => code !== 0 && code !== RUNTIME_INCONSISTENCY)
   const failedIndex =
     tried >= 0
@@ -177,7 +177,7 @@ function readReadResult(input: ByteReader, op: number, part: ReadPart): ReadResu
     case Op.getData:
       return { type: 'get', value: readNodeValue(input, part) }
     case Op.getChildren:
-      return { type: 'children', children: readStrings(input) }
+      return { type: 'children', children: readChildren(input) }
     case Op.error:
       return { type: 'error', error: errorFromWire(input.readInt(), 'multiRead', part.path) }
     default:

@@ -1,4 +1,4 @@
-import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, readAcl } from '@tskeeper/protocol'
+import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, PIN_NAME, readAcl } from '@tskeeper/protocol'
 import { type ReadableValue, ReadValue } from '../readable-value.ts'
 import type { AclValue, ChildrenValue, Identity } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
@@ -32,8 +32,10 @@ export const getChildren: Operation<undefined, string[]> = {
   watchPlace: 'children',
   resultIfMissing: undefined,
   encode: writePathAndWatch,
-  decode: readStrings,
+  decode: readChildren,
 }
+
+export const getChildrenWithPin: Operation<undefined, string[]> = { ...getChildren, decode: readStrings }
 
 export const getChildren2: Operation<undefined, ChildrenValue> = {
   op: Op.getChildren2,
@@ -42,6 +44,11 @@ export const getChildren2: Operation<undefined, ChildrenValue> = {
   watchPlace: 'children',
   resultIfMissing: undefined,
   encode: writePathAndWatch,
+  decode: (input) => ({ children: readChildren(input), stat: readStat(input) }),
+}
+
+export const getChildren2WithPin: Operation<undefined, ChildrenValue> = {
+  ...getChildren2,
   decode: (input) => ({ children: readStrings(input), stat: readStat(input) }),
 }
 
@@ -129,8 +136,16 @@ export function readNodeValue(input: ByteReader, { path }: { readonly path: stri
   return new ReadValue(data, readStat(input), path)
 }
 
+/** Reads the names of a node's children, without the pin (see pins.ts). */
+export function readChildren(input: ByteReader): string[] {
+  const names = readStrings(input)
+  const index = names.indexOf(PIN_NAME)
+  if (index >= 0) names.splice(index, 1)
+  return names
+}
+
 /** Reads a vector of strings. */
-export function readStrings(input: ByteReader): string[] {
+function readStrings(input: ByteReader): string[] {
   const strings: string[] = []
   for (let left = input.readCount(4); left > 0; left--) strings.push(input.readString() ?? '')
   return strings

@@ -1,4 +1,3 @@
-import { ZooKeeperError } from '../errors.ts'
 import type { ClientRuntime } from './runtime.ts'
 
 let makeDefault: (() => ClientRuntime) | null = null
@@ -11,10 +10,4 @@ export function setDefaultRuntime(make: () => ClientRuntime): void {
 /** The platform's runtime, or null if it has none. */
 export function platformRuntime(): ClientRuntime | null {
   return makeDefault?.() ?? null
-}
-
-/** Returns the platform's runtime. Throws `BAD_ARGUMENTS` if there is none. */
-export function defaultRuntime(): ClientRuntime {
-  if (makeDefault !== null) return makeDefault()
-  throw new ZooKeeperError('BAD_ARGUMENTS', 'options.runtime is missing, and this platform has no default runtime')
 }

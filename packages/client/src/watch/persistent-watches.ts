@@ -1,3 +1,4 @@
+import { PIN_NAME } from '@tskeeper/protocol'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { Requester } from '../operations/requester.ts'
 import { addWatch, removeWatches } from '../operations/watch-operations.ts'
@@ -7,6 +8,8 @@ import { isConnectedState, isFinalState } from '../state.ts'
 import { type EventPathMapper, unchangedPaths } from './event-paths.ts'
 import { type MissedValueFn, missedValueFns } from './missed-events.ts'
 import type { PersistentWatchMode, WatchFn, WatchHandle, WatchKind } from './watch-event.ts'
+
+const PIN_ENDING = `/${PIN_NAME}`
 
 /** Adds and removes persistent watches. */
 export class PersistentWatches {
@@ -34,7 +37,8 @@ export class PersistentWatches {
   ): Promise<WatchHandle> {
     // Wrap the callback, so that it can be registered twice and each handle removes only its own registration.
     const mapped = this.mapPaths(watcher)
-    const own: WatchFn = (event) => mapped(event)
+    const hidesPins = mode === 'persistent-recursive' && !serverPath.endsWith(PIN_ENDING)
+    const own: WatchFn = (event) => (hidesPins && event.path.endsWith(PIN_ENDING) ? undefined : mapped(event))
     if (onMissedValue !== undefined) missedValueFns.set(own, onMissedValue)
     const key = `${mode} ${serverPath}`
     this.#adding.set(key, (this.#adding.get(key) ?? 0) + 1)

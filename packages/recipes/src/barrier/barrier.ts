@@ -1,7 +1,7 @@
 import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, ASKS, checkRecipe, checks, rules, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, isContainer, PIN, pin } from '../line/directory.ts'
+import { checkDirectory, isContainer, pin } from '../line/directory.ts'
 import { createPersistent, isBlank } from '../line/persistent.ts'
 import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
@@ -58,12 +58,14 @@ export class Barrier {
   async #shut(data: DataInput, changes: Changes, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
-      const stat = await persevereAcrossSessions(zk, signal, () => zk.exists(this.path))
-      if (stat === null) continue
       try {
+        const stat = await persevereAcrossSessions(zk, signal, () => zk.exists(this.path))
+        if (stat === null) continue
         if (!((await isContainer(zk, this.path, signal)) ?? (isBlank(stat) && stat.cversion !== 0))) return
         return await unlessAborted(signal, changes.track(pin(zk, this.path, this.#acl)))
       } catch (error) {
+        // The gate is shut. Without the permission to read it, its type is unknown.
+        if (isZooKeeperError(error, 'NO_AUTH')) return
         if (!isZooKeeperError(error, 'NO_NODE')) throw error
       }
     }
@@ -72,24 +74,10 @@ export class Barrier {
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
     return within(this.#zk, `opening ${this.path}`, options, (signal) =>
-      Changes.reported(this.path, (changes) => persevereAcrossSessions(this.#zk, signal, () => this.#open(changes, signal))),
+      Changes.reported(this.path, (changes) =>
+        persevereAcrossSessions(this.#zk, signal, () => changes.track(this.#zk.delete(this.path, { missingOk: true }))),
+      ),
     )
-  }
-
-  async #open(changes: Changes, signal: AbortSignal): Promise<void> {
-    try {
-      await changes.track(this.#zk.delete(this.path, { missingOk: true }))
-    } catch (error) {
-      if (!isZooKeeperError(error, 'NOT_EMPTY')) throw error
-      signal.throwIfAborted()
-      try {
-        await changes.track(this.#zk.transaction().delete(childPath(this.path, PIN)).delete(this.path).commit())
-      } catch (refusal) {
-        if (!isZooKeeperError(refusal, 'NO_NODE')) throw refusal
-        // Either there is no pin, or another client has opened the gate.
-        if ((await this.#zk.exists(this.path)) !== null) throw error
-      }
-    }
   }
 
   /** Waits until the gate is open. Resolves immediately if it already is. */

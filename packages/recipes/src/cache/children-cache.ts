@@ -1,6 +1,6 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, printable, rules, WAITS } from '../arguments.ts'
-import { checkDirectory, PIN } from '../line/directory.ts'
+import { checkDirectory } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
 
@@ -82,7 +82,6 @@ async function* viewsOf(path: string, trees: AsyncIterable<TreeObservation>): As
       const isChild = nodePath.startsWith(prefix) && !nodePath.includes('/', prefix.length)
       if (isChild) children.set(nodePath.slice(prefix.length), value)
     }
-    children.delete(PIN)
     yield { children, gap }
   }
 }

@@ -97,7 +97,7 @@ export class Configuration<T> {
       {
         publish: { rejects: { value: settled, options: PUBLISH } },
         read: ASKS,
-        subscribe: { throws: { listener: NO_LISTENER } },
+        subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
       },
       (self) => self.#zk,
     )

@@ -75,7 +75,7 @@ export class LeaderLatch implements AsyncDisposable {
     this.id = options.id ?? ''
     this.#zk = zk
     const data = encodeText(this.id)
-    this.#line = { ...exclusiveKinds(options, LATCH), directory: path, data, acl: aclOf(options) }
+    this.#line = { ...exclusiveKinds(options, LATCH), recipe: 'LeaderLatch', directory: path, data, acl: aclOf(options) }
     this.#loop = this.#run()
   }
 

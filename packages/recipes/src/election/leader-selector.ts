@@ -71,7 +71,7 @@ export class LeaderSelector {
     this.id = options.id ?? ''
     this.#zk = zk
     const data = encodeText(this.id)
-    this.#line = { ...exclusiveKinds(options, LOCK), directory: path, data, acl: aclOf(options) }
+    this.#line = { ...exclusiveKinds(options, LOCK), recipe: 'LeaderSelector', directory: path, data, acl: aclOf(options) }
   }
 
   /**

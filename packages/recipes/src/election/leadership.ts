@@ -3,7 +3,7 @@
 import { LINE_TABLE, printable, type Rule, rules } from '../arguments.ts'
 
 export const CANDIDATE_OPTIONS: Rule = rules.options(
-  { id: printable, ...LINE_TABLE },
+  { id: rules.lenient('id', printable), ...LINE_TABLE },
   { instead: { identifier: 'id', participantId: 'id', data: 'id' } },
 )
 

@@ -2,8 +2,8 @@ import { type Acl, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperEr
 import { persevereAcrossSessions } from '../session/persevere.ts'
 
 /**
- * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. Recipes hide it in
- * their lists.
+ * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
+ * out of lists, and deletes it with its parent.
  */
 export const PIN = '_tskeeper_pin'
 
@@ -146,10 +146,10 @@ async function createPersistentDirectory(zk: ZooKeeper, path: string, acl: reado
   }
 }
 
-/** The children of a directory, without the pin; none if it does not exist. */
+/** The children of a directory; none if it does not exist. */
 export async function listDirectory(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
   try {
-    return (await persevereAcrossSessions(zk, signal, () => zk.children(path))).filter((name) => name !== PIN)
+    return await persevereAcrossSessions(zk, signal, () => zk.children(path))
   } catch (error) {
     if (isZooKeeperError(error, 'NO_NODE')) return []
     throw error

@@ -3,7 +3,8 @@
 // Locks, elections and semaphores are built on such lines. Each client watches only the nearest node that blocks it, so that a
 // release wakes one client and not all.
 
-import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -21,6 +22,8 @@ export interface LineOptions {
   readonly kinds: readonly string[]
   readonly data: DataInput
   readonly acl: readonly Acl[]
+  /** The recipe's class, if recipes of other classes share the line. */
+  readonly recipe?: string
 }
 
 /** Finds the node that the node at `index` of a sorted line must wait for, or null if it need not wait. */
@@ -51,16 +54,11 @@ export function isPlaceLost(error: unknown): boolean {
 /** Joins the end of the line. If the signal is aborted, any node that the server still creates is deleted. */
 export async function takePlace(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<Place> {
   signal?.throwIfAborted()
-  const creating = createProtected(zk, { ...options, mode: 'ephemeral-sequential' }).then(
-    ({ path, stat }): Place => ({
-      zk,
-      path,
-      name: nameOf(path),
-      options,
-      sessionId: stat.ephemeralOwner,
-      czxid: stat.czxid,
-    }),
-  )
+  const creating = createProtected(zk, { ...options, mode: 'ephemeral-sequential' }).then(({ path, stat }): Place => {
+    const place = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid }
+    if (options.recipe !== undefined) ownRecipes(zk).set(place.name, options.recipe)
+    return place
+  })
   try {
     return await unlessAborted(signal, creating)
   } catch (error) {
@@ -71,6 +69,7 @@ export async function takePlace(zk: ZooKeeper, options: LineOptions, signal: Abo
 
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
 export function leavePlace(place: Place): Promise<void> {
+  ownRecipes(place.zk).delete(place.name)
   return deleteInSession(place.zk, place.path, place.sessionId)
 }
 
@@ -108,22 +107,52 @@ export async function findObstacle(place: Place, blocker: Blocker, signal: Abort
   const index = line.findIndex((entry) => entry.name === place.name)
   if (index < 0) throw new PlaceLostError(`${place.path} was deleted`)
   const obstacle = blocker(line, index)
+  if (obstacle !== null) warnOfOwnNode(place, line.slice(0, line.indexOf(obstacle) + 1))
   if (obstacle === null && options.kinds === LINE_KINDS) {
-    const permits = names.includes(LEASES) ? await listDirectory(zk, childPath(options.directory, LEASES), signal) : []
-    refuseRivals(options.directory, [...names, ...permits], [SOLE_LEASE])
+    const permits = names.includes(LEASES) ? await readableNames(zk, childPath(options.directory, LEASES), signal) : []
+    warnOfRivals(zk, options.directory, [...names, ...permits], [SOLE_LEASE])
   }
   return obstacle
 }
 
+/** The recipes of a client's nodes in shared lines, by node name. The names contain a UUID, so they are unique across paths. */
+const recipesByClient = new WeakMap<ZooKeeper, Map<string, string>>()
+
+function ownRecipes(zk: ZooKeeper): Map<string, string> {
+  if (zk.parent instanceof ZooKeeper) return ownRecipes(zk.parent)
+  const recipes = recipesByClient.get(zk) ?? new Map<string, string>()
+  recipesByClient.set(zk, recipes)
+  return recipes
+}
+
+/** Warns if the client stands behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
+function warnOfOwnNode({ zk, options }: Place, ahead: readonly SequentialName[]): void {
+  if (options.recipe === undefined) return
+  const own = ownRecipes(zk)
+  const other = ahead.map(({ name }) => own.get(name)).find((recipe) => recipe !== undefined && recipe !== options.recipe)
+  if (other === undefined) return
+  const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
+  checks.warn(message, zk)
+}
+
 /**
- * Throws if one of `names` belongs to a recipe that cannot share a path with the caller's. Both recipes call this after creating
- * their own nodes, so at least one of them sees the other.
+ * Warns if one of `names` belongs to a recipe that does not exclude the caller's. Both recipes call this after creating their own
+ * nodes, so at least one of them sees the other.
  */
-export function refuseRivals(path: string, names: readonly string[], rivalKinds: readonly string[]): void {
-  const rival = names.find((name) => parseSequentialName(name, rivalKinds) !== null)
-  if (rival === undefined) return
-  const message = `${path} is in use by another kind of recipe (node ${rival}), and the two would not exclude each other: give a semaphore a path of its own, with the same layout in all clients`
-  throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+export function warnOfRivals(zk: ZooKeeper, path: string, names: readonly string[], rivalKinds: readonly string[]): void {
+  if (!names.some((name) => parseSequentialName(name, rivalKinds) !== null)) return
+  const message = `${path} is in use by another kind of recipe, and the two do not exclude each other: give a semaphore a path of its own, with the same layout in all clients`
+  checks.warn(message, zk)
+}
+
+/** The children of a directory; none without the permission to read it, which a recipe must not need only for a warning. */
+export async function readableNames(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<string[]> {
+  try {
+    return await listDirectory(zk, path, signal)
+  } catch (error) {
+    if (isZooKeeperError(error, 'NO_AUTH')) return []
+    throw error
+  }
 }
 
 /** Returns the names that belong to the line, oldest first. */

@@ -68,7 +68,7 @@ export class Lock implements Acquirable {
     const kinds = kind === undefined ? exclusiveKinds(options, LOCK) : { kind, kinds: [kind] }
     this.#zk = zk
     this.path = checkDirectory(path)
-    this.#line = { ...kinds, directory: path, data, acl: aclOf(options) }
+    this.#line = { ...kinds, recipe: 'Lock', directory: path, data, acl: aclOf(options) }
   }
 
   /** Waits for the lock. Rejects with `ABORTED`, `TIMEOUT`, `SESSION_EXPIRED` or `CLOSED`, or with the error of the server. */

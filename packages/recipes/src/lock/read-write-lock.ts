@@ -61,7 +61,7 @@ export class ReadWriteLock {
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & LayoutOptions & { readonly data?: DataInput } = {}) {
     ;[options = {}] = checkRecipe('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
-    const line = { directory: path, kinds: LINE_KINDS, data: options.data ?? '', acl: aclOf(options) }
+    const line = { recipe: 'ReadWriteLock', directory: path, kinds: LINE_KINDS, data: options.data ?? '', acl: aclOf(options) }
     this.read = new Side(zk, { ...line, kind: isKazoo(options) ? KAZOO_READ : READ }, blockedByWriter)
     this.write = new Side(zk, { ...line, kind: isKazoo(options) ? KAZOO_LOCK : WRITE }, blockedByPredecessor)
     this.#zk = zk

@@ -1,5 +1,5 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checkRecipe, checks, type Rule, rules, TRY, WAIT } from '../arguments.ts'
+import { ACQUIRE, checkRecipe, checks, type Rule, rules, TRY } from '../arguments.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson, untilGivenBack, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
@@ -13,12 +13,12 @@ interface Hold {
   readonly giveUp: AbortController
 }
 
-/** Accepts any value as the owner, except `{ deadlineMs }`, which is almost certainly options passed in the wrong position. */
+/** Accepts any value as the owner, but warns of `{ deadlineMs }`, which is almost certainly options passed in the wrong position. */
 const OWNER: Rule = {
   check(value, warn) {
     const keys = typeof value === 'object' && value !== null && value.constructor === Object ? Object.keys(value) : []
     if (keys.includes('deadlineMs') && keys.every((key) => key === 'deadlineMs' || key === 'signal'))
-      throw rules.mustBe('the owner, for example an object for the request; the options come last', value)
+      warn('the first argument is the owner, for example an object for the request; the options come last')
     if (value === undefined) warn('the owner is missing; all callers without one share the lock')
     return value
   },
@@ -53,9 +53,9 @@ export class ReentrantLock {
       ReentrantLock.prototype,
       'ReentrantLock.',
       {
-        acquire: { rejects: { owner: OWNER, options: WAIT } },
+        acquire: { rejects: { owner: OWNER, options: ACQUIRE } },
         tryAcquire: { rejects: { owner: OWNER, options: TRY } },
-        withLock: { rejects: { owner: OWNER, task: rules.callback, options: WAIT } },
+        withLock: { rejects: { owner: OWNER, task: rules.callback, options: ACQUIRE } },
         entriesOf: null,
       },
       (self) => self.#zk,

@@ -1,9 +1,17 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ASKS, BLOCKING, checkRecipe, checks, count, isNoWait, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
+import { ASKS, acquiringWith, checkRecipe, checks, count, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, ensureDirectory, listDirectory, PIN } from '../line/directory.ts'
+import { checkDirectory, childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
 import { isKazoo, KAZOO_LOCK, type LayoutOptions, LEASE, LEASES, LINE_KINDS, SOLE_LEASE } from '../line/layout.ts'
-import { isPlaceLost, type LineOptions, type Place, PlaceLostError, refuseRivals, takePlace } from '../line/place.ts'
+import {
+  isPlaceLost,
+  type LineOptions,
+  type Place,
+  PlaceLostError,
+  readableNames,
+  takePlace,
+  warnOfRivals,
+} from '../line/place.ts'
 import { parseSequence } from '../line/sequence.ts'
 import { Cancellation, unlessAborted, untilAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { untilConnected } from '../session/persevere.ts'
@@ -26,7 +34,7 @@ const OPTIONS = rules.options<SemaphoreOptions>(
 )
 const PERMITS = { permits: rules.byDefault(1, count) }
 const PERMITS_ADVICE = rules.each('count leases qty', 'permits')
-const ACQUIRE = waitingWith(PERMITS, { ...PERMITS_ADVICE, ...BLOCKING }, checks.isNoLimit)
+const ACQUIRE = acquiringWith(PERMITS, PERMITS_ADVICE)
 
 /**
  * A fixed number of leases that clients share, granted in the order of the requests.
@@ -36,7 +44,7 @@ const ACQUIRE = waitingWith(PERMITS, { ...PERMITS_ADVICE, ...BLOCKING }, checks.
  * waiter. A lease dies with its session, and a cancelled request leaves no node.
  *
  * **Failure modes**: those of `Lock`, for each lease. A lease of several permits is lost as a whole when one of its nodes is. A
- * client that uses another `permitsMax` for the same path applies its own number. A request rejects with `BAD_ARGUMENTS` while the
+ * client that uses another `permitsMax` for the same path applies its own number. A request logs a warning while the
  * path has permits of the other layout, or if `permitsMax` is 1 and a lock or an election uses the path.
  *
  * **Layout**, that of Curator's InterProcessSemaphoreV2: a lock at `<path>/locks` and one node per permit,
@@ -62,7 +70,7 @@ export class Semaphore {
       'Semaphore.',
       {
         acquire: { rejects: { options: ACQUIRE } },
-        tryAcquire: { rejects: { options: waitingWith(PERMITS, PERMITS_ADVICE, isNoWait) } },
+        tryAcquire: { rejects: { options: waitingWith(PERMITS, PERMITS_ADVICE) } },
         withLock: { rejects: { task: rules.callback, options: ACQUIRE } },
         permitsTaken: ASKS,
       },
@@ -136,7 +144,7 @@ export class Semaphore {
   }
 
   #count(names: readonly string[]): number {
-    return this.#isKazoo ? names.filter((name) => name !== PIN).length : names.filter(isLease).length
+    return this.#isKazoo ? names.length : names.filter(isLease).length
   }
 
   /**
@@ -156,7 +164,7 @@ export class Semaphore {
     const leases: Lease[] = []
     try {
       while (leases.length < permits) leases.push(await this.#takeOne(signal))
-      await this.#refuseRivals(signal)
+      await this.#warnOfRivals(signal)
       turnSignal.throwIfAborted()
       return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases)
     } catch (error) {
@@ -168,15 +176,15 @@ export class Semaphore {
   }
 
   /**
-   * Throws if another recipe on this path would break the limit. That is a semaphore with the other layout, whose permits are not
+   * Warns if another recipe on this path would break the limit. That is a semaphore with the other layout, whose permits are not
    * counted here, or a lock or election if this semaphore has a single permit.
    */
-  async #refuseRivals(signal: AbortSignal): Promise<void> {
-    const names = await listDirectory(this.#zk, this.path, signal)
-    if (this.permitsMax === 1) refuseRivals(this.path, names, LINE_KINDS)
-    if (!this.#isKazoo) refuseRivals(this.path, names, [LEASE])
-    else if (names.includes(LEASES))
-      refuseRivals(this.path, await listDirectory(this.#zk, childPath(this.path, LEASES), signal), [LEASE])
+  async #warnOfRivals(signal: AbortSignal): Promise<void> {
+    const kinds = [...(this.permitsMax === 1 ? LINE_KINDS : []), ...(this.#isKazoo ? [] : [LEASE])]
+    const names = await readableNames(this.#zk, this.path, signal)
+    warnOfRivals(this.#zk, this.path, names, kinds)
+    if (this.#isKazoo && names.includes(LEASES))
+      warnOfRivals(this.#zk, this.path, await readableNames(this.#zk, childPath(this.path, LEASES), signal), [LEASE])
   }
 
   async #untilRoom(permits: number, turnSignal: AbortSignal, signal: AbortSignal): Promise<void> {

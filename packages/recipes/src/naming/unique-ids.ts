@@ -10,6 +10,8 @@ import { persevereAcrossSessions } from '../session/persevere.ts'
 
 /** A child that exists only within one transaction. */
 const SCRATCH = '_tskeeper_number'
+/** The errors of a node that may be written, but cannot get that child. */
+const NO_SCRATCH: readonly string[] = ['NO_AUTH', 'NO_CHILDREN_FOR_EPHEMERALS', 'QUOTA_EXCEEDED']
 /** The number that servers repeat once a directory's sequence counter is exhausted. */
 const LAST_SEQUENCE = '2147483647'
 
@@ -25,7 +27,8 @@ const LAST_SEQUENCE = '2147483647'
  *
  * **Layout**: `<path>`, persistent and empty, is written for numbers; `<path>/_c_<uuid>-<prefix><number>` are the names' nodes.
  * If `<path>` is a container, `nextName` adds the persistent child `_tskeeper_pin`, because servers would delete it with its last child.
- * If `<path>` has data, `nextNumber` creates and deletes a child in one transaction instead.
+ * If `<path>` has data, `nextNumber` creates and deletes a child in one transaction instead. If it may not, it writes the same
+ * data again, which raises their version.
  *
  * ```ts
  * const ids = new UniqueIds(zk, '/ids')
@@ -82,9 +85,27 @@ export class UniqueIds {
     // The write has no version check, which would make concurrent calls fail and lose their order.
     if (stat === null || stat.dataLength === 0) return (await zk.set(this.path, '')).mzxid
     const scratch = childPath(this.path, SCRATCH)
-    const [, written] = await zk.transaction().create(scratch, '').set(scratch, '').delete(scratch).commit()
-    if (written?.type !== 'set') throw new ZooKeeperError('MARSHALLING_ERROR', `the server gave no Stat for ${scratch}`)
-    return written.stat.mzxid
+    try {
+      const [, written] = await zk.transaction().create(scratch, '').set(scratch, '').delete(scratch).commit()
+      if (written?.type !== 'set') throw new ZooKeeperError('MARSHALLING_ERROR', `the server gave no Stat for ${scratch}`)
+      return written.stat.mzxid
+    } catch (error) {
+      if (!isZooKeeperError(error) || !NO_SCRATCH.includes(error.code)) throw error
+    }
+    return await this.#rewrite(signal)
+  }
+
+  /** Writes the node's data back, which needs no permission on children. The version check protects a concurrent new value. */
+  async #rewrite(signal: AbortSignal): Promise<bigint> {
+    for (;;) {
+      const { data, isNull, stat } = await this.#zk.get(this.path)
+      signal.throwIfAborted()
+      try {
+        return (await this.#zk.set(this.path, isNull ? null : data, { version: stat.version })).mzxid
+      } catch (error) {
+        if (!isZooKeeperError(error, 'BAD_VERSION')) throw error
+      }
+    }
   }
 
   /**
@@ -132,6 +153,8 @@ export class UniqueIds {
     } catch (error) {
       // The servers have deleted the empty container meanwhile.
       if (isZooKeeperError(error, 'NO_NODE') && error.path?.startsWith(this.path) === true) return await this.#keepDirectory()
+      // Names need only the permission to create children. Without the permission to read, the node's type is unknown.
+      if (isZooKeeperError(error, 'NO_AUTH')) return
       this.#directory = null
       throw error
     }

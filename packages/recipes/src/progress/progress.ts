@@ -36,9 +36,9 @@ export interface WorkerProgress extends Progress {
 /** Validated here, because `ProgressBoard` ignores a report whose `done` is not a number. */
 const PROGRESS = rules.options<Progress>(
   {
-    done: rules.numeric(rules.rule('a finite number', Number.isFinite)),
-    total: rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number')),
-    message: printable,
+    done: rules.lenient('done', rules.numeric(rules.rule('a finite number', Number.isFinite))),
+    total: rules.lenient('total', rules.numeric(rules.rule('a number or null', (value) => typeof value === 'number'))),
+    message: rules.lenient('message', printable),
   },
   { instead: { current: 'done', completed: 'done', acl: 'the options of the reporter come after the progress' } },
 )

@@ -1,16 +1,5 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import {
-  ACCESS_TABLE,
-  ASKS,
-  BLOCKING,
-  checkRecipe,
-  checks,
-  count,
-  isNoWait,
-  type Rule,
-  rules,
-  waitingWith,
-} from '../arguments.ts'
+import { ACCESS_TABLE, ASKS, BLOCKING, checkRecipe, checks, count, type Rule, rules, waitingWith } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type QueueOptions } from './entry-queue.ts'
@@ -31,24 +20,22 @@ export interface TakeSide {
 }
 
 const ATTEMPTS = 'maxAttempts attempts maxRetries retries retryLimit maxTries'
+const ATTEMPTS_MAX = rules.rule(
+  'a whole number above 0',
+  (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
+)
 
 const OPTIONS = rules.options<QueueOptions>(
   {
-    attemptsMax: rules.byDefault(
-      Number.POSITIVE_INFINITY,
-      rules.rule(
-        'a whole number above 0',
-        (value) => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) > 0),
-      ),
-    ),
+    attemptsMax: rules.lenient('attemptsMax', rules.numeric(ATTEMPTS_MAX)),
     ...ACCESS_TABLE,
   },
   { instead: rules.each(ATTEMPTS, 'attemptsMax') },
 )
 const NO_ATTEMPTS = rules.each('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
 const TAKE_METHODS = {
-  take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }, checks.isNoLimit) } },
-  poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS, isNoWait) } },
+  take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }) } },
+  poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS) } },
   size: ASKS,
 }
 
@@ -61,7 +48,7 @@ const NO_PRIORITY = needs('PriorityQueue', 'priority')
 const NO_DELAY = { ...needs('DelayQueue', 'delayMs'), ...needs('DelayQueue', 'dueMs') }
 const TIME = rules.numeric(rules.rule('a number of milliseconds', (value) => typeof value === 'number'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-const PUT = waitingWith({}, { ...NO_PRIORITY, ...NO_DELAY, ...NO_ATTEMPTS }, (value) => value === 0)
+const PUT = waitingWith({}, { ...NO_PRIORITY, ...NO_DELAY, ...NO_ATTEMPTS })
 const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count) }, { ...NO_DELAY, ...NO_ATTEMPTS })
 const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME) }, { ...NO_PRIORITY, ...NO_ATTEMPTS })
 const PUT_AT = waitingWith({ dueMs: rules.required(DUE) }, { ...NO_PRIORITY, ...NO_ATTEMPTS })

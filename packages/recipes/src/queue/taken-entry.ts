@@ -34,8 +34,9 @@ interface Successor {
 type Ending = 'acknowledging' | 'retrying' | 'failing'
 
 const RETRY = waitingWith({ delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)) })
-const NO_DELAY: Rule = {
-  ...rules.rule(
+const NO_DELAY: Rule = rules.lenient(
+  'the argument',
+  rules.rule(
     'left out: retry({ delayMs }) puts the entry back for later, and fail() moves it to the dead-letter queue',
     (value) => {
       const { delayMs, delay, requeue, stack } = Object(value)
@@ -45,8 +46,7 @@ const NO_DELAY: Rule = {
       )
     },
   ),
-  isLenient: true,
-}
+)
 
 /** A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted. */
 export class TakenEntry implements AsyncDisposable {

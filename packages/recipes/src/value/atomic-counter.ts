@@ -9,11 +9,15 @@ const OPTIONS = rules.options(
   { initial: rules.byDefault(0n, wholeOrDigits), ...ACCESS_TABLE },
   { instead: { initialValue: 'initial', default: 'initial', start: 'initial' } },
 )
-const isStepOfOne = (value: unknown): boolean => !rules.isNumeric(value) || Number(value) === 1
+/** To ignore another step would lose counts. */
+const isOtherStep = (value: unknown): boolean => rules.isNumeric(value) && Number(value) !== 1
 const BY_ONE = waitingWith(
   {},
-  rules.each<Instead[string]>('by amount delta step', (_, value) => (isStepOfOne(value) ? null : 'use add(difference)')),
-  isStepOfOne,
+  rules.each<Instead[string]>('by amount delta step', (_, value, key) => {
+    if (isOtherStep(value)) throw rules.refusal(key, 'use add(difference)')
+    return null
+  }),
+  isOtherStep,
 )
 
 /**

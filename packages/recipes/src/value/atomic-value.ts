@@ -273,7 +273,9 @@ export class AtomicValue<T> implements AsyncDisposable {
     try {
       const answer = await isContainer(this.#zk, this.path, signal)
       if (answer !== null) return answer
-      const { children, stat } = await persevereAcrossSessions(this.#zk, signal, () => this.#zk.childrenWithStat(this.path))
+      const { children, stat } = await persevereAcrossSessions(this.#zk, signal, () =>
+        this.#zk.childrenWithStat(this.path, { withPin: true }),
+      )
       return stat.cversion !== stat.numChildren || children.some((name) => !name.startsWith(MARKER_PREFIX))
     } catch (error) {
       if (isZooKeeperError(error, 'NO_NODE')) return false

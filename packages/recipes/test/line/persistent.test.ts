@@ -1,4 +1,4 @@
-import { OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import {
   AtomicCounter,
@@ -9,6 +9,7 @@ import {
   LeaderObserver,
   Lock,
   ReadWriteLock,
+  TreeCache,
   textCodec,
   UniqueIds,
 } from '../../src/index.ts'
@@ -18,6 +19,7 @@ import { Opcode, until, World } from '../support/test-world.ts'
 const EAGER_CLEANUP = { 'znode.container.checkIntervalMs': 20 }
 /** Passing settings makes `World` start our server, even in the run against Apache's, which cannot report a node's type. */
 const OWN_SERVER = {}
+const WITH_PIN = { withPin: true }
 
 /**
  * Waits until the server has run its container cleanup. It detects that with empty containers that are deeper and newer than the
@@ -77,7 +79,7 @@ test('a container is pinned if the read before its first write is sent again and
   world.proxy.cut()
   world.proxy.swallowsReplies = false
   expect(await publishing).toBe(1)
-  expect(await zk.children('/value')).toContain(PIN)
+  expect(await zk.children('/value', WITH_PIN)).toContain(PIN)
 })
 
 test('a value written to a new container before its first child is not deleted with the container', async () => {
@@ -87,7 +89,7 @@ test('a value written to a new container before its first child is not deleted w
     if ((await zk.exists('/value')) !== null) await new Configuration(zk, '/value', textCodec).publish('kept')
     await zk.create('/value/child')
   })
-  await until(async () => (await zk.children('/value')).includes(PIN))
+  await until(async () => (await zk.children('/value', WITH_PIN)).includes(PIN))
   await zk.delete('/value/child')
   await untilCleanedUp(zk)
   expect((await zk.get('/value')).text()).toBe('kept')
@@ -105,7 +107,7 @@ test('values that predate the lock, and empty nodes without children, are not pi
   await counter.increment()
   await counter.close()
   await untilCleanedUp(zk)
-  expect(await Promise.all(['/first', '/prepared', '/count'].map((path) => zk.children(path)))).toEqual([[], [], []])
+  expect(await Promise.all(['/first', '/prepared', '/count'].map((path) => zk.children(path, WITH_PIN)))).toEqual([[], [], []])
 })
 
 test('a group does not list the pin as a member', async () => {
@@ -116,6 +118,67 @@ test('a group does not list the pin as a member', async () => {
   await new Configuration(zk, '/workers', textCodec).publish('settings')
   expect(await group.members()).toEqual(['one'])
   for await (const { joined } of group.changes()) return expect(joined).toEqual(['one'])
+})
+
+/** Creates a container that holds a value, and has no child but its pin. */
+function pinned(zk: ZooKeeper, path: string): Promise<number> {
+  return new Lock(zk, path).withLock(() => new Configuration(zk, path, textCodec).publish('kept'))
+}
+
+test('no list or watch of the client shows the pin', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const paths: string[] = []
+  await zk.addWatch('/tenants', 'persistent-recursive', ({ path }) => paths.push(path))
+  await using cache = new TreeCache(zk, '/tenants')
+  await cache.ready()
+  await new Configuration(zk, '/tenants/acme', textCodec).publish('5')
+  await new Configuration(zk, '/tenants', textCodec).publish('1')
+  await zk.create('/tenants/last')
+  const tenants = ['acme', 'last']
+  expect((await zk.children('/tenants', WITH_PIN)).sort()).toEqual([PIN, ...tenants])
+  expect((await zk.children('/tenants')).sort()).toEqual(tenants)
+  expect((await zk.childrenWithStat('/tenants')).children.sort()).toEqual(tenants)
+  expect(await zk.multiRead([{ type: 'children', path: '/tenants' }])).toMatchObject([{ children: { length: 2 } }])
+  const observed = zk.observeChildren('/tenants')[Symbol.asyncIterator]()
+  expect((await observed.next()).value.value.children.toSorted()).toEqual(tenants)
+  await until(() => cache.nodes.has('/tenants/last') && paths.includes('/tenants/last'))
+  await using later = new TreeCache(zk, '/tenants')
+  for (const seen of [new Set(paths), cache.nodes, (await later.ready()).nodes])
+    expect([...seen.keys()].sort()).toEqual(['/tenants', '/tenants/acme', '/tenants/last'])
+})
+
+test('delete removes the pin with its node, and leaves it if the node stays', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const version = await pinned(zk, '/app/job')
+  await zk.create('/app/job/child')
+  await expect(zk.delete('/app/job')).rejects.toMatchObject({ code: 'NOT_EMPTY', path: '/app/job', name: 'ZooKeeperError' })
+  await zk.delete('/app/job/child')
+  await expect(zk.delete('/app/job', { version: version + 1 })).rejects.toMatchObject({ code: 'BAD_VERSION' })
+  expect(await zk.children('/app/job', WITH_PIN)).toEqual([PIN])
+  await zk.at('/app').delete('/job', { version })
+  expect(await zk.exists('/app/job')).toBe(null)
+  await pinned(zk, '/tree/job')
+  await zk.delete('/tree', { recursive: true })
+  expect(await zk.exists('/tree')).toBe(null)
+})
+
+test('a transaction deletes pins with their nodes, and reports only its own steps', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  for (const path of ['/a', '/b', '/c']) await pinned(zk, path)
+  await zk.create('/plain')
+  const deletions = () => zk.transaction().delete('/a').delete(`/b/${PIN}`).delete('/b').delete('/plain').delete('/c')
+  await expect(deletions().check('/missing', 0).create('/done').commit()).rejects.toMatchObject({
+    code: 'NO_NODE',
+    path: '/missing',
+    failedIndex: 5,
+  })
+  expect(await zk.children('/a', WITH_PIN)).toEqual([PIN])
+  const results = await deletions().create('/done').commit()
+  expect(results.map(({ type }) => type)).toEqual(['delete', 'delete', 'delete', 'delete', 'delete', 'create'])
+  expect((await zk.children('/')).filter((name) => name !== 'zookeeper')).toEqual(['done'])
 })
 
 test("a barrier whose path is a lock's parent container stays shut until it is opened", async () => {
@@ -166,11 +229,11 @@ test.each(Object.entries(USES))('%s pins a container that has data, but does not
   await zk.create('/a/node', '', { mode: 'container' })
   await zk.set('/a/node', '5')
   await use(zk.at('/a'))
-  expect(await zk.children('/a/node')).toEqual([PIN])
+  expect(await zk.children('/a/node', WITH_PIN)).toEqual([PIN])
   await zk.create('/b/node/child', '', { withParents: true })
   if (use === USES['Configuration with a version']) await zk.set('/b/node', '5')
   await use(zk.at('/b'))
-  expect(await zk.children('/b/node')).toEqual(['child'])
+  expect(await zk.children('/b/node', WITH_PIN)).toEqual(['child'])
 })
 
 test("a configuration checks its node's type once, and again only if the node was replaced", async () => {
@@ -185,7 +248,7 @@ test("a configuration checks its node's type once, and again only if the node wa
   await zk.delete('/node')
   await zk.create('/node', '', { mode: 'container' })
   await configuration.publish('three')
-  expect(await zk.children('/node')).toEqual([PIN])
+  expect(await zk.children('/node', WITH_PIN)).toEqual([PIN])
 })
 
 test('recipes guess the type if the server cannot tell it', async () => {
@@ -196,7 +259,7 @@ test('recipes guess the type if the server cannot tell it', async () => {
   await new Lock(zk, '/b/lock').withLock(() => new AtomicCounter(zk, '/b').increment())
   await new Lock(zk, '/c/lock').withLock(() => new Barrier(zk, '/c').shut())
   await new Lock(zk, '/d/lock').withLock(() => new UniqueIds(zk, '/d').nextName('n-'))
-  for (const path of ['/a', '/b', '/c', '/d']) expect(await zk.children(path)).toContain(PIN)
+  for (const path of ['/a', '/b', '/c', '/d']) expect(await zk.children(path, WITH_PIN)).toContain(PIN)
 })
 
 test("nextNumber does not change its node's data", async () => {
@@ -207,7 +270,23 @@ test("nextNumber does not change its node's data", async () => {
   const version = await configuration.publish('kept')
   expect(await ids.nextNumber()).toBeGreaterThan(first)
   expect(await configuration.read()).toEqual({ value: 'kept', version })
-  expect(await zk.children('/node')).toEqual([])
+  expect(await zk.children('/node', WITH_PIN)).toEqual([])
+})
+
+test('recipes need only the permissions of their own writes', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const allowing = (perms: number) => ({ acl: [{ perms, scheme: 'world', id: 'anyone' }] })
+  await zk.create('/numbers', 'kept', allowing(Perm.read | Perm.write))
+  const ids = new UniqueIds(zk, '/numbers')
+  const first = await ids.nextNumber()
+  const later = await Promise.all([ids.nextNumber(), ids.nextNumber(), ids.nextNumber()])
+  expect(new Set(later.filter((number) => number > first)).size).toBe(3)
+  expect((await zk.get('/numbers')).text()).toBe('kept')
+  await zk.create('/names', '', allowing(Perm.create))
+  expect((await new UniqueIds(zk, '/names').nextName('n-')).name).toBe('n-0000000000')
+  await zk.create('/gate', '', allowing(Perm.write))
+  await expect(new Barrier(zk, '/gate').shut()).resolves.toBeUndefined()
 })
 
 test('nextName rejects when the sequence counter is exhausted, because servers would repeat the number', async () => {

@@ -1,4 +1,4 @@
-import type { ZooKeeper } from '@tskeeper/client'
+import { silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { LeaderLatch, LeaderSelector, type Lease, Lock, ReadWriteLock, ReentrantLock, Semaphore } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -46,22 +46,58 @@ test.each(Object.entries(HOLDERS))('every other lock and election waits for the 
   }
 })
 
-test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s" refuse each other', async (_, holder) => {
+/** A client, and the warnings that it logs. */
+async function warned(world: World): Promise<[ZooKeeper, string[]]> {
+  const warnings: string[] = []
+  return [await world.client({ logger: { ...silentLogger, warn: (message) => warnings.push(message) } }), warnings]
+}
+
+const RIVAL = expect.stringContaining('/path is in use by another kind of recipe')
+
+test.each(Object.entries(HOLDERS))('a semaphore of one permit and the holder "%s" warn of each other', async (_, holder) => {
   await using world = await World.start()
-  const [one, two] = [await world.client(), await world.client()]
+  const [[one, ofHolder], [two, ofSemaphore]] = [await warned(world), await warned(world)]
   const semaphore = new Semaphore(two, '/path', { permitsMax: 1 })
-  const refusal = { code: 'BAD_ARGUMENTS', message: expect.stringContaining('/path is in use by another kind of recipe') }
-  await holder(one, '/path', () => expect(semaphore.acquire()).rejects.toMatchObject(refusal))
-  expect(await semaphore.permitsTaken()).toBe(0)
-  await semaphore.withLock(() => expect(holder(one, '/path', async () => undefined)).rejects.toMatchObject(refusal))
+  await holder(one, '/path', () => semaphore.withLock(() => undefined))
+  expect([ofHolder, ofSemaphore]).toEqual([[], [RIVAL]])
+  await semaphore.withLock(() => holder(one, '/path', async () => undefined))
+  expect(ofHolder).toEqual([RIVAL])
 })
 
-test('a semaphore of several permits works beside a lock, but not beside permits of the other layout', async () => {
+test('a semaphore of several permits warns of permits of the other layout, but not of a lock', async () => {
   await using world = await World.start()
-  const zk = await world.client()
-  const curator = new Semaphore(zk, '/path', { permitsMax: 5 })
-  const kazoo = new Semaphore(zk, '/path', { permitsMax: 5, layout: 'kazoo' })
-  await curator.withLock(() => new Lock(zk, '/path').withLock(() => curator.withLock(() => undefined)))
-  await curator.withLock(() => expect(kazoo.acquire()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS' }))
-  await kazoo.withLock(() => expect(curator.acquire()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS' }))
+  const [[one, ofCurator], [two, ofKazoo]] = [await warned(world), await warned(world)]
+  const curator = new Semaphore(one, '/path', { permitsMax: 5 })
+  const kazoo = new Semaphore(two, '/path', { permitsMax: 5, layout: 'kazoo' })
+  await curator.withLock(() => new Lock(one, '/path').withLock(() => curator.withLock(() => undefined)))
+  await curator.withLock(() => kazoo.withLock(() => undefined))
+  expect([ofCurator, ofKazoo]).toEqual([[], [RIVAL]])
+  await kazoo.withLock(() => curator.withLock(() => undefined))
+  expect(ofCurator).toEqual([RIVAL])
+})
+
+test('a leader that locks the path of its election is warned, also behind another candidate', async () => {
+  await using world = await World.start()
+  const [[zk, warnings], [other, ofOther]] = [await warned(world), await warned(world)]
+  await using leader = new LeaderLatch(zk, '/app/path')
+  await leader.whenLeading()
+  await using _ = new LeaderLatch(other, '/app/path')
+  await until(async () => (await zk.children('/app/path')).length === 2)
+  const giveUp = new AbortController()
+  const waiting = new Lock(zk.at('/app'), '/path').acquire({ signal: giveUp.signal })
+  await until(() => warnings.length > 0)
+  giveUp.abort()
+  await expect(waiting).rejects.toMatchObject({ code: 'ABORTED' })
+  expect(warnings).toEqual([expect.stringContaining("the Lock at /path waits for this client's own node of a LeaderLatch")])
+  expect(ofOther).toEqual([])
+})
+
+test("a client that contends with its own lock, or with another client's election, is not warned", async () => {
+  await using world = await World.start()
+  const [zk, warnings] = await warned(world)
+  await using _ = await new Lock(zk, '/lock').acquire()
+  await using leader = new LeaderLatch(await world.client(), '/election')
+  await leader.whenLeading()
+  for (const path of ['/lock', '/election']) expect(await new Lock(zk, path).tryAcquire()).toBe(null)
+  expect(warnings).toEqual([])
 })

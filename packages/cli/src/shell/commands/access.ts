@@ -73,7 +73,7 @@ async function setAcl(call: CommandCall, context: CommandContext): Promise<Answe
   }
   // Read the whole subtree first, because the new ACL may forbid reading it.
   const paths: string[] = []
-  for await (const node of walkTree(context.client, path, context.operation)) paths.push(node.path)
+  for await (const node of walkTree(context.client, path, { ...context.operation, withPin: true })) paths.push(node.path)
   await inSteps(path, async (note) => {
     let changed = 0
     const change = async (node: string): Promise<void> => {

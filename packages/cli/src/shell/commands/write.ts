@@ -96,7 +96,7 @@ async function remove(call: CommandCall, context: CommandContext): Promise<Answe
 async function removeAll(call: CommandCall, context: CommandContext): Promise<Answer> {
   const batchSize = batchSizeOf(call)
   const paths: string[] = []
-  for await (const node of walkTree(context.client, call.path, context.operation)) paths.push(node.path)
+  for await (const node of walkTree(context.client, call.path, { ...context.operation, withPin: true })) paths.push(node.path)
   const deletions = paths.reverse().map((path): TransactionOperation => ({ type: 'delete', path }))
   // Children precede their parents and the server executes requests in order, so the batches can be pipelined.
   await inSteps(call.path, async (note) => {

@@ -4,6 +4,7 @@ import { createWriteStream } from 'node:fs'
 import { access, constants, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { shownText } from '@tskeeper/protocol/basics'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import type { CommandContext } from '../command.ts'
 import { fileError, openInput } from '../input.ts'
@@ -48,15 +49,22 @@ async function isWritable(folder: string): Promise<boolean> {
 /** The shell's banner and event lines. They appear in captured sessions and in exports of the first release, and are skipped. */
 const OWN_LINE = /^(Connecting to |WATCHER::$|WatchedEvent |Welcome to ZooKeeper!$|JLine support is )/
 
+/** The most unknown fields that an import names. */
+const IGNORED_FIELDS_MAX = 10
+
 /** Reads and validates all nodes in the file, or in standard input for `-`. */
 export async function readExport(file: string, context: CommandContext): Promise<readonly NodeRecord[]> {
   const name = file === '-' ? 'the input' : file
   const records: NodeRecord[] = []
   /** The line number of each path. */
   const lines = new Map<string, number>()
+  /** The first line with each unknown field. */
+  const ignored = new Map<string, number>()
   for await (const { line, number } of textLines(await openInput(file, context), name)) {
     if (line.trim() === '' || OWN_LINE.test(line)) continue
-    const record = readRecord(line, `${name}, line ${number}`)
+    const record = readRecord(line, `${name}, line ${number}`, (field) => {
+      if (!ignored.has(field) && ignored.size < IGNORED_FIELDS_MAX) ignored.set(field, number)
+    })
     const earlier = lines.get(record.path)
     if (earlier !== undefined)
       throw new ShellError(`${name}, line ${number}: ${record.path} already appears in line ${earlier}`, { code: 'BAD_EXPORT' })
@@ -64,12 +72,14 @@ export async function readExport(file: string, context: CommandContext): Promise
     records.push(record)
   }
   if (records.length === 0) throw new ShellError(`${name} has no lines: an export has one for each node`, { code: 'BAD_EXPORT' })
+  for (const [field, number] of ignored)
+    context.warn(`${name}, line ${number}: the unknown field ${shownText(JSON.stringify(field.slice(0, 40)))} is ignored`)
   return records
 }
 
-function readRecord(line: string, where: string): NodeRecord {
+function readRecord(line: string, where: string, onIgnored: (field: string) => void): NodeRecord {
   try {
-    return recordFromJson(line)
+    return recordFromJson(line, onIgnored)
   } catch (error) {
     if (!(error instanceof ShellError)) throw error
     throw new ShellError(`${where}: ${error.message}`, { code: error.code, cause: error })

@@ -13,7 +13,7 @@ import {
   SEQUENCE_MAX,
   validatePath,
 } from '@tskeeper/protocol'
-import { nearestName } from '@tskeeper/protocol/basics'
+import { rules } from '@tskeeper/protocol/basics'
 import { ShellError } from '../shell-error.ts'
 import { isMasked } from '../text/acl-text.ts'
 import { dataFromJson, dataJson, isBase64, type JsonValue } from '../text/json-values.ts'
@@ -76,7 +76,7 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
   const nodes = walk(root, async (path) => {
     const [value, names, acl] = await Promise.all([
       client.get(path, operation),
-      client.children(path, operation),
+      client.children(path, { ...operation, withPin: true }),
       hasAcl ? client.getAcl(path, operation).then((answer) => withoutGap(answer.acl)) : null,
     ])
     const children = names
@@ -105,12 +105,19 @@ export async function* readSubtree(client: TreeClient, root: string, options: Re
   }
 }
 
-/**
- * The lowest sequence counter that a node with these children can have. Used for exports of earlier releases, which do not record
- * counters.
- */
-export function impliedCounter(children: readonly string[]): number {
+/** The lowest sequence counter that a node can have if its children with numbers are sequential. */
+function impliedCounter(children: readonly string[]): number {
   return children.reduce((counter, path) => Math.max(counter, counterAfterName(baseName(path))), children.length)
+}
+
+/** Few counters get this high, but account and phone numbers often have nine digits. */
+const LIKELY_COUNTER_MAX = 100_000_000
+
+/** The counter of a node whose record has none. A very high number in a name counts only if a sibling has the number before it. */
+export function guessedCounter(children: readonly string[]): number {
+  const counters = new Set(children.map((path) => counterAfterName(baseName(path))))
+  const likely = [...counters].filter((counter) => counter <= LIKELY_COUNTER_MAX || counters.has(counter - 1))
+  return likely.reduce((highest, counter) => Math.max(highest, counter), children.length)
 }
 
 /** Collects `readSubtree` into a map by relative path. */
@@ -153,8 +160,8 @@ export function recordToJson(record: NodeRecord): JsonValue {
   }
 }
 
-/** Parses a line of an export. Throws a `ShellError` if it is invalid. */
-export function recordFromJson(line: string): NodeRecord {
+/** Parses a line of an export. Throws a `ShellError` if it is invalid. `onIgnored` gets the names of unknown fields. */
+export function recordFromJson(line: string, onIgnored: (field: string) => void = () => undefined): NodeRecord {
   let value: unknown
   try {
     value = JSON.parse(line)
@@ -163,7 +170,7 @@ export function recordFromJson(line: string): NodeRecord {
     throw new ShellError('not a JSON object. Each line must be one, such as {"path":"/a","data":"text"}', { code: 'BAD_EXPORT' })
   }
   const fields = new Map(value !== null && typeof value === 'object' ? Object.entries(value) : [])
-  if (!Array.isArray(value)) refuseUnknownFields(fields.keys())
+  if (!Array.isArray(value)) checkUnknownFields(fields, onIgnored)
   const path: unknown = fields.get('path')
   if (typeof path !== 'string' || !path.startsWith('/')) throw badField('path', 'text that begins with /', path)
   const problem = validatePath(path)
@@ -182,15 +189,40 @@ export function recordFromJson(line: string): NodeRecord {
 
 const FIELDS = ['path', 'data', 'encoding', 'kind', 'acl', 'counter']
 
-/** Rejects unknown fields, because a misspelt name would silently drop the data or the ACL. */
-function refuseUnknownFields(names: Iterable<string>): void {
-  for (const name of names) {
+/** Other tools' names for the fields that must not be dropped. */
+const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
+  data: ['value', 'val', 'content', 'text', 'body', 'payload', 'bytes', 'base64', 'b64', 'dataBase64', 'dataB64'],
+  encoding: [],
+  acl: ['permissions', 'perms', 'access', 'aclList'],
+}
+
+/** Throws if ignoring an unknown field would drop a node's data, its ACL or its children, or make an ephemeral node persistent. */
+function checkUnknownFields(fields: ReadonlyMap<string, unknown>, onIgnored: (field: string) => void): void {
+  for (const [name, value] of fields) {
     // The lines of `get --json` can be imported, too.
     if (FIELDS.includes(name) || name === 'stat') continue
-    const meant = nearestName(name, FIELDS)
-    const advice = `${meant === null ? '' : `Did you mean ${meant}? `}The fields are ${FIELDS.join(', ')}`
-    throw new ShellError(`there is no field ${JSON.stringify(name.slice(0, 40))}. ${advice}`, { code: 'BAD_EXPORT' })
+    const meant = meantField(name, value)
+    const hasNodes = Array.isArray(value) && /^(?:children|nodes)$/i.test(name) && value.some((item) => item instanceof Object)
+    if (hasNodes || (meant !== null && !fields.has(meant))) {
+      const advice = hasNodes ? 'Write each node in a line of its own.' : `Did you mean ${meant}?`
+      const message = `there is no field ${JSON.stringify(name.slice(0, 40))}. ${advice} The fields are ${FIELDS.join(', ')}`
+      throw new ShellError(message, { code: 'BAD_EXPORT' })
+    }
+    onIgnored(name)
   }
+}
+
+/** The field that an unknown one stands for; null if there is none, or if its value changes nothing. */
+function meantField(name: string, value: unknown): string | null {
+  if (value === null || value === '' || value === false) return null
+  const isLike = (other: string): boolean => rules.isMisspelling(name, other)
+  if (
+    isLike('ephemeral')
+      ? value === true
+      : ['kind', 'mode', 'type', 'createMode'].some(isLike) && typeof value === 'string' && /ephemeral/i.test(value)
+  )
+    return 'kind'
+  return Object.entries(OTHER_NAMES).find(([field, others]) => [field, ...others].some(isLike))?.[0] ?? null
 }
 
 function dataFromField(data: string | null, encoding: 'utf8' | 'base64'): Uint8Array | null {

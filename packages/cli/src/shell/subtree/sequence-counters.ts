@@ -78,8 +78,8 @@ export function counterAfter(name: string, counter: number): number {
 }
 
 /**
- * Plans the counter raises, by path, without changing anything. A raise that is forbidden or too slow is skipped with a warning,
- * or throws if the counter would stay below `least`. `firstNew` is the first node to be created.
+ * Plans the counter raises, by path, without changing anything. A raise that is forbidden or too slow is skipped with a warning.
+ * With the policy `all`, a forbidden raise throws. `firstNew` is the first node to be created.
  */
 export async function planRaises(
   target: CounterTarget,
@@ -89,28 +89,31 @@ export async function planRaises(
 ): Promise<Map<string, CounterRaise>> {
   const raises = new Map<string, CounterRaise>()
   const needed = target.counters === 'none' ? [] : wanted.filter(({ from, to }) => to > from)
-  const way = `${option} none does not copy the counters; new sequential nodes may then repeat numbers or fail`
   const isAll = target.counters === 'all'
   const warnings: string[] = []
-  const leaveBehind = ({ path }: WantedCounter, reason: string): void => {
-    warnings.push(`The sequence counter of ${path} stays lower than the original's, so numbers may repeat: ${reason}`)
+  const leaveBehind = ({ path, least }: WantedCounter, reached: number, reason: string): void => {
+    const risk =
+      least > reached
+        ? 'new sequential nodes may sort before its children, or fail because their name exists'
+        : 'numbers may repeat'
+    warnings.push(`The sequence counter of ${path} stays lower than the original's, so ${risk}: ${reason}`)
   }
   const hasTrial = firstNew !== null && needed.some(({ isOwn }) => isOwn)
   const canJumpInNew = hasTrial && (await tryJump(target, firstNew, TRIAL_COUNTER, true)) === true
   await forEachWide(needed, async (counter) => {
-    const { path, from, to, least, isOwn, mayVanish = false } = counter
+    const { path, from, to, isOwn, mayVanish = false } = counter
     if (mayVanish && !isAll)
       return leaveBehind(
         counter,
+        from,
         `the node may be a container, which the servers would then delete. ${option} all raises it anyway`,
       )
     const outcome = isOwn && hasTrial ? canJumpInNew : await tryJump(target, path, Math.min(to, SEQUENCE_MAX - 2), false)
     if (outcome instanceof TransactionError && !isOwn) {
-      if (least <= from && !isAll)
-        return leaveBehind(counter, `the servers refuse to create and delete a child (${outcome.code})`)
+      if (!isAll) return leaveBehind(counter, from, `the servers refuse to create and delete a child (${outcome.code})`)
       const reason = describeFailure(outcome, path).message
       const message = `Nothing was changed: the sequence counter of ${path} must rise from ${from} to ${to}, which takes creating and deleting a child`
-      throw new ShellError(`${message}\n${reason}\n${way}`, { code: outcome.code, path })
+      throw new ShellError(`${message}\n${reason}\nWithout ${option} all, the counter stays lower`, { code: outcome.code, path })
     }
     raises.set(path, { ...counter, canJump: outcome === true })
   })
@@ -118,23 +121,26 @@ export async function planRaises(
   const spareOf = ({ from, to, least }: WantedCounter): number => to - Math.max(from, least)
   const stepped = [...raises.values()].filter(({ canJump }) => !canJump).sort((left, right) => spareOf(right) - spareOf(left))
   let steps = isAll ? 0 : stepped.reduce((sum, each) => sum + stepsOf(each), 0)
+  // First give up the numbers that no child depends on, and then the longest raises.
+  const lowered = new Map<CounterRaise, number>()
   for (const raise of stepped) {
     if (steps <= STEPS_MAX || spareOf(raise) <= 0) break
     steps -= spareOf(raise)
-    if (raise.least > raise.from) raises.set(raise.path, { ...raise, to: raise.least })
+    lowered.set(raise, raise.to - spareOf(raise))
+  }
+  const neededOf = (raise: CounterRaise): number => (lowered.get(raise) ?? raise.to) - raise.from
+  for (const raise of stepped.toSorted((left, right) => neededOf(right) - neededOf(left))) {
+    if (steps <= STEPS_MAX) break
+    steps -= neededOf(raise)
+    lowered.set(raise, raise.from)
+  }
+  for (const [raise, to] of lowered) {
+    if (to > raise.from) raises.set(raise.path, { ...raise, to })
     else raises.delete(raise.path)
-    leaveBehind(raise, `it would take ${stepsOf(raise)} creates and deletes. ${option} all raises counters anyway`)
+    leaveBehind(raise, to, `it would take ${stepsOf(raise)} creates and deletes. ${option} all raises counters anyway`)
   }
-  if (steps <= STEPS_MAX) {
-    for (const line of warnings.sort()) target.warn(line)
-    return raises
-  }
-  const { path, to } = stepped.reduce((most, each) => (each.least - each.from > most.least - most.from ? each : most))
-  const message =
-    `Nothing was changed: the sequence counters must rise by ${steps} in total (the counter of ${path} to ${to}). Each increment takes a create and a delete, ` +
-    "since the leader is Apache's or of an earlier release, or you may not administer the node.\n" +
-    `${option} all raises counters anyway: expect minutes and over 100 MB of logs for each million.\n${way}`
-  throw new ShellError(message, { code: 'COUNTER_TOO_HIGH', path })
+  for (const line of warnings.sort()) target.warn(line)
+  return raises
 }
 
 /**

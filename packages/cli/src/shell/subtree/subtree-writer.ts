@@ -7,7 +7,7 @@ import { ShellError } from '../shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
 import { batchesOf } from '../transaction-batches.ts'
 import { forEachWide } from '../tree-walk.ts'
-import { impliedCounter, type NodeRecord, placedPath } from './node-record.ts'
+import { guessedCounter, type NodeRecord, placedPath } from './node-record.ts'
 import type { Place } from './place.ts'
 import {
   type CounterRaise,
@@ -94,7 +94,7 @@ export async function planWrite(target: SubtreeTarget, records: Iterable<NodeRec
     // Creating each of these children raises the counter by one.
     const created = below.filter((child) => wanted.has(child) && !present.has(child))
     const isOwn = stat === undefined || (acl !== null && target.mayOverwrite)
-    const original = counter ?? impliedCounter(below)
+    const original = counter ?? guessedCounter(below)
     const numbers = new Set(created.map((child) => counterAfter(baseName(child), original)).filter((after) => after > 0))
     // Without an exported counter, only consecutive numbers distinguish sequential names from ones like acct-0004711000.
     const isSequential = counter !== null || source !== null || [...numbers].some((after) => numbers.has(after + 1))
@@ -128,7 +128,7 @@ async function parentCounter({ root, operation }: SubtreeTarget, from: number, s
   return { ...counter, to, least: to }
 }
 
-/** Plans the counter raises without changing anything. Throws if the counters cannot be copied. */
+/** Plans the counter raises without changing anything. Throws if `-counters all` is impossible. */
 export function planCounters(target: SubtreeTarget, { steps, counters }: WritePlan): Promise<Map<string, CounterRaise>> {
   return planRaises(target, counters, steps.find(({ isThere }) => !isThere)?.path ?? null, '-counters')
 }

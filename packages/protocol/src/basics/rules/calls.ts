@@ -1,7 +1,7 @@
 // Applies the rules of `values.ts` to the arguments of functions and methods, and reports the mistakes.
 
 import { shownText } from '../shown-text.ts'
-import { kindOf, Mistake, NO_CALLBACKS, type Rule, shown, WARNINGS_MAX, type Warn } from './values.ts'
+import { kindOf, Mistake, NEVER_CALLED, type Rule, shown, WARNINGS_MAX, type Warn } from './values.ts'
 
 /** The rules of a function's parameters, by name and in their order. */
 export type Signature = Readonly<Record<string, Rule>>
@@ -65,16 +65,11 @@ function isIteration(element: unknown, key: unknown, collection: unknown): boole
 function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly unknown[], warn: Warn): void {
   const last = parts.at(-1)
   if (value === undefined || value === null || value === false) return
-  if (typeof value === 'function') {
-    if (last !== undefined && last.isLenient !== true)
-      throw new Mistake(`is a function that would never be called. ${NO_CALLBACKS}`)
-    return warn(`the function is never called. ${NO_CALLBACKS}`)
-  }
-  // Parameterless and lenient methods may be used as event listeners, so their extra arguments are ignored.
-  if (last === undefined || last.isLenient === true) return
-  // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Only flags of 0, the default, are
-  // harmless.
-  if (value !== 0 && last.isNone?.(value) !== true && (last.isOptions !== true || values[parts.length - 1] === undefined))
+  if (typeof value === 'function') return warn(NEVER_CALLED)
+  // Parameterless methods may be used as event listeners, so their extra arguments are ignored.
+  if (last === undefined) return
+  // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Flags of 0 are the default.
+  if (value !== 0 && last.claims?.(value) === true && (last.isOptions !== true || values[parts.length - 1] === undefined))
     throw new Mistake(`is ${typeof value === 'string' ? 'a string' : shown(value)}, and would be ignored`)
   warn('surplus arguments are ignored')
 }

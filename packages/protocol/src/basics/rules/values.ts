@@ -1,8 +1,9 @@
 // Validation rules for the arguments of the public APIs of client, recipes and testing kit. JavaScript callers can pass anything.
 //
-// A mistake that would change the result is an error that shows the right form. A harmless one is a warning. Programs written for
-// earlier releases may rely on loosely typed values, such as null for a missing option or 1 for true. Rules convert those, so
-// that the implementation sees only the declared types.
+// A call that an earlier release accepted gets a warning that shows the right form. It is refused only if it would lose data, change
+// a node's mode, drop a version check, or leave a node or a connection more open than intended: see `vital`. Programs may also rely
+// on loosely typed values, such as null for a missing option or 1 for true. Rules convert those, so that the implementation sees
+// only the declared types.
 
 import { silentLogger } from '../logger.ts'
 import { editDistance } from '../nearest-name.ts'
@@ -23,10 +24,9 @@ export interface Rule {
   /** Whether null is a value of this option. Otherwise null stands for a missing option. */
   readonly takesNull?: boolean
   readonly isRequired?: boolean
-  /** These three control how surplus arguments are treated: see `judgeSurplus` in calls.ts. */
-  readonly isNone?: (value: unknown) => boolean
+  /** For `vital` rules and `options`: whether a value in the wrong position is probably meant for this rule. */
+  readonly claims?: (value: unknown) => boolean
   readonly isOptions?: boolean
-  readonly isLenient?: boolean
 }
 
 /** A validation error. `message` describes the value, and the enclosing rules build its path in `place`, such as `.auth[0]`. */
@@ -180,16 +180,24 @@ export function byDefault(usual: unknown, inner: Rule): Rule {
   return { ...inner, usual }
 }
 
-/** Turns a mistake into a warning, for the options of a call that must take effect anyway, such as `close`. */
-export function lenient(inner: Rule): Rule {
+/**
+ * Marks an option that must not be ignored. A wrong name for it is an error, and so is a value that it `claims`, if that is passed
+ * instead of the options.
+ */
+export function vital(inner: Rule, claims: (value: unknown) => boolean = () => false): Rule {
+  return { ...inner, claims }
+}
+
+/** Ignores an invalid value with a warning, as earlier releases ignored it. `name` is for that warning. */
+export function lenient(name: string, inner: Rule): Rule {
   return {
-    isLenient: true,
+    ...inner,
     check(value, warn) {
       try {
         return inner.check(value, warn)
       } catch (error) {
         if (!(error instanceof Mistake)) throw error
-        warn(`the options are ignored: options${error.place} ${error.message}`)
+        warn(`${name}${error.place} is ignored: it ${error.message}`)
         return undefined
       }
     },
@@ -212,7 +220,7 @@ export function secret(inner: Rule): Rule {
   }
 }
 
-function isUsual(value: unknown, part: Rule | undefined): boolean {
+export function isUsual(value: unknown, part: Rule | undefined): boolean {
   const usual = part?.usual
   if (typeof usual === 'function') return usual(value)
   if (typeof usual === 'boolean') return truthOf(value) === usual
@@ -256,18 +264,13 @@ type Adviser = (options: Fields, value: unknown, key: string) => string | null
 /** Hints that `options` uses to explain mistakes other than misspelled keys. */
 export interface Advice {
   /**
-   * Keys from other libraries or calls that must not be silently ignored. Each maps to the right key (`'tls'`), the right key and
-   * value (`"mode: 'ephemeral'"`), or a sentence. A function returns one of these, or null if the options already have the
-   * intended effect.
+   * Keys from other libraries or calls. Each maps to the right key (`'tls'`), the right key and value (`"mode: 'ephemeral'"`), or a
+   * sentence. A function returns one of these, or null if the options already have the intended effect. The key is refused if the
+   * right key is `vital`, or if the function throws `refusal`. Otherwise it is ignored with a warning.
    */
   readonly instead?: Readonly<Record<string, string | Adviser>>
-  /** Options for which a wrong name is only a warning, because the call fails with a clear error if the option was needed. */
-  readonly harmless?: readonly string[]
-  /**
-   * Recognizes non-object values that count as "no options". Null, false and the first option's default always do. A function,
-   * promise or signal never does.
-   */
-  readonly isNone?: (value: unknown) => boolean
+  /** Recognizes values that must not be ignored if they are passed instead of the options, besides those that `vital` options claim. */
+  readonly claims?: (value: unknown) => boolean
   /** An example for the error about a value that is not an object. */
   readonly example?: string
 }
@@ -277,11 +280,21 @@ export function each<T>(keys: string, advice: T): Readonly<Record<string, T>> {
   return Object.fromEntries(keys.split(' ').map((key) => [key, advice]))
 }
 
-/** Advice for a key such as `blocking`, which is an error when it is false. `otherwise` handles its other values. */
-export function whenOff(right: string, otherwise: Adviser = () => null): Adviser {
-  return (given, value, key) => {
-    if (value !== '' && truthOf(value) === false) throw new Mistake(`has the unknown key ${quoted(key)}; ${right}`)
-    return otherwise(given, value, key)
+/** The error for an unknown key that must not be ignored. */
+export function refusal(key: string, right: string): Mistake {
+  return new Mistake(`has the unknown key ${quoted(key)}; ${right}`)
+}
+
+/** Whether a value is false, or a word such as `no`. */
+export function isOff(value: unknown): boolean {
+  return value !== '' && truthOf(value) === false
+}
+
+/** Advice for a key such as `overwrite`, which is an error when it is false. */
+export function whenOff(right: string): Adviser {
+  return (_, value, key) => {
+    if (isOff(value)) throw refusal(key, right)
+    return null
   }
 }
 
@@ -291,24 +304,21 @@ export function options<T>(table: Table<T>, advice: Advice = {}): Rule {
   const needed = [...known].filter(([, { isRequired }]) => isRequired === true)
   const form = `an object such as ${advice.example ?? `{ ${[...known.keys()].slice(0, 4).join(', ')} }`}`
   const judgeUnknown = unknownKeys(known, advice)
-  // A bare value passed instead of the options is harmless if it equals the first option's default, or a default that a function
-  // recognizes.
-  const leading = [...known.values()].filter(({ usual }, index) => index === 0 || typeof usual === 'function')
-  const isNone = (value: unknown): boolean =>
-    needed.length === 0 &&
-    !isPromise(value) &&
-    kindOf(value) !== 'AbortSignal' &&
-    (leading.some((part) => isUsual(value, part)) || advice.isNone?.(value) === true)
+  const vitals = [...known.values()].flatMap((part) => part.claims ?? [])
+  // A promise, a map or a misplaced object may contain a vital option.
+  const claims = (value: unknown): boolean =>
+    advice.claims?.(value) === true ||
+    vitals.some((isClaimed) => isClaimed(value) || isPromise(value) || isFields(value) || kindOf(value) === 'Map')
   return {
     isOptions: true,
-    isNone,
+    claims,
     check(value, warn) {
       if (needed.length === 0 && (value === undefined || value === null || value === false || value === '')) return undefined
       if (!isFields(value)) {
-        if (typeof value === 'function') throw new Mistake(`is a function; it must be ${form}. ${NO_CALLBACKS}`)
-        if (!isNone(value)) throw mustBe(form, value)
+        if (needed.length > 0 || claims(value)) throw mustBe(form, value)
         // Omit the value from the warning, so that repeated calls give the same warning and it is logged once.
-        warn(`a value of type ${typeof value} passed as the options is ignored; they must be ${form}`)
+        if (typeof value === 'function') warn(NEVER_CALLED)
+        else warn(`a value of type ${typeof value} passed as the options is ignored; they must be ${form}`)
         return undefined
       }
       const fields = value.constructor === Object ? value : flattened(value, known.keys())
@@ -344,7 +354,7 @@ function flattened(value: Fields, names: Iterable<string>): Record<string, unkno
   return copy
 }
 
-export const NO_CALLBACKS = 'Calls take no callback: await their result'
+export const NEVER_CALLED = 'the function is never called. Calls take no callback: await their result'
 
 /** Whether a value can be an options object. Arrays, promises, signals, maps and bytes cannot: their content would be ignored. */
 export function isFields(value: unknown): value is Fields {
@@ -355,12 +365,12 @@ export function isFields(value: unknown): value is Fields {
 }
 
 /**
- * Creates the handler for unknown keys. It throws if ignoring the key would change the result, and warns if it has other advice.
+ * Creates the handler for unknown keys. It throws if the key stands for a vital option, and warns if it has other advice.
  * It returns false if it has none.
  */
 function unknownKeys(
   known: ReadonlyMap<string, Rule>,
-  { instead = {}, harmless = [] }: Advice,
+  { instead = {} }: Advice,
 ): (key: string, given: Fields, warn: Warn) => boolean {
   const names = [...Object.keys(instead), ...known.keys()]
   // Cache the lookups, which are slow, because a program may pass the same unknown keys with every call.
@@ -378,9 +388,10 @@ function unknownKeys(
     const right = /^\w+(?::|$)/.test(meant) ? `write { ${meant.includes(':') ? meant : `${meant}: ...`} }` : meant
     const value = given[key]
     const isOverruled = target !== undefined && given[meant] !== undefined && given[meant] !== null
-    const isOff = !isNumeric(value) && truthOf(value) === false && target?.usual !== true
-    if (value !== null && !isOverruled && !isOff && !isUsual(value, target) && !harmless.includes(meant))
-      throw new Mistake(`has the unknown key ${quoted(key)}; ${right}`)
+    const isUnset = value === null || (!isNumeric(value) && truthOf(value) === false && target?.usual !== true)
+    const part = known.get(meant.split(':', 1)[0] ?? '')
+    const isVital = part?.claims !== undefined && part.isOptions !== true
+    if (isVital && !isOverruled && !isUnset && !isUsual(value, target)) throw refusal(key, right)
     warn(`${areIgnored([key])}; ${right}`)
     return true
   }
@@ -396,7 +407,7 @@ function quoted(key: string): string {
 }
 
 /**
- * Whether `key` is a typo of `name`. Stricter than `nearestName`, because a match causes an error: `node` must not match `mode`.
+ * Whether `key` is a typo of `name`. Stricter than `nearestName`, because a match can cause an error: `node` must not match `mode`.
  */
 export function isMisspelling(key: string, name: string): boolean {
   const [from, to] = [stemOf(key), stemOf(name)]

@@ -1,0 +1,117 @@
+// A pin is a persistent child that a recipe adds to a container that holds a value, so that servers do not delete the value with
+// the container's last child. The program did not create the pin, so the client leaves it out of lists and deletes it together
+// with its parent.
+
+import { childPath, ErrorCode, Op, PIN_NAME } from '@tskeeper/protocol'
+import { errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
+import type { OperationOptions } from '../options.ts'
+import type { TransactionResult } from '../results.ts'
+import type { Session } from '../session/session.ts'
+import { type AttemptContext, Limits } from './attempts.ts'
+import { multi, type TransactionPart, transactionError } from './multi-operations.ts'
+import { exists } from './read-operations.ts'
+import { deleteNode } from './write-operations.ts'
+
+type Deletion = TransactionPart & { readonly op: typeof Op.delete; readonly version: number }
+
+/** Deletes a node that has no children, or only a pin. */
+export async function deleteWithPin(
+  session: Session,
+  context: AttemptContext,
+  node: Omit<Deletion, 'op'>,
+  options: OperationOptions,
+): Promise<void> {
+  const { path, serverPath, version } = node
+  const limits = new Limits(context, options)
+  try {
+    await session.request(deleteNode, path, serverPath, version, null, options)
+  } catch (refusal) {
+    if (!isZooKeeperError(refusal, 'NOT_EMPTY')) throw refusal
+    try {
+      if ((await retryWithPins(session, [{ ...node, op: Op.delete }], 0, limits)) === null) throw refusal
+    } catch (error) {
+      throw error instanceof TransactionError && error.wireCode !== null ? errorFromWire(error.wireCode, 'delete', path) : error
+    }
+  }
+}
+
+/** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `parts` only. */
+export async function commitWithPins(
+  session: Session,
+  context: AttemptContext,
+  parts: readonly TransactionPart[],
+  options: OperationOptions,
+): Promise<TransactionResult[]> {
+  const limits = new Limits(context, options)
+  try {
+    return await session.request(multi, null, '', parts, null, options)
+  } catch (refusal) {
+    if (!(refusal instanceof TransactionError) || refusal.code !== 'NOT_EMPTY') throw refusal
+    const results = await retryWithPins(session, parts, refusal.failedIndex, limits)
+    if (results === null) throw refusal
+    return results
+  }
+}
+
+/**
+ * Repeats a transaction that failed with `NOT_EMPTY`, and deletes each pin directly before its parent. Returns null if the node of
+ * the failed part has no pin.
+ */
+async function retryWithPins(
+  session: Session,
+  parts: readonly TransactionPart[],
+  failedIndex: number,
+  limits: Limits,
+): Promise<TransactionResult[] | null> {
+  const pins = pinDeletions(parts)
+  const isThere = async (pin: Deletion | null | undefined): Promise<boolean> => {
+    if (pin === null || pin === undefined) return false
+    try {
+      return (await session.request(exists, pin.path, pin.serverPath, undefined, null, limits.remaining())) !== null
+    } catch (error) {
+      // Servers report a missing node before they check its ACL.
+      if (isZooKeeperError(error, 'NO_AUTH')) return true
+      throw error
+    }
+  }
+  if (!(await isThere(pins[failedIndex]))) return null
+  // The earlier parts have succeeded without the deletion of a pin.
+  const found = await Promise.all(pins.map(async (pin, index) => index === failedIndex || (index > failedIndex && isThere(pin))))
+  const steps = parts.flatMap((part, index) => {
+    const pin = found[index] === true ? pins[index] : null
+    return [...(pin ? [{ part: pin, index, isPin: true }] : []), { part, index, isPin: false }]
+  })
+  for (;;) {
+    const body = steps.map(({ part }) => part)
+    try {
+      const results = await session.request(multi, null, '', body, null, limits.remaining())
+      return results.filter((_, index) => steps[index]?.isPin === false)
+    } catch (error) {
+      if (!(error instanceof TransactionError) || error.wireCode === null) throw error
+      const failed = steps[error.failedIndex]
+      if (failed === undefined) throw error
+      if (!failed.isPin) throw failureAt(parts, failed.index, error.wireCode)
+      if (error.code !== 'NO_NODE') throw failureAt(parts, failed.index, ErrorCode.NOT_EMPTY)
+      // Another client has deleted this pin meanwhile.
+      steps.splice(error.failedIndex, 1)
+    }
+  }
+}
+
+/** For each part that deletes a node, the deletion of its pin. Null if an earlier part has deleted the node or the pin. */
+function pinDeletions(parts: readonly TransactionPart[]): (Deletion | null)[] {
+  const deleted = new Set<string>()
+  return parts.map(({ op, path, serverPath }) => {
+    if (op !== Op.delete) return null
+    const pin = { op, path: childPath(path, PIN_NAME), serverPath: childPath(serverPath, PIN_NAME), version: -1 }
+    const isGone = deleted.has(serverPath) || deleted.has(pin.serverPath)
+    deleted.add(serverPath)
+    return isGone ? null : pin
+  })
+}
+
+function failureAt(parts: readonly TransactionPart[], failedIndex: number, wireCode: number): TransactionError {
+  const after = ErrorCode.RUNTIME_INCONSISTENCY
+  const wireCodes = parts.map((_, index) => (index < failedIndex ? ErrorCode.OK : index === failedIndex ? wireCode : after))
+  return transactionError(wireCodes, parts)
+}
