@@ -1,5 +1,5 @@
 #!/bin/sh
-# Removes snapshots and logs that are no longer needed: zkCleanup.sh -n <count>
+# Removes snapshots and logs that are no longer needed: zkCleanup.sh [dataLogDir [snapDir]] -n <count>
 
 # Find this script's directory, following symbolic links.
 case $0 in

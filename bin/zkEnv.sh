@@ -2,6 +2,12 @@
 # Finds the configuration directory, reads the environment files in it, and finds the program.
 # Plain POSIX shell, and few processes: this runs before every start of a server.
 
+# As with Apache's scripts, the arguments of each script may begin with `--config DIRECTORY`.
+if [ $# -gt 1 ] && [ "$1" = --config ]; then
+  ZOOCFGDIR=$2
+  shift 2
+fi
+
 if [ -z "${ZOOCFGDIR:-}" ]; then
   ZOOCFGDIR=$ZOOBINDIR/../conf
   [ -d "$ZOOCFGDIR" ] || ZOOCFGDIR=$ZOOBINDIR/../etc/zookeeper

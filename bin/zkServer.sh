@@ -15,11 +15,6 @@ while [ -h "$script" ]; do
 done
 ZOOBINDIR=$(CDPATH= cd -- "${script%/*}" && pwd)
 
-# The environment files are in the configuration directory, so that has to be known first.
-if [ "${1:-}" = --config ] && [ -n "${2:-}" ]; then
-  ZOOCFGDIR=$2
-  shift 2
-fi
 . "$ZOOBINDIR/zkEnv.sh"
 
 # Node loads the CA certificates of this file at each start, which takes 0.1 s and 2 MB. A server reads them itself if its configuration

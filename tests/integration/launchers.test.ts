@@ -649,6 +649,22 @@ test('the snapshot scripts print the contents of a snapshot', async () => {
   ])
 })
 
+test('every script takes --config first, and reads the environment files there', { timeout: PATIENCE_MS }, async () => {
+  writeFileSync(join(directory, 'zookeeper-env.sh'), 'echo "from the file"\n')
+  for (const [script = '', ...args] of [
+    ['zkServer-initialize.sh', '--myid', '1'],
+    ['zkCleanup.sh', dataDir, '-n', '3'],
+    ['zkCli.sh', '--help'],
+    ['zkTxnLogToolkit.sh', '-dh'],
+    ['zkServer.sh', 'print-cmd', ''],
+  ]) {
+    const outcome = await run(script, ['--config', directory, ...args])
+    expect(outcome, script).toMatchObject({ exitCode: 0, stdout: expect.stringMatching(/^from the file\n/) })
+    if (script === 'zkServer.sh') expect(outcome.stdout).toContain(config)
+  }
+  expect(readFileSync(join(dataDir, 'myid'), 'utf8')).toBe('1\n')
+})
+
 test('zkCleanup.sh of an empty directory removes nothing', async () => {
   mkdirSync(dataDir)
   expect(await run('zkCleanup.sh', ['-n', '3'], { ZOOCFGDIR: directory })).toEqual({ exitCode: 0, stdout: '', stderr: '' })

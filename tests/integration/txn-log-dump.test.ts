@@ -95,3 +95,14 @@ test('a missing file and a damaged one each get their own error', async () => {
   expect(await runTxnLogDump(['txn-log-dump.test.ts'], other)).toBe(1)
   expect(other.stderr).toContain('the file does not begin with "ZKLG"')
 })
+
+test.each([['-v'], ['-dv'], ['--verbose', '-y'], ['-dump'], ['--']])(
+  "Apache's flags %s lead to a dump, and -r does not",
+  async (...flags) => {
+    const [dumping, repairing] = [new FakeEnvironment({}, '/'), new FakeEnvironment({}, '/')]
+    await runTxnLogDump([...flags, 'nowhere'], dumping)
+    expect(dumping.stderr).toBe("File doesn't exist or not readable: nowhere\n")
+    expect(await runTxnLogDump(['-r', ...flags, 'nowhere'], repairing)).toBe(1)
+    expect(repairing.stdout).toContain('There is no repair mode')
+  },
+)

@@ -1,6 +1,6 @@
 // Clients log in to a server with Kerberos: Apache's Java client, kazoo, and single tokens.
 
-import { execFile } from 'node:child_process'
+import { execFile, execFileSync } from 'node:child_process'
 import { existsSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
@@ -118,6 +118,25 @@ test.each([
 ])('%s is refused', async (_, token, reason) => {
   await expect(sendToken(await RawClient.connect(server.host, server.port), token)).rejects.toMatchObject(REFUSED)
   await untilLogged(server, reason)
+})
+
+test("the right key under another version number is accepted, but neither a replay nor another principal's ticket", async () => {
+  const service = 'renumbered/127.0.0.1'
+  const keytab = realm.keytabOf(service)
+  realm.admin(`addprinc -pw scratch -kvno 5 ${service}`)
+  const entry = (password: string, version: number) =>
+    `addent -password -p ${service}@${REALM} -k ${version} -e aes256-cts-hmac-sha1-96\n${password}\n`
+  const input = `${entry('scratch', 1)}${entry('older', 2)}rkt ${realm.keytabOf('other/127.0.0.1')}\nwkt ${keytab}\nquit\n`
+  execFileSync('ktutil', { input, env: { ...process.env, KRB5_CONFIG: realm.configFile } })
+  const ticketFor = (target: string) => users.kerberos.initiate(users.credentialsOf('bob'), target).start()
+  const accept = (ticket: Uint8Array) => users.kerberos.accept({ principal: service, keytab }).step(ticket)
+  const ticket = await ticketFor(service)
+  expect(await accept(ticket)).toBeInstanceOf(Uint8Array)
+  await expect(accept(ticket)).rejects.toThrow('the same token was sent before')
+  await expect(accept(await ticketFor('other/127.0.0.1'))).rejects.toThrow("the client must ask for the server's principal")
+  // A key that has left the keytab is forgotten.
+  realm.run('kadmin.local', '-q', `ktremove -k ${keytab} ${service} 1`)
+  await expect(accept(await ticketFor(service))).rejects.toThrow('kvno 5 in keytab')
 })
 
 test('new keys work without a restart, and old tickets work while the keytab has their key', async () => {

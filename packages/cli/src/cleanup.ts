@@ -1,7 +1,8 @@
 // `tskeeper cleanup`: removes old snapshots, the logs that only those snapshots need, and expired set-aside folders. It is safe
 // while the server runs, because the server needs only newer files.
 
-import { existsSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { retainedHistory } from '@tskeeper/history/retention'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { hoursOf } from '@tskeeper/server/config'
@@ -9,6 +10,7 @@ import { isSameDirectory } from '@tskeeper/server/tools'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { HISTORY_SHARE, type PurgeOptions, purge, RETAINED_SNAPSHOTS_MIN } from '@tskeeper/storage/directory/purge'
 import { removeExpiredHistory, SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/directory/set-aside-removal'
+import { SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
@@ -26,34 +28,66 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 \tcount -- the number of old snaps/logs you want to keep, value should be greater than or equal to 3
 `
 
-/** The arguments are `[--config DIRECTORY] -n COUNT [FILE]`. */
+/** The arguments are `[--config DIRECTORY] [LOG_DIRECTORY [SNAPSHOT_DIRECTORY]] -n COUNT [FILE]`. */
 export async function runCleanup(args: readonly string[], environment: Environment): Promise<number> {
   const hasDirectory = args[0] === '--config' && args[1] !== undefined
-  const [flag, countText, configFile, ...more] = hasDirectory ? args.slice(2) : args
-  if (flag !== '-n' || countText === undefined || more.length > 0) return refuse(null, environment)
+  // Apache's script splits its arguments at spaces, so `"-n 3"` works there.
+  const words = args.slice(hasDirectory ? 2 : 0).flatMap((word) => (/^-n\s/.test(word) ? word.trim().split(/\s+/) : word))
+  const at = words.indexOf('-n')
+  const [countText, configFile, ...more] = words.slice(at + 1)
+  if (at < 0 || at > 2 || countText === undefined || more.length > 0) return refuse(null, environment)
   if (!/^[+-]?\d+$/.test(countText)) return refuse(`'${countText}' can not be parsed to integer.`, environment)
   const count = Number(countText)
   if (count < RETAINED_SNAPSHOTS_MIN) return refuse('count should be greater than or equal to 3', environment)
   const configDirectory = hasDirectory ? (args[1] ?? null) : null
-  return cleanUp(readLaunchSettings({ configDirectory, configFile: configFile ?? null }, environment), count, environment)
+  const settings = readLaunchSettings({ configDirectory, configFile: configFile ?? null }, environment)
+  const target = findTarget(words.slice(0, at), settings, environment)
+  return typeof target === 'string' ? refuse(target, environment) : cleanUp(target, count, environment)
 }
 
-function cleanUp(settings: LaunchSettings, count: number, environment: Environment): number {
+/** The directories of one server. */
+interface Target {
+  readonly dataDir: string
+  readonly dataLogDir: string
+  /** Null if the configuration is missing, or is that of another server. */
+  readonly settings: LaunchSettings | null
+}
+
+/**
+ * Returns the target, or the reason for a refusal. Apache's script pairs a named directory with the configured one. If they belong
+ * to two servers, that deletes logs which no snapshot covers, so this function never mixes them.
+ */
+function findTarget(names: readonly string[], settings: LaunchSettings, { workingDirectory }: Environment): Target | string {
+  const missing = names.find((name) => name === '' || !existsSync(resolve(workingDirectory, name)))
+  if (missing !== undefined) return `Path '${missing}' does not exist. `
+  const named = names.map((name) => resolve(workingDirectory, name))
+  const file = named.find((path) => !statSync(path).isDirectory())
+  if (file !== undefined) return `Path '${file}' is not a directory. A configuration file belongs after the count.`
   const dataDir = configuredDirectory(settings, 'dataDir')
-  if (dataDir === null) return refuse(`There is no dataDir in ${settings.configPath}`, environment)
-  const dataLogDir = configuredDirectory(settings, 'dataLogDir') ?? dataDir
+  const own = dataDir === null ? null : { dataDir, dataLogDir: configuredDirectory(settings, 'dataLogDir') ?? dataDir, settings }
+  const isOwn = (path: string): boolean =>
+    own !== null && (isSameDirectory(path, own.dataDir) || isSameDirectory(path, own.dataLogDir))
+  const [logs, snapshots = logs] = named
+  if (logs === undefined || snapshots === undefined) return own ?? `There is no dataDir in ${settings.configPath}`
+  if (own !== null && named.every(isOwn)) return own
+  if (named.some(isOwn)) return `Only one of ${logs} and ${snapshots} is a directory of the server in ${settings.configPath}.`
+  const hasSnapshots = (path: string): boolean =>
+    existsSync(join(path, 'version-2')) && readdirSync(join(path, 'version-2')).some((name) => name.startsWith(SNAPSHOT_PREFIX))
+  if (!hasSnapshots(snapshots))
+    return `There is no snapshot in ${join(snapshots, 'version-2')}. Name the dataDir of a server, after its dataLogDir if it has one.`
+  return { dataDir: snapshots, dataLogDir: logs, settings: null }
+}
+
+function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, environment: Environment): number {
   for (const directory of [dataLogDir, dataDir]) {
     if (!existsSync(directory)) return refuse(`Path '${directory}' does not exist. `, environment)
   }
-  const daysText = configured(settings, RETAIN_DAYS) ?? String(SET_ASIDE_RETAIN_DAYS)
-  if (!/^\d+$/.test(daysText))
-    return refuse(`${RETAIN_DAYS}=${daysText} in ${settings.configPath} must be a whole number of days`, environment)
   const directories = locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir)
   const { snapshotDirectory, logDirectory } = directories
   const disk = new NodeDisk()
-  const retained = configured(settings, RETAIN)
-  const historyRetainHours = retained === null ? 0 : hoursOf(retained, `${RETAIN}=${retained} in ${settings.configPath}`)
-  const spare = spareOf(settings, disk, historyRetainHours)
+  const retention = settings === null ? null : readRetention(settings)
+  if (typeof retention === 'string') return refuse(retention, environment)
+  const spare = settings === null ? {} : spareOf(settings, disk, retention?.historyRetainHours ?? 0)
   if (!existsSync(snapshotDirectory) || !existsSync(logDirectory)) return 0
   const common = {
     disk,
@@ -63,18 +97,23 @@ function cleanUp(settings: LaunchSettings, count: number, environment: Environme
       if (file !== undefined) environment.out(`Removing file: ${longTime(file.mtime)}\t${path}\n`)
     },
   }
+  const clock = { nowMs: () => Date.now() }
   const results = [
     whileFilesMove(() => purge({ ...common, ...spare, snapshotDirectory, logDirectory, retainCount: count })),
-    removeExpiredHistory({
-      ...common,
-      directories,
-      clock: { nowMs: () => Date.now() },
-      retainDays: Number(daysText),
-      historyRetainHours,
-    }),
+    // Only the configuration says how long set-aside folders must stay.
+    ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, directories, clock })]),
   ]
   for (const { path } of results.flatMap(({ failed }) => failed)) environment.error(`Failed to remove ${path}\n`)
   return 0
+}
+
+/** Returns how long set-aside folders and the history stay, or the reason for a refusal. */
+function readRetention(settings: LaunchSettings): { readonly retainDays: number; readonly historyRetainHours: number } | string {
+  const daysText = configured(settings, RETAIN_DAYS) ?? String(SET_ASIDE_RETAIN_DAYS)
+  if (!/^\d+$/.test(daysText)) return `${RETAIN_DAYS}=${daysText} in ${settings.configPath} must be a whole number of days`
+  const retained = configured(settings, RETAIN)
+  const historyRetainHours = retained === null ? 0 : hoursOf(retained, `${RETAIN}=${retained} in ${settings.configPath}`)
+  return { retainDays: Number(daysText), historyRetainHours }
 }
 
 /** Keeps the files that `history.retain` covers, as `autopurge` does. */

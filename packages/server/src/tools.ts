@@ -13,6 +13,8 @@ export {
   serverNames,
 } from '@tskeeper/core'
 
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import type { ServerConfig } from './config/server-config.ts'
 import type { OwnPortOptions, OwnPortSources } from './security/tls/own-port.ts'
 
 export { retainedHistory } from '@tskeeper/history/retention'
@@ -43,17 +45,41 @@ export { isSameDirectory } from './runtime/node/machine.ts'
 export { generateDigest } from './security/auth/digest-provider.ts'
 export { isKnownHash } from './security/auth/hash.ts'
 
-/** Returns a function that checks a server's certificate chain (DER, leaf first) against a PEM trust store, by Java's rules. */
-export async function loadServerTrust(store: string): Promise<(shown: readonly Uint8Array[], nowMs: number) => boolean> {
+export { excludesTls13, opensslCiphers } from './security/tls/cipher-suites.ts'
+
+/**
+ * Returns a function that checks a server's certificate chain (DER, leaf first) against a PEM trust store, by Java's rules. With
+ * `isRevocationChecked`, the store's revocation lists apply.
+ */
+export async function loadServerTrust(
+  store: string,
+  isRevocationChecked = false,
+): Promise<(shown: readonly Uint8Array[], nowMs: number) => boolean> {
   const { CertificateTrust } = await import('./runtime/certificates/certificate-trust.ts')
   const { X509Certificate } = process.getBuiltinModule('node:crypto')
   const certificates = store.match(/-----BEGIN CERTIFICATE-----[^]+?-----END CERTIFICATE-----/g) ?? []
+  const lists = (isRevocationChecked && store.match(/-----BEGIN X509 CRL-----[^]+?-----END X509 CRL-----/g)) || []
   return (shown, nowMs) =>
-    new CertificateTrust(certificates, []).accepts(
+    new CertificateTrust(certificates, lists).accepts(
       shown.map((certificate) => new X509Certificate(certificate)),
       'server',
       nowMs,
     )
+}
+
+/** Converts a JKS or PKCS #12 store to PEM: its key with the chain, or its trusted certificates. Rejects with the reason. */
+export async function loadStoreAsPem(
+  bytes: Uint8Array,
+  use: 'keyStore' | 'trustStore',
+  type: string | null,
+  password: string | null,
+): Promise<string> {
+  return (await import('./security/tls/key-material.ts')).storeAsPem(bytes, use, type, password)
+}
+
+/** Why members with this configuration would refuse the name in this member's certificate, or null. Rejects if a store is unusable. */
+export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Promise<string | null> {
+  return (await import('./security/tls/own-name.ts')).whyOwnNameIsRefused(config, disk)
 }
 
 /** Imports `security/tls/own-port.ts` on demand and calls it. */
@@ -61,5 +87,5 @@ export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPo
   return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
 }
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
-export { KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
+export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

@@ -13,7 +13,7 @@ import { diagnosed, type EnsembleFacts } from './facts.ts'
 import type { Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { type HostPort, type KnownPlace, type Place, placesOf } from './member-places.ts'
-import { type OwnFile, readOwnFile, usualConfigPath } from './own-file.ts'
+import { examineOwnName, type OwnFile, readOwnFile, usualConfigPath } from './own-file.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -49,6 +49,8 @@ interface Examination {
   readonly facts: EnsembleFacts
   /** The problems of the local server's keytabs. Null if that server does not use Kerberos. */
   readonly keytabs: readonly Finding[] | null
+  /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
+  readonly ownName: readonly Finding[] | null
 }
 
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
@@ -79,7 +81,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     areAdminsNamed: admins !== null,
   })
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
-  return { facts: { ...asked, file: own?.facts ?? null }, keytabs }
+  const ownName = own?.config ? await examineOwnName(own.config) : null
+  return { facts: { ...asked, file: own?.facts ?? null }, keytabs, ownName }
 }
 
 /** The addresses of the server in the local configuration file. */
@@ -110,12 +113,13 @@ function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
   return [{ id: myId, host, clientPort, adminPort: config.admin.isEnabled ? config.admin.port : null }]
 }
 
-function report({ facts, keytabs }: Examination, { values }: DoctorArguments, environment: Environment): number {
+function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArguments, environment: Environment): number {
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
   const checks = [
     ...CHECKS,
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
+    ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(checksSecurity ? securityChecks(facts) : []),
   ]
   const results = checks

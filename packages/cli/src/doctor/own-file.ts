@@ -1,13 +1,16 @@
 // Loads the local configuration file and the `-D` flags of the environment in the same way as a starting server.
 
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/config'
-import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, sharedLimits } from '@tskeeper/server/tools'
+import { parseLoginFile } from '@tskeeper/server/logins'
+import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, sharedLimits, whyOwnNameIsRefused } from '@tskeeper/server/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import { readLaunchSettings } from '../server/launch-settings.ts'
 import type { FileFacts } from './facts.ts'
+import type { Finding } from './finding.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */
 export function usualConfigPath(environment: Environment): string | null {
@@ -35,7 +38,7 @@ export function readOwnFile(
     const facts = {
       path,
       error: isExporterMissing ? EXPORTER_MISSING : null,
-      warnings,
+      warnings: [...warnings, ...loginFileWarnings(config)],
       myId,
       membership: isDistributed ? membership : null,
       limits: sharedLimits(config),
@@ -44,6 +47,31 @@ export function readOwnFile(
   } catch (error) {
     return { facts: { path, error: reasonOf(error), warnings, myId: null, membership: null, limits: {} }, config: null }
   }
+}
+
+function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfig): readonly string[] {
+  if (loginFile === null) return []
+  try {
+    return parseLoginFile(readText(readFileSync(loginFile), loginFile), loginFile, loginProperties).warnings ?? []
+  } catch {
+    // The check of the keytabs reports a syntax error, and other users than the server's may not read the file.
+    return []
+  }
+}
+
+/** Returns null without TLS between members, and if this user cannot read the stores. */
+export async function examineOwnName(config: ServerConfig): Promise<readonly Finding[] | null> {
+  const reason = config.peerTls === null ? undefined : await whyOwnNameIsRefused(config, new NodeDisk()).catch(() => undefined)
+  if (reason === undefined) return null
+  if (reason === null) return []
+  return [
+    {
+      severity: 'warning',
+      problem: `The certificate of server ${config.myId} does not name its host. ${reason}`,
+      meaning: "tskeeper's members refuse such certificates. Apache's 3.9 does not check the names by default.",
+      remedy: 'Until all members have certificates for their hosts, set ssl.quorum.hostnameVerification=false on each member.',
+    },
+  ]
 }
 
 /** The innermost cause has the most specific message. */

@@ -28,8 +28,8 @@ export interface LaunchOptions {
 export function readLaunchSettings(options: LaunchOptions, environment: Environment): LaunchSettings {
   const { variables } = environment
   const prefix = installationPrefix(variables)
-  const configDirectory = options.configDirectory ?? given(variables['ZOOCFGDIR']) ?? defaultConfigDirectory(prefix)
-  const file = options.configFile ?? given(variables['ZOOCFG']) ?? 'zoo.cfg'
+  const configDirectory = given(options.configDirectory) ?? given(variables['ZOOCFGDIR']) ?? defaultConfigDirectory(prefix)
+  const file = given(options.configFile) ?? given(variables['ZOOCFG']) ?? 'zoo.cfg'
   return {
     configPath: file.includes('/') || file.includes(sep) ? file : `${configDirectory}/${file}`,
     logDirectory: given(variables['ZOO_LOG_DIR']) ?? `${prefix}/logs`,

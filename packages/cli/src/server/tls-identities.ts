@@ -8,12 +8,12 @@ import type { LaunchSettings } from './launch-settings.ts'
 
 /** Yields the client's credentials first, then those of `ssl.client.keyStore` and `ssl.keyStore`. Credentials that fail to load are ignored. */
 export async function* tlsIdentities(settings: LaunchSettings, environment: Environment): AsyncGenerator<ConnectionOptions> {
-  const { readClientConfiguration } = await import('../shell/client-configuration.ts')
-  const client = await orNull(async () => (await readClientConfiguration(null, environment)).tls ?? null)
-  if (client !== null) {
-    const { ca, certificate, key, passphrase } = client
+  const { readClientIdentity } = await import('../shell/client-configuration.ts')
+  const client = await orNull(() => readClientIdentity(environment))
+  if (client?.key !== undefined) {
+    const { certificate, key, passphrase } = client
     // The server's certificate is not verified, because the request contains no secret.
-    yield { ca: buffers(ca), cert: buffers(certificate), key: buffers(key), passphrase, rejectUnauthorized: false }
+    yield { cert: buffers(certificate), key: buffers(key), passphrase, rejectUnauthorized: false }
   }
   const { variables, workingDirectory } = environment
   const own = { configPath: settings.configPath, environment: variables, workingDirectory, disk: new NodeDisk() }

@@ -1,7 +1,7 @@
 // Reads the Java client's settings: system properties (`-Dname=value`) in variables such as CLIENT_JVMFLAGS, and the properties file
 // of -client-configuration, which overrides them.
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
 import { nearestName } from '@tskeeper/protocol/basics'
@@ -97,27 +97,74 @@ function isSecure(properties: Properties, unclear: string | null, environment: E
   return false
 }
 
+const SSL = 'zookeeper.ssl.'
+
 async function readTls(properties: Properties, environment: Environment): Promise<TlsOptions> {
+  return {
+    ...(await readTrust(properties, environment)),
+    ...(await readIdentity(properties, environment)),
+    ...(await readProtocols(properties, environment)),
+    verifyHostName: properties.get(`${SSL}hostnameVerification`)?.toLowerCase() !== 'false',
+  }
+}
+
+/** The key and certificate that the `-D` flags of the environment name, even if they do not turn TLS on. */
+export function readClientIdentity(environment: Environment): Promise<TlsOptions> {
+  return readIdentity(systemProperties(environment.variables), environment)
+}
+
+async function readIdentity(properties: Properties, environment: Environment): Promise<TlsOptions> {
   // As in Apache's 3.10, the store for outgoing connections wins. The other one may hold a certificate that only a server can use.
-  const keys = properties.get('zookeeper.ssl.client.keyStore.location')
-    ? 'zookeeper.ssl.client.keyStore'
-    : 'zookeeper.ssl.keyStore'
-  const keyStore = readPem(properties, `${keys}.location`, environment)
-  const trustStore = readPem(properties, 'zookeeper.ssl.trustStore.location', environment)
+  const keys = properties.get(`${SSL}client.keyStore.location`) ? `${SSL}client.keyStore` : `${SSL}keyStore`
+  const keyStore = await readStore(properties, keys, 'keyStore', environment)
   const passphrase = readPassword(properties, `${keys}.password`, environment)
   return {
-    ...(trustStore === null ? {} : { ca: trustStore, verifyCertificate: await trustOf(trustStore) }),
     ...(keyStore === null ? {} : { certificate: keyStore, key: keyStore }),
     ...(passphrase === '' ? {} : { passphrase }),
-    verifyHostName: properties.get('zookeeper.ssl.hostnameVerification') !== 'false',
   }
 }
 
 /** Verifies certificates by Java's rules, because existing trust stores rely on Java accepting more than OpenSSL does. */
-async function trustOf(store: string): Promise<(shown: readonly Uint8Array[]) => boolean> {
-  const { loadServerTrust } = await import('@tskeeper/server/tools')
-  const isTrusted = await loadServerTrust(store)
-  return (shown) => isTrusted(shown, Date.now())
+async function readTrust(properties: Properties, environment: Environment): Promise<TlsOptions> {
+  const isOn = (key: string): boolean => properties.get(`${SSL}${key}`)?.toLowerCase() === 'true'
+  const store = await readStore(withJavaTrustStore(properties, environment), `${SSL}trustStore`, 'trustStore', environment)
+  const lists = `lists of revoked certificates (X509 CRL) in the PEM file of ${SSL}trustStore.location`
+  if (isOn('ocsp')) throw configurationError(`${SSL}ocsp is not supported: use ${SSL}crl=true with ${lists}`, null)
+  if (isOn('crl') && !store?.includes('-----BEGIN X509 CRL-----'))
+    throw configurationError(`${SSL}crl=true needs ${lists}, because the shell does not download them`, null)
+  if (store === null) return {}
+  const isTrusted = await (await import('@tskeeper/server/tools')).loadServerTrust(store, isOn('crl'))
+  // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the lists.
+  return { ca: isOn('crl') ? [] : store, verifyCertificate: (shown) => isTrusted(shown, Date.now()) }
+}
+
+/** Without a trust store of its own, a Java client uses that of the JVM, if the file exists. */
+function withJavaTrustStore(properties: Properties, { workingDirectory }: Environment): Properties {
+  const file = properties.get('javax.net.ssl.trustStore')
+  if (properties.get(`${SSL}trustStore.location`) || !file || !existsSync(resolve(workingDirectory, file))) return properties
+  const password = properties.get('javax.net.ssl.trustStorePassword') ?? ''
+  return new Map([...properties, [`${SSL}trustStore.location`, file], [`${SSL}trustStore.password`, password]])
+}
+
+async function readProtocols(properties: Properties, environment: Environment): Promise<TlsOptions> {
+  const list = (key: string): string[] => properties.get(key)?.match(/[^\s,]+/g) ?? []
+  const versionKey = properties.get(`${SSL}enabledProtocols`) ? `${SSL}enabledProtocols` : `${SSL}protocol`
+  const [versions, suites] = [list(versionKey), list(`${SSL}ciphersuites`)]
+  if (versions.length === 0 && suites.length === 0) return {}
+  const { excludesTls13, opensslCiphers } = await import('@tskeeper/server/tools')
+  const tls = process.getBuiltinModule('node:tls')
+  const isKnown = (cipher: string): boolean => cipher.startsWith('DHE-RSA-') || tls.getCiphers().includes(cipher.toLowerCase())
+  const ciphers = opensslCiphers(suites).filter(isKnown)
+  if (suites.length > 0 && ciphers.length === 0)
+    throw configurationError(`${SSL}ciphersuites=${suites.join()} has no known suite, such as TLS_AES_256_GCM_SHA384`, null)
+  const [has12, has13] = [versions.includes('TLSv1.2'), versions.includes('TLSv1.3')]
+  if (!has12 && !has13 && versions.some((version) => version !== 'TLS'))
+    environment.error(`${versionKey}=${versions.join()} has no effect: write TLSv1.2, TLSv1.3 or both\n`)
+  const isOnly13 = has13 && !has12
+  if (isOnly13 && excludesTls13(ciphers)) environment.error(`${SSL}ciphersuites has no suite of TLS 1.3, so it has no effect\n`)
+  // The client has no option for the newest version. The default applies to the whole process, which is the shell's own.
+  else if (excludesTls13(ciphers) || (has12 && !has13)) tls.DEFAULT_MAX_VERSION = 'TLSv1.2'
+  return { ...(isOnly13 ? { versionMin: 'TLSv1.3' } : {}), ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':') }) }
 }
 
 /** Reads the client's login from the JAAS file. The file may be meant for other programs, so the default section is optional. */
@@ -132,6 +179,7 @@ async function readSasl(properties: Properties, environment: Environment): Promi
   try {
     const file = parseLoginFile(text, path, loginFileProperties(properties, environment.workingDirectory))
     if (section === undefined && !file.sections.has(USUAL_SECTION)) return null
+    for (const warning of file.warnings ?? []) environment.error(`${warning}\n`)
     const kerberos = kerberosLoginOf(file, section ?? USUAL_SECTION)
     if (kerberos !== null)
       return await (await import('./kerberos-login.ts')).kerberosMechanism(kerberos, properties, environment.workingDirectory)
@@ -152,15 +200,27 @@ function readPassword(properties: Properties, key: string, environment: Environm
   return readFile(file, `${key}Path: `, environment, readText).trimEnd()
 }
 
-function readPem(properties: Properties, key: string, environment: Environment): string | null {
+/** Returns the store in PEM, or null if none is configured. The format is detected from the contents. */
+async function readStore(
+  properties: Properties,
+  prefix: string,
+  use: 'keyStore' | 'trustStore',
+  environment: Environment,
+): Promise<string | null> {
+  const key = `${prefix}.location`
   const file = properties.get(key) ?? ''
   if (file === '') return null
-  const text = readFile(file, `${key}: `, environment, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, file)))
-  if (text.includes('-----BEGIN ')) return text
-  throw configurationError(
-    `${key}: ${file} is not PEM. Turn a PKCS12 store into PEM with: openssl pkcs12 -in ${file} -out store.pem`,
-    null,
-  )
+  const content = readFile(file, `${key}: `, environment, (bytes) => (isBinaryStore(bytes) ? bytes : readText(bytes, file)))
+  if (typeof content === 'string') {
+    if (content.includes('-----BEGIN ')) return content
+    throw configurationError(`${key}: ${file} is not a PEM, PKCS12 or JKS file`, null)
+  }
+  const password = readPassword(properties, `${prefix}.password`, environment) || null
+  const type = properties.get(`${prefix}.type`)?.toUpperCase() === 'BCFKS' ? 'BCFKS' : null
+  const { loadStoreAsPem } = await import('@tskeeper/server/tools')
+  return loadStoreAsPem(content, use, type, password).catch((error: Error) => {
+    throw configurationError(`${key}: ${file} cannot be used: ${error.message}; check the file and ${prefix}.password`, error)
+  })
 }
 
 /** PKCS12 starts with a DER SEQUENCE with a long-form length, and JKS with its magic number. */

@@ -30,7 +30,7 @@ Runs the command and exits with its exit code. Without a command, reads commands
   -timeout               the session timeout in milliseconds (default: 30000)
   -r                     allow connecting to a read-only server
   -waitforconnection     wait for a connection before running any command
-  -client-configuration  a properties file with zookeeper.client.secure and zookeeper.ssl.* (PEM files)
+  -client-configuration  a properties file with zookeeper.client.secure and zookeeper.ssl.*
   --auth                 a login, such as 'digest user:password'. May be repeated (default: TSKEEPER_AUTH, which other users
                          of the machine cannot see)
   --json                 print results and events as JSON, one value per line. It can also follow an individual command
@@ -62,7 +62,11 @@ async function clientOptions(parsed: ShellArguments, environment: Environment): 
     ...readCredentials(parsed.auth, environment.variables),
   }
   const { CLIENT_JVMFLAGS: clientFlags, JVMFLAGS: flags } = environment.variables
-  const hasSettings = parsed.configurationFile !== null || `${clientFlags} ${flags}`.includes('-D')
+  // Java's own variables are shared with other programs, so they count alone only if they turn TLS on.
+  const isSecuredByJava = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].some((name) =>
+    environment.variables[name]?.includes('-Dzookeeper.client.secure='),
+  )
+  const hasSettings = parsed.configurationFile !== null || `${clientFlags} ${flags}`.includes('-D') || isSecuredByJava
   if (!hasSettings) return base
   const { readClientConfiguration } = await import('./client-configuration.ts')
   return { ...(await readClientConfiguration(parsed.configurationFile, environment)), ...base }

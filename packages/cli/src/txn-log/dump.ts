@@ -13,14 +13,21 @@ const USAGE = `usage: TxnLogToolkit [-dh] <txn_log_file_name>
 There is no repair mode: the server recovers a torn or damaged log at startup, and logs what it does.
 `
 
+/** Apache's tool also takes joined letters, and long names with one dash. Its `-v` and `-y` change nothing in a dump. */
+const DUMP_FLAG = /^(?:-[dvy]+|--?(?:dump|verbose|yes))$/
+const HELP_FLAG = /^(?:-[dvy]*h[dvy]*|--?help)$/
+
 /** Prints the transactions of a log file. A server may be appending to it meanwhile. */
 export async function runTxnLogDump(args: readonly string[], environment: Environment): Promise<number> {
-  const [file, ...more] = args.filter((argument) => argument !== '-d' && argument !== '--dump')
-  const wantsHelp = file === '-h' || file === '--help'
-  if (wantsHelp || file === undefined || file.startsWith('-') || more.length > 0) {
+  const end = args.includes('--') ? args.indexOf('--') : args.length
+  const flags = args.slice(0, end).filter((word) => word.startsWith('-'))
+  const [file, ...more] = [...args.slice(0, end).filter((word) => !word.startsWith('-')), ...args.slice(end + 1)]
+  const wantsHelp = flags.some((flag) => HELP_FLAG.test(flag))
+  if (wantsHelp || file === undefined || !flags.every((flag) => DUMP_FLAG.test(flag))) {
     environment.out(USAGE)
     return wantsHelp ? 0 : 1
   }
+  if (more.length > 0) environment.error(`Only the first file is printed, not ${more.join(', ')}\n`)
   const path = resolve(environment.workingDirectory, file)
   if (!existsSync(path)) {
     environment.error(`File doesn't exist or not readable: ${file}\n`)

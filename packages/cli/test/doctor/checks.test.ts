@@ -226,3 +226,12 @@ test.each([
   const member = exampleMember(1, {}, { clients: { count, max: 100, refused } })
   expect(checkResources(exampleFacts([member])).map(({ severity }) => severity)).toEqual(severities)
 })
+
+test('a member with TLS that finds no leader gets a hint about the names in certificates', () => {
+  const remedyWith = (certificates: Record<string, number>) => {
+    const looking = exampleMember(3, {}, { serving_state: 'not serving', leader_id: null, certificates })
+    return checkQuorum(exampleFacts([exampleMember(1), exampleMember(2), looking]))[0]?.remedy
+  }
+  expect(remedyWith({ servers: 200 })).toContain('ssl.quorum.hostnameVerification=false')
+  expect(remedyWith({ clients: 200 })).not.toContain('TLS')
+})

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
-import { readOwnFile } from '../../src/doctor/own-file.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { examineOwnName, readOwnFile } from '../../src/doctor/own-file.ts'
 import { runCommand } from '../../src/run-command.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -56,4 +56,37 @@ test('--help prints the usage and succeeds', async () => {
     0,
     'Usage: tskeeper doctor [HOST:PORT,...] [--admin HOST:ADMINPORT,...] [--config FILE] [--security] [--json]',
   ])
+})
+
+/** Reads the configuration of a member with these further lines. */
+function member(lines: (folder: string) => string[]) {
+  const folder = mkdtempSync(join(tmpdir(), 'tskeeper-doctor-'))
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
+  const common = [`dataDir=${folder}`, 'clientPort=2181', 'initLimit=5', 'syncLimit=5']
+  const servers = [1, 2, 3].map((id) => `server.${id}=127.0.0.1:288${id}:388${id}`)
+  writeFileSync(join(folder, 'myid'), '1')
+  writeFileSync(join(folder, 'zoo.cfg'), [...common, ...servers, ...lines(folder)].join('\n').replaceAll('\\', '/'))
+  return readOwnFile(join(folder, 'zoo.cfg'), { variables: {}, workingDirectory: folder })
+}
+
+const golden = (name: string): string => join(import.meta.dirname, '../../../server/test/security/tls/golden', name)
+
+test.each([
+  ['server.pem', '', 0],
+  ['elsewhere.pem', '', 1],
+  ['elsewhere.pem', 'ssl.quorum.hostnameVerification=false', 0],
+  ['server.pem', `ssl.quorum.client.keyStore.location=${golden('elsewhere.pem')}`, 1],
+])('the name in the certificate %s of a member is checked (%#)', async (name, line, count) => {
+  const stores = [`ssl.quorum.keyStore.location=${golden(name)}`, `ssl.quorum.trustStore.location=${golden('authority.pem')}`]
+  const { config } = member(() => ['sslQuorum=true', 'ssl.quorum.allowReverseDnsLookup=false', ...stores, line])
+  const problem = expect.stringMatching(/elsewhere\.pem: .*not for 127\.0\.0\.1.*ssl\.quorum\.hostnameVerification=false/)
+  expect(config && (await examineOwnName(config))).toMatchObject(Array.from({ length: count }, () => ({ problem })))
+})
+
+test('the warnings of the login file are reported', () => {
+  const { facts } = member((folder) => {
+    writeFileSync(join(folder, 'jaas.conf'), "Server { DigestLoginModule required\nuser_bob='secret'; };")
+    return [`java.security.auth.login.config=${folder}/jaas.conf`]
+  })
+  expect(facts.warnings).toContainEqual(expect.stringContaining('jaas.conf:2: only "double quotes"'))
 })

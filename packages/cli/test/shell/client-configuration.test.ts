@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createPrivateKey, X509Certificate } from 'node:crypto'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CLIENT_SERVICE, DigestMd5Server } from '@tskeeper/protocol/sasl'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { readClientConfiguration } from '../../src/shell/client-configuration.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
 
@@ -48,12 +49,86 @@ test('PEM stores are converted to TLS options', async () => {
   })
 })
 
-test('a store in another format is refused with the command that converts it to PEM', async () => {
+test('a store in an unknown format is refused', async () => {
   const file = write('zookeeper.client.secure=true', 'zookeeper.ssl.trustStore.location=store.jks')
   await expect(read(file)).rejects.toMatchObject({
-    message: expect.stringMatching(/^zookeeper\.ssl\.trustStore\.location: store\.jks is not PEM\. Turn a PKCS12 store into PEM/),
+    message: 'zookeeper.ssl.trustStore.location: store.jks is not a PEM, PKCS12 or JKS file',
     exitCode: 2,
   })
+})
+
+const golden = (name: string): string => join(import.meta.dirname, '../../../server/test/security/tls/golden', name)
+const certificateIn = (name: string): X509Certificate => new X509Certificate(readFileSync(golden(name)))
+
+/** Reads TLS settings, whose names omit the prefix `zookeeper.ssl.`. */
+async function readTls(settings: Record<string, string>) {
+  const lines = Object.entries(settings).map(([key, value]) => `zookeeper.ssl.${key}=${value.replaceAll('\\', '/')}`)
+  return (await read(write('zookeeper.client.secure=true', ...lines))).tls ?? {}
+}
+
+test.each([
+  ['client.jks', 'trust.jks'],
+  ['client.p12', 'trust.p12'],
+  ['client-java.p12', 'trust.p12'],
+  ['client-old.p12', 'trust.jks'],
+])('%s and %s are converted to PEM', async (keys, trust) => {
+  writeFileSync(join(folder, 'store.password'), 'storepass\n')
+  const { certificate, key, ca } = await readTls({
+    'keyStore.location': golden(keys),
+    'keyStore.password': 'storepass',
+    'trustStore.location': golden(trust),
+    'trustStore.passwordPath': 'store.password',
+  })
+  expect(new X509Certificate(certificate ?? '').fingerprint256).toBe(certificateIn('client.pem').fingerprint256)
+  expect(certificateIn('client.pem').checkPrivateKey(createPrivateKey(String(key)))).toBe(true)
+  expect(new X509Certificate(String(ca)).fingerprint256).toBe(certificateIn('authority.pem').fingerprint256)
+})
+
+test.each([
+  ['client.jks', 'wrong', /client\.jks cannot be used: .*password.*; check the file and zookeeper\.ssl\.keyStore\.password$/],
+  ['client.p12', 'wrong', /client\.p12 cannot be used: .*password/],
+  ['trust.p12', 'storepass', /trust\.p12 cannot be used: it has no private key/],
+])('the key store %s with the password %s is refused', async (name, password, message) => {
+  await expect(readTls({ 'keyStore.location': golden(name), 'keyStore.password': password })).rejects.toMatchObject({
+    message: expect.stringMatching(message),
+    exitCode: 2,
+  })
+})
+
+test("the JVM's trust store is the default, if it exists", async () => {
+  const withStore = (path: string) =>
+    read(write('zookeeper.client.secure=true', `javax.net.ssl.trustStore=${path.replaceAll('\\', '/')}`))
+  expect((await withStore(golden('trust.jks'))).tls?.ca).toContain('-----BEGIN CERTIFICATE-----')
+  expect(await withStore('missing.jks')).toEqual({ tls: { verifyHostName: true } })
+})
+
+test('with crl=true, every certificate is checked against the lists in the trust store', async () => {
+  const { ca, verifyCertificate } = await readTls({ crl: 'true', 'trustStore.location': golden('authority-with-crl.pem') })
+  const accepts = (name: string) => typeof verifyCertificate === 'function' && verifyCertificate([certificateIn(name).raw])
+  expect([ca, accepts('server.pem'), accepts('revoked.pem')]).toEqual([[], true, false])
+  await expect(readTls({ crl: 'true', 'trustStore.location': golden('authority.pem') })).rejects.toThrow('crl=true needs lists')
+  await expect(readTls({ ocsp: 'true' })).rejects.toThrow('zookeeper.ssl.ocsp is not supported')
+})
+
+test.each([
+  [{ protocol: 'TLS' }, {}, 'TLSv1.3'],
+  [{ protocol: 'TLSv1.2' }, {}, 'TLSv1.2'],
+  [{ protocol: 'TLSv1.2', enabledProtocols: 'TLSv1.3' }, { versionMin: 'TLSv1.3' }, 'TLSv1.3'],
+  [{ ciphersuites: 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,TLS_UNKNOWN' }, { ciphers: 'ECDHE-RSA-AES128-GCM-SHA256' }, 'TLSv1.2'],
+  [{ ciphersuites: 'TLS_AES_256_GCM_SHA384' }, { ciphers: 'TLS_AES_256_GCM_SHA384' }, 'TLSv1.3'],
+])('%j restricts the connection', async (settings, options, newest) => {
+  const tls = process.getBuiltinModule('node:tls')
+  onTestFinished(() => {
+    tls.DEFAULT_MAX_VERSION = 'TLSv1.3'
+  })
+  expect([await readTls(settings), tls.DEFAULT_MAX_VERSION]).toEqual([{ ...options, verifyHostName: true }, newest])
+})
+
+test('single quotes in the login file cause a warning', async () => {
+  writeFileSync(join(folder, 'quotes.conf'), `Client { ${MODULE}\nusername="bob" password='x'; };`)
+  const environment = new FakeEnvironment({ CLIENT_JVMFLAGS: '-Djava.security.auth.login.config=quotes.conf' }, folder)
+  expect(await readClientConfiguration(null, environment)).toHaveProperty('sasl')
+  expect(environment.stderr).toMatch(/^quotes\.conf:2: only "double quotes"/)
 })
 
 test('a missing file is named in the error', async () => {

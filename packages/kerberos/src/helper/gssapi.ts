@@ -78,7 +78,13 @@ export class Gssapi {
     this.principalType = library.constant('GSS_KRB5_NT_PRINCIPAL_NAME')
   }
 
-  accept({ principal, keytab }: ServiceKey, ticket: Uint8Array, offer: Uint8Array): Established & { offer: Uint8Array } {
+  /** With `anyKeyOf`, the library tries every key of that keytab, instead of the one with the ticket's version number. */
+  accept(
+    { principal, keytab }: ServiceKey,
+    ticket: Uint8Array,
+    offer: Uint8Array,
+    anyKeyOf?: string,
+  ): Established & { offer: Uint8Array } {
     const { native } = this
     const held = new Held(native)
     try {
@@ -86,8 +92,9 @@ export class Gssapi {
       const [name, credential, context, client] = [held.name(), held.credential(), held.context(), held.name()]
       const output = held.buffer()
       const flags: Out<number> = [0]
-      call(native.importName, input(Buffer.from(principal)), this.principalType, name)
-      call(native.acquireCredential, name[0], 0, this.mechanisms, GSS_C_ACCEPT, storeOf({ keytab }), credential, null, null)
+      if (anyKeyOf === undefined) call(native.importName, input(Buffer.from(principal)), this.principalType, name)
+      const store = storeOf({ keytab: anyKeyOf ?? keytab })
+      call(native.acquireCredential, name[0], 0, this.mechanisms, GSS_C_ACCEPT, store, credential, null, null)
       call(native.acceptContext, context, credential[0], input(ticket), null, client, null, output, flags, null, null)
       if ((flags[0] & GSS_C_ANON_FLAG) !== 0) throw new KerberosError('the ticket is anonymous')
       const [wrapped, exported, text] = [held.buffer(), held.buffer(), held.buffer()]

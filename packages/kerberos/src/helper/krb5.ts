@@ -1,11 +1,13 @@
 // The functions of libkrb5 for which GSSAPI has no equivalent. The GSSAPI library links libkrb5, so its handle finds them.
 
-import type { KerberosDefaults, KeytabEntry } from '../calls.ts'
+import type { KerberosDefaults, KeytabEntry, ServiceKey } from '../calls.ts'
 import { inPool, type Library, type NativeFunction, type Out, type Pointer } from './library.ts'
 import { failureOf } from './remedies.ts'
 
 const KRB5_KT_END = -1765328202
 const KEYTAB_NAME_BYTES_MAX = 4096
+/** One name is enough, because `withKeysOf` is synchronous. */
+const COPIED_KEYS = 'MEMORY:copied-keys'
 
 const PROTOTYPES = {
   initContext: 'int32_t krb5_init_context(_Out_ void **context)',
@@ -22,6 +24,7 @@ const PROTOTYPES = {
   startEntries: 'int32_t krb5_kt_start_seq_get(void *context, void *keytab, _Out_ void **cursor)',
   nextEntry: 'int32_t krb5_kt_next_entry(void *context, void *keytab, _Out_ krb5_keytab_entry *entry, _Inout_ void **cursor)',
   endEntries: 'int32_t krb5_kt_end_seq_get(void *context, void *keytab, _Inout_ void **cursor)',
+  addEntry: 'int32_t krb5_kt_add_entry(void *context, void *keytab, krb5_keytab_entry *entry)',
   freeEntry: 'int32_t krb5_free_keytab_entry_contents(void *context, krb5_keytab_entry *entry)',
   unparseName: 'int32_t krb5_unparse_name(void *context, void *principal, _Out_ void **name)',
   freeName: 'void krb5_free_unparsed_name(void *context, void *name)',
@@ -64,31 +67,59 @@ export class Krb5 {
   }
 
   keytabEntries(name: string = this.defaults().keytab): KeytabEntry[] {
+    const entries: KeytabEntry[] = []
+    this.withContext((context) =>
+      this.visitEntries(context, name, (principal, { vno, key }) => {
+        entries.push({ principal, version: vno, encryptionType: key.enctype })
+      }),
+    )
+    return entries
+  }
+
+  /** Calls `use` with the name of a keytab in memory that has only this principal's keys. Closing that keytab destroys it. */
+  withKeysOf<Result>({ principal, keytab = this.defaults().keytab }: ServiceKey, use: (keytab: string) => Result): Result {
+    const { native } = this
+    const action = `copy the keys of ${principal}`
+    return this.withContext((context) => {
+      const wanted = principal.includes('@') ? principal : `${principal}@${this.defaults().realm}`
+      const copy: Out<Pointer> = [null]
+      this.check(context, action, native.resolveKeytab(context, COPIED_KEYS, copy))
+      try {
+        this.visitEntries(context, keytab, (owner, entry) => {
+          if (owner === wanted) this.check(context, action, native.addEntry(context, copy[0], entry))
+        })
+        return use(COPIED_KEYS)
+      } finally {
+        native.closeKeytab(context, copy[0])
+      }
+    })
+  }
+
+  private visitEntries(context: Pointer, name: string, visit: (principal: string, entry: NativeEntry) => void): void {
     const { native } = this
     const action = `read the keytab ${name}`
-    return this.withContext((context) => {
-      const keytab: Out<Pointer> = [null]
-      const cursor: Out<Pointer> = [null]
-      this.check(context, action, native.resolveKeytab(context, name, keytab))
-      try {
-        this.check(context, action, native.startEntries(context, keytab[0], cursor))
-        const entries: KeytabEntry[] = []
-        for (;;) {
-          const entry = {} as NativeEntry
-          const code = native.nextEntry(context, keytab[0], entry, cursor)
-          if (code === KRB5_KT_END) return entries
-          this.check(context, action, code)
-          const principal: Out<Pointer> = [null]
-          if (native.unparseName(context, entry.principal, principal) === 0)
-            entries.push({ principal: this.library.text(principal[0]), version: entry.vno, encryptionType: entry.key.enctype })
+    const keytab: Out<Pointer> = [null]
+    const cursor: Out<Pointer> = [null]
+    this.check(context, action, native.resolveKeytab(context, name, keytab))
+    try {
+      this.check(context, action, native.startEntries(context, keytab[0], cursor))
+      for (;;) {
+        const entry = {} as NativeEntry
+        const code = native.nextEntry(context, keytab[0], entry, cursor)
+        if (code === KRB5_KT_END) return
+        this.check(context, action, code)
+        const principal: Out<Pointer> = [null]
+        try {
+          if (native.unparseName(context, entry.principal, principal) === 0) visit(this.library.text(principal[0]), entry)
+        } finally {
           native.freeName(context, principal[0])
           native.freeEntry(context, entry)
         }
-      } finally {
-        if (cursor[0] !== null) native.endEntries(context, keytab[0], cursor)
-        native.closeKeytab(context, keytab[0])
       }
-    })
+    } finally {
+      if (cursor[0] !== null) native.endEntries(context, keytab[0], cursor)
+      native.closeKeytab(context, keytab[0])
+    }
   }
 
   /** The realm that `[domain_realm]` or DNS gives a host, or else the default realm, as in Java. Null if there is neither. */

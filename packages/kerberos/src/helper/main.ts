@@ -6,6 +6,7 @@ import { correctConfigFiles } from './config-files.ts'
 import { Gssapi } from './gssapi.ts'
 import { Krb5 } from './krb5.ts'
 import { loadLibrary } from './library.ts'
+import { KeyMismatch } from './remedies.ts'
 import { Tickets } from './tickets.ts'
 
 let calls: Calls | null = null
@@ -16,10 +17,24 @@ function openCalls(): Calls {
   const gssapi = new Gssapi(library)
   const krb5 = new Krb5(library)
   const tickets = new Tickets(gssapi, krb5)
+  // Like Java, this accepts the right key under another version number, as `ktutil` writes it for accounts with a password.
+  const accept: Calls['accept'] = (key, token, offer) => {
+    try {
+      return gssapi.accept(key, token, offer)
+    } catch (first) {
+      if (!(first instanceof KeyMismatch)) throw first
+      try {
+        return krb5.withKeysOf(key, (keys) => gssapi.accept(key, token, offer, keys))
+      } catch (second) {
+        // The first error names the version or the principal that is missing.
+        throw second instanceof KeyMismatch ? first : second
+      }
+    }
+  }
   return {
     defaults: () => krb5.defaults(),
     keytabEntries: (keytab) => krb5.keytabEntries(keytab),
-    accept: (key, token, offer) => gssapi.accept(key, token, offer),
+    accept,
     initiate: (credentials, service) => tickets.initiate(credentials, service),
     prepare: (credentials, service, isRejected) => tickets.prepare(credentials, service, isRejected),
     wrap: (context, message) => gssapi.wrap(context, message),

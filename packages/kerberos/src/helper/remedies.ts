@@ -71,12 +71,23 @@ const REMEDIES: Record<Role, ReadonlyMap<number, string>> = {
   ]),
 }
 
+const NO_FITTING_KEY = [
+  BASE + 31, // KRB_AP_ERR_BAD_INTEGRITY
+  BASE + 35, // KRB_AP_ERR_NOT_US
+  BASE + 44, // KRB_AP_ERR_BADKEYVER
+  BASE + 45, // KRB_AP_ERR_NOKEY
+  BASE + 230, // KRB5_KT_KVNONOTFOUND
+]
+
+/** The library has found no key that decrypts a ticket. */
+export class KeyMismatch extends KerberosError {}
+
 export type Role = 'acceptor' | 'keytabInitiator' | 'cacheInitiator'
 
 /** `code` is a minor status of GSSAPI or an error code of libkrb5, and `cause` is the library's text for it. */
 export function failureOf(role: Role, action: string, code: number, cause: string): KerberosError {
   const remedy = REMEDIES[role].get(code)
-  return new KerberosError(
+  return new (NO_FITTING_KEY.includes(code) ? KeyMismatch : KerberosError)(
     `cannot ${action}: ${cause}${remedy === undefined ? '' : `; ${remedy}`}`,
     KDC_UNAVAILABLE.includes(code),
   )

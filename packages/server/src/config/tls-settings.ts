@@ -60,7 +60,7 @@ export interface StoreSettings {
   readonly type: string | null
 }
 
-/** On a port for both HTTP and HTTPS, the timeout for a connection's first bytes. */
+/** On a port for both TLS and plain connections, the default timeout for a connection's first bytes. */
 const DETECTION_TIMEOUT_MS = 5000
 /** Oldest first. */
 const VERSIONS: readonly TlsVersion[] = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3']
@@ -166,6 +166,7 @@ function refuseOcsp(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): void {
 /** Throws `ConfigError` for invalid settings. */
 function readTlsSettings(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): TlsSettings {
   const isServerNameChecked = settings.boolean(`${prefix}hostnameVerification`)
+  const detectionTimeoutMs = settings.integer(`${prefix}handshakeDetectionTimeoutMillis`)
   return {
     ...readStores(settings, prefix),
     ...readVersions(settings, settings.text(`${prefix}enabledProtocols`) ? `${prefix}enabledProtocols` : `${prefix}protocol`),
@@ -175,7 +176,7 @@ function readTlsSettings(settings: Settings, prefix: 'ssl.' | 'ssl.quorum.'): Tl
     isClientNameChecked: settings.boolean(`${prefix}clientHostnameVerification`) && isServerNameChecked,
     areNamesLookedUp: settings.boolean(`${prefix}allowReverseDnsLookup`),
     isRevocationChecked: settings.boolean(`${prefix}crl`),
-    detectionTimeoutMs: settings.integer(`${prefix}handshakeDetectionTimeoutMillis`),
+    detectionTimeoutMs: detectionTimeoutMs > 0 ? detectionTimeoutMs : DETECTION_TIMEOUT_MS,
     isReloaded: settings.boolean(prefix === 'ssl.' ? 'client.certReload' : 'sslQuorumReloadCertFiles'),
   }
 }
@@ -206,7 +207,12 @@ function readStore(settings: Settings, key: string): StoreSettings {
 
 function readVersions(settings: Settings, key: string): Pick<TlsSettings, 'versionMin' | 'versionMax'> {
   const words = settings.list(key)
-  const wanted = VERSIONS.filter((version) => words.includes(version))
+  // The runtime takes a range, which must not include a version that the list omits. So the range ends at the first gap.
+  const newest = VERSIONS.findLastIndex((version) => words.includes(version))
+  const wanted = VERSIONS.slice(
+    VERSIONS.findLastIndex((version, index) => index < newest && !words.includes(version)) + 1,
+    newest + 1,
+  )
   // In Java, the protocol name "TLS" selects the default versions.
   const versions = words.length === 0 || words.join() === 'TLS' ? USUAL_VERSIONS : wanted
   const [versionMin] = versions

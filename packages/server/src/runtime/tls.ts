@@ -39,6 +39,8 @@ export interface TlsOptions {
   readonly isClientNameChecked: boolean
   /** If a certificate does not contain the peer's address, the names from a reverse DNS lookup are tried. */
   readonly areNamesLookedUp: boolean
+  /** The prefix of the settings behind these options, such as `ssl.quorum.`, for messages. */
+  readonly settingPrefix?: string
   readonly handshakeTimeoutMs: number
   /** How long a unified listener waits for the first byte. A client that stays silent is treated as unencrypted. */
   readonly detectionTimeoutMs: number

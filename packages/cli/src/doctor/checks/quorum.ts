@@ -30,8 +30,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
     severity: 'error',
     problem: [`The ensemble has no quorum: it misses ${serverNames(missing)} of ${voterCount} voters.`, ...reasons].join('\n'),
     meaning: 'Clients cannot write, and most cannot read. Nothing that was acknowledged is lost.',
-    remedy:
-      'Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost, see docs/operating/recovery.md.',
+    remedy: `Start the servers that do not answer. If they are running, make sure that the members can reach each other on their quorum and election ports. If a disk is lost, see docs/operating/recovery.md.${tlsHint(away)}`,
   }
 }
 
@@ -42,8 +41,17 @@ function oneAway(member: MemberFacts, isFragile: boolean): Finding {
     meaning: isFragile
       ? 'The ensemble is serving, but will stop if one more voter fails.'
       : 'The ensemble is serving. The clients of this member have moved to other members.',
-    remedy: 'Start the server, or look for the reason at the end of its log.',
+    remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
   }
+}
+
+/** A hint for members that run without a leader. Without a diagnosis, they may or may not use TLS. */
+function tlsHint(away: readonly MemberFacts[]): string {
+  const mayBeRefused = ({ diagnosis, client }: MemberFacts): boolean =>
+    diagnosis === null ? client.kind === 'not serving' : diagnosis.leader_id === null && 'servers' in diagnosis.certificates
+  return away.some(mayBeRefused)
+    ? "\nWith TLS between members, each certificate must name its member's host, unless ssl.quorum.hostnameVerification=false. Apache's 3.9 does not check that by default."
+    : ''
 }
 
 export function capital(text: string): string {

@@ -19,7 +19,8 @@ export function healthHandler({ view, runtime: { intent } }: AdminContext): Http
   return ({ method, path }) => {
     const isMember = intent !== undefined && path === `${HEALTH_PATH}/member`
     if (!isMember && path !== `${HEALTH_PATH}/live` && path !== `${HEALTH_PATH}/ready`) return refuse(404, 'Not Found')
-    if (method !== 'GET') return refuse(405, 'Method Not Allowed')
+    // HAProxy checks with `OPTIONS` by default, and needs the same status.
+    if (method !== 'GET' && method !== 'OPTIONS') return refuse(405, 'Method Not Allowed')
     if (isMember) return memberState(view, intent())
     return path.endsWith('live') ? healthResponse(200, { live: true }) : readiness(view)
   }

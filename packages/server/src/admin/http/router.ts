@@ -13,6 +13,8 @@ export interface Route {
   /** Has no trailing slash, for example `/console`. The prefix `/` matches all paths that no other route matches. */
   readonly prefix: string
   readonly rule: Rule
+  /** The router answers `OPTIONS` with these methods. Without them, the handler gets such requests. */
+  readonly methods?: string
   readonly load: () => Promise<RouteHandler>
 }
 
@@ -35,9 +37,10 @@ export class Router {
   async handle(request: HttpRequest): Promise<HttpResponse> {
     if (request.method === 'TRACE') return refuse(403, 'Forbidden')
     const route = this.routes.find(({ prefix }) => isBelow(request.path, prefix))
-    if (route === undefined) return refuse(404, 'Not Found')
+    if (route === undefined) return notFound(request)
     const access = this.admission.admit(request, route.rule)
     if ('error' in access) return commandFailure(route.prefix.slice(1), access.error, access.status)
+    if (request.method === 'OPTIONS' && route.methods !== undefined) return allow(route.methods)
     let handler = this.loaded.get(route)
     if (handler === undefined) {
       handler = route.load()
@@ -49,6 +52,15 @@ export class Router {
 
 function isBelow(path: string, prefix: string): boolean {
   return prefix === '/' || path === prefix || path.startsWith(`${prefix}/`)
+}
+
+function allow(methods: string): HttpResponse {
+  return { status: 200, headers: { Allow: methods } }
+}
+
+/** The answer for a path without a route. Apache's server accepts `OPTIONS` for every path, and HAProxy's checks send that method. */
+export function notFound({ method }: HttpRequest): HttpResponse {
+  return method === 'OPTIONS' ? allow('OPTIONS') : refuse(404, 'Not Found')
 }
 
 /** A minimal HTML error page. */

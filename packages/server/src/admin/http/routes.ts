@@ -4,7 +4,9 @@ import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import { HistoryQueue } from '../history-queue.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Admission } from './admission.ts'
-import { type Route, type RouteTable, refuse } from './router.ts'
+import { notFound, type Route, type RouteTable } from './router.ts'
+
+const METHODS = 'GET, HEAD, POST, OPTIONS'
 
 export function adminRoutes(context: AdminContext): RouteTable {
   const { config, console } = context
@@ -15,10 +17,16 @@ export function adminRoutes(context: AdminContext): RouteTable {
     {
       prefix: config.admin.commandUrl,
       rule: 'public',
+      methods: METHODS,
       load: async () => (await import('./commands.ts')).commandHandler(context, admission),
     },
     { prefix: '/history', rule: 'reader', load: async () => (await import('./history-page.ts')).historyHandler(historyQueue) },
-    { prefix: '/metrics', rule: 'public', load: async () => (await import('./metrics-page.ts')).metricsHandler(context) },
+    {
+      prefix: '/metrics',
+      rule: 'public',
+      methods: METHODS,
+      load: async () => (await import('./metrics-page.ts')).metricsHandler(context),
+    },
     { prefix: '/health', rule: 'public', load: async () => (await import('./health.ts')).healthHandler(context) },
   ]
   if (console !== null) {
@@ -34,8 +42,8 @@ export function adminRoutes(context: AdminContext): RouteTable {
   return { routes, admission }
 }
 
-function leadToConsole({ path }: HttpRequest): HttpResponse {
-  return path === '/' ? { status: 302, headers: { Location: '/console/' } } : refuse(404, 'Not Found')
+function leadToConsole(request: HttpRequest): HttpResponse {
+  return request.path === '/' ? { status: 302, headers: { Location: '/console/' } } : notFound(request)
 }
 
 /** The metrics port serves only `/metrics`. */

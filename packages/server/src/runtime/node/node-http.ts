@@ -180,7 +180,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
     this.expectsContinue = expectsContinue
     this.onProgress = onProgress
     const [encodedPath = '', ...queries] = (message.url ?? '').replace(ORIGIN, '').split('?')
-    const path = decodePath(encodedPath)
+    const path = decodePath(encodedPath === '*' && message.method === 'OPTIONS' ? '/*' : encodedPath)
     this.isAddressGood = path !== null
     this.path = path ?? '/'
     this.query = new URLSearchParams(queries.join('?'))

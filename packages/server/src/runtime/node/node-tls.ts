@@ -161,7 +161,7 @@ class SecureAttempt implements ConnectionAttempt {
     const certificate = this.socket.getPeerX509Certificate()
     if (certificate === undefined) throw new Error('the server shows no certificate')
     trust.check(this.socket, certificate)
-    if (tls.isServerNameChecked) await checkName(certificate, host, peerAddress(this.socket.remoteAddress), tls.areNamesLookedUp)
+    if (tls.isServerNameChecked) await checkName(certificate, host, peerAddress(this.socket.remoteAddress), tls)
     return certificate
   }
 

@@ -10,6 +10,7 @@ import { peerAddress } from '../network.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultAuthorities } from './default-authorities.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
+import { namesOfAddress } from './node-names.ts'
 
 // In a single-file bundle, a static import would load `node:tls` at every start.
 const { createServer: createTlsServer, getCiphers } = process.getBuiltinModule('node:tls')
@@ -145,7 +146,7 @@ export class TlsAcceptor {
     } else {
       this.trust.check(socket, certificate)
       const address = peerAddress(socket.remoteAddress)
-      if (options.isClientNameChecked) await checkName(certificate, address, address, options.areNamesLookedUp)
+      if (options.isClientNameChecked) await checkName(certificate, null, address, options)
     }
     this.conclude(endpointOf(socket), null)
     if (this.isClosed) socket.destroy()
@@ -212,7 +213,9 @@ export function contextOptions(options: TlsOptions): SecureContextOptions {
   const authorities = options.authorities ?? defaultAuthorities()
   const known = ciphers.length === 0 ? [] : getCiphers()
   for (const cipher of ciphers) {
-    if (!known.includes(cipher.toLowerCase())) throw new Error(`there is no cipher suite ${cipher}`)
+    // Node supports the DHE suites, but does not list them.
+    if (!known.includes(cipher.toLowerCase()) && !cipher.startsWith('DHE-RSA-'))
+      throw new Error(`there is no cipher suite ${cipher}`)
   }
   return {
     minVersion: versionMin,
@@ -222,27 +225,32 @@ export function contextOptions(options: TlsOptions): SecureContextOptions {
     ...(identity === null ? {} : { key: identity.privateKey, cert: identity.certificates }),
     ...(authorities === null ? {} : { ca: [...authorities] }),
     ...(revocationLists.length === 0 ? {} : { crl: [...revocationLists] }),
-    ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':') }),
+    // Without parameters, OpenSSL would skip the listed DHE suites.
+    ...(ciphers.length === 0 ? {} : { ciphers: ciphers.join(':'), dhparam: 'auto' }),
   }
 }
 
-/**
- * Throws unless the certificate matches `host`, `address` or, with `areNamesLookedUp`, a name from a reverse lookup of the
- * address.
- */
+/** Throws unless the certificate matches the peer. `host` is the name that was dialled, or null for an incoming connection. */
 export async function checkName(
   certificate: X509Certificate,
-  host: string,
+  host: string | null,
   address: string,
-  areNamesLookedUp: boolean,
+  { areNamesLookedUp, settingPrefix = 'ssl.' }: Pick<TlsOptions, 'areNamesLookedUp' | 'settingPrefix'>,
 ): Promise<void> {
   const isFor = (name: string): boolean =>
     (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined
-  if (isFor(host) || isFor(address)) return
-  const { reverse } = process.getBuiltinModule('node:dns').promises
-  const names = areNamesLookedUp ? await reverse(address).catch(() => []) : []
-  if (names.some(isFor)) return
+  const tried = new Set([host ?? address, address])
+  if ([...tried].some(isFor)) return
+  // As in Java, the subject's name cannot vouch for this address if the certificate lists other addresses.
+  const subject = certificate.subjectAltName?.includes('IP Address:') ? 'never' : 'default'
+  for await (const name of areNamesLookedUp ? namesOfAddress(address) : []) {
+    if (certificate.checkHost(name, { subject }) !== undefined) return
+    tried.add(name)
+  }
+  const narrower =
+    host === null ? `, or only that of incoming connections with ${settingPrefix}clientHostnameVerification=false` : ''
   throw new Error(
-    `the certificate is for ${certificate.subjectAltName ?? certificate.subject}, not for ${[host, ...names].join(', ')}`,
+    `the certificate is for ${certificate.subjectAltName ?? certificate.subject}, not for ${[...tried].join(', ')}: ` +
+      `issue one for that host, or turn the check off with ${settingPrefix}hostnameVerification=false${narrower}`,
   )
 }

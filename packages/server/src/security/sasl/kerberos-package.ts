@@ -5,8 +5,14 @@ import { SERVER_VERSION } from '../../config/version.ts'
 export const KERBEROS_PACKAGE = '@tskeeper/kerberos'
 
 export const KERBEROS_MISSING: string =
-  `Kerberos needs the package ${KERBEROS_PACKAGE} ${SERVER_VERSION}: install it with npm beside tskeeper, or name its ` +
-  'node_modules directory in NODE_PATH (see docs/operating/kerberos.md)'
+  `Kerberos needs the package ${KERBEROS_PACKAGE} ${SERVER_VERSION}: install it with npm beside tskeeper, or name ` +
+  'its node_modules directory in NODE_PATH. A git address installs the main package instead. In a clone, ' +
+  `"npm ci && npm pack --workspace ${KERBEROS_PACKAGE}" makes the right tarball (see docs/using/install.md)`
+
+/** False for the main package, which npm installs under any name that precedes a git address. */
+export function isKerberosPackage(module: unknown): boolean {
+  return typeof (module as Partial<KerberosPackage> | null)?.Kerberos === 'function'
+}
 
 export interface KerberosPackage {
   readonly Kerberos: new (options: { readonly configFile?: string | undefined }) => KerberosLibrary

@@ -21,6 +21,8 @@ export interface LoginFile {
   /** Used in error messages. */
   readonly path: string
   readonly sections: ReadonlyMap<string, readonly LoginModule[]>
+  /** Places where a value probably differs from the intended one. Each begins with the file and the line, and has no password. */
+  readonly warnings?: readonly string[]
 }
 
 /** A login file that cannot be used. The message begins with the file and the line. */
@@ -50,7 +52,7 @@ export function parseLoginFile(text: string, path: string, properties: ReadonlyM
     tokens.expectMark(';')
     sections.set(name.text, modules)
   }
-  return { path, sections }
+  return { path, sections, warnings: [...tokens.warnings] }
 }
 
 function readModule(tokens: Tokens, className: Token, properties: ReadonlyMap<string, string>): LoginModule {
@@ -95,10 +97,15 @@ const CREDENTIAL_TOKEN = /(?:\s|\/\/[^\n]*|\/\*[^]*?\*\/)*(?:([{};=])|"((?:[^"\\
 /** A reference to a property. As in Java, `${{...}}` and an unclosed reference are plain text. */
 const REFERENCE = /\$\{\{[^]*?(?:\}\}|$)|\$\{([^}]*)\}/g
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t', r: '\r', f: '\f', b: '\b' }
+/** Single quotes, and the typographic ones of word processors. Existing passwords contain them, so they are not removed. */
+const FALSE_QUOTE = /^['`‘’“”„«]/
+/** The escapes that Java has beyond `ESCAPES`. */
+const JAVA_ESCAPE = /(?<!\\)(?:\\\\)*\\[0-7av]/
 
 class Tokens {
   readonly path: string
   private readonly text: string
+  readonly warnings: Set<string> = new Set()
   private at = 0
   private line = 1
 
@@ -113,12 +120,22 @@ class Tokens {
     this.at += all.length
     this.line += all.split('\n').length - 1
     const line = this.line
+    if (FALSE_QUOTE.test(word ?? ''))
+      this.warn('only "double quotes" enclose a text, so the quotes on this line are a part of the name or value')
+    if (JAVA_ESCAPE.test(quoted ?? ''))
+      this.warn(
+        'Java reads a backslash before a digit, a or v as another character, but here it is only dropped: write the character itself',
+      )
     if (mark !== undefined) return { kind: 'mark', text: mark, line }
     if (word !== undefined) return { kind: 'word', text: word, line }
     if (quoted !== undefined)
       return { kind: 'text', text: quoted.replace(/\\(.)/g, (_, character: string) => ESCAPES[character] ?? character), line }
     if (this.at < this.text.length) throw new LoginFileError(this.path, line, 'a quote is not closed on its line')
     return { kind: 'end', text: '', line }
+  }
+
+  private warn(message: string): void {
+    this.warnings.add(`${this.path}:${this.line}: ${message}`)
   }
 
   expectName(token: Token, what: string): void {

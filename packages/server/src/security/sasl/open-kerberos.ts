@@ -3,6 +3,7 @@
 import type { KerberosSettings } from '../../config/sasl-settings.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import {
+  isKerberosPackage,
   KERBEROS_MISSING,
   KERBEROS_PACKAGE,
   type KerberosCredentials,
@@ -20,11 +21,12 @@ export class KerberosSections {
   /** `first` is the section that errors name. */
   static async open(first: KerberosLogin, { configFile }: KerberosSettings, runtime: Runtime): Promise<KerberosSections> {
     const url = runtime.findPackage?.(KERBEROS_PACKAGE) ?? null
-    if (url === null) throw errorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
+    const found: unknown = url === null ? null : await (runtime.importPackage?.(url) ?? import(url))
+    if (!isKerberosPackage(found)) throw errorAt(first, `asks for Kerberos. ${KERBEROS_MISSING}`)
     // The library would ignore a missing file.
     if (configFile !== null && !runtime.disk.exists(configFile))
       throw new Error(`${configFile}: there is no such file (java.security.krb5.conf)`)
-    const { Kerberos } = (await (runtime.importPackage?.(url) ?? import(url))) as KerberosPackage
+    const { Kerberos } = found as KerberosPackage
     const library = new Kerberos({ configFile: configFile ?? undefined })
     try {
       return new KerberosSections(library, await library.defaults())

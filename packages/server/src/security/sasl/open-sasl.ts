@@ -22,7 +22,9 @@ const SUPER_USER = 'super'
 
 /** Rejects with an error that has the file name, and the line if known, if the login file is invalid. */
 export async function openSasl(path: string, settings: SaslSettings, options: StartOptions): Promise<Sasl> {
-  const setUp = new SaslSetUp(readLoginFile(path, settings, options.runtime.disk), settings, options)
+  const file = readLoginFile(path, settings, options.runtime.disk)
+  for (const warning of file.warnings ?? []) options.logger.warn(warning)
+  const setUp = new SaslSetUp(file, settings, options)
   try {
     const clients = await setUp.clients()
     const peers = settings.quorum === null ? null : await setUp.peers(settings.quorum)

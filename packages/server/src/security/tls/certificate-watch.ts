@@ -1,4 +1,4 @@
-// Warns before certificates expire, because an expired certificate locks all clients out.
+// Warns before certificates expire, because an expired certificate locks all clients out, and if no configured suite fits them.
 
 import type { X509Certificate } from 'node:crypto'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -7,6 +7,7 @@ import { subjectName } from '../../runtime/certificates/subject-name.ts'
 import type { Clock, TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { TlsOptions } from '../../runtime/tls.ts'
 import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
+import { excludesTls13 } from './cipher-suites.ts'
 
 const DAY_MS = 86_400_000
 /** Daily warnings begin this many days before the expiry. */
@@ -45,12 +46,16 @@ export class CertificateWatch {
   }
 
   /** Starts watching these certificates instead of any earlier ones. */
-  watch({ identity, authorities }: TlsOptions): void {
+  watch({ identity, authorities, ciphers, versionMax, settingPrefix = 'ssl.' }: TlsOptions): void {
     const { X509Certificate } = process.getBuiltinModule('node:crypto')
     const read = (pem: string): X509Certificate => new X509Certificate(pem)
     this.own = (identity?.certificates.match(/-----BEGIN[^]+?-----END.*/g) ?? []).map(read)
     this.trusted = authorities?.map(read) ?? []
-    const { use, metrics } = this.parts
+    const { use, metrics, logger } = this.parts
+    if (versionMax === 'TLSv1.3' && excludesTls13(ciphers)) {
+      const problem = `No suite in ${settingPrefix}ciphersuites fits both the certificate for ${AUDIENCES[use]} and the enabled versions`
+      logger.warn(`${problem}, so all suites of TLS 1.3 are accepted: add one, such as TLS_AES_256_GCM_SHA384`)
+    }
     // Register a function, so that each scrape sees the current number of days.
     metrics.certificateDaysLeft.set(use, () => Math.min(...this.own.map((certificate) => this.daysLeft(certificate))))
     this.stop()

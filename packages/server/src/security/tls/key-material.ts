@@ -4,7 +4,8 @@ import { type Disk } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { readText, TextError } from '@tskeeper/storage/disk/text-file'
 import { type StoreSettings, type TlsSettings } from '../../config/tls-settings.ts'
-import { type TlsIdentity, type TlsOptions } from '../../runtime/tls.ts'
+import { type TlsIdentity, type TlsOptions, type TlsVersion } from '../../runtime/tls.ts'
+import { excludesTls13, opensslCiphers } from './cipher-suites.ts'
 import { JKS_MAGIC, readJksStore } from './jks-store.ts'
 import { type KeyStore, KeyStoreError } from './key-store.ts'
 import { readPemStore } from './pem-store.ts'
@@ -26,19 +27,60 @@ export function loadTlsOptions(settings: TlsSettings, disk: Disk): TlsOptions {
     const remedy = 'use a PEM file that also contains the lists (X509 CRL), because the server does not download them'
     throw refusal(trustStore, 'crl=true is set, but the trust store has no revocation list', remedy)
   }
+  const identity =
+    keyStore.path === null
+      ? null
+      : identityIn(readStore(keyStore, keyStore.path, disk), (reason, remedy) => refusal(keyStore, reason, remedy))
+  const ciphers = opensslCiphers(settings.cipherSuites)
   return {
-    identity: keyStore.path === null ? null : identityIn(readStore(keyStore, keyStore.path, disk), keyStore),
+    identity,
     authorities: trust?.trusted.map((certificate) => pem('CERTIFICATE', certificate)) ?? null,
     revocationLists,
     versionMin: settings.versionMin,
-    versionMax: settings.versionMax,
-    ciphers: settings.cipherSuites.map(opensslCipherName),
+    versionMax: newestVersion(settings, ciphers, identity),
+    ciphers,
     clientCertificate: settings.clientCertificate,
     isServerNameChecked: settings.isServerNameChecked,
     isClientNameChecked: settings.isClientNameChecked,
     areNamesLookedUp: settings.areNamesLookedUp,
+    settingPrefix: keyStore.key.replace(/(?:client\.)?keyStore$/, ''),
     handshakeTimeoutMs: HANDSHAKE_TIMEOUT_MS,
     detectionTimeoutMs: settings.detectionTimeoutMs,
+  }
+}
+
+/**
+ * A list without a suite of TLS 1.3 turns that version off. If TLS 1.2 cannot work either, Java would refuse every client. Such
+ * configurations have always worked here through TLS 1.3, so they keep it, and `CertificateWatch` warns.
+ */
+function newestVersion(
+  { versionMin, versionMax }: TlsSettings,
+  ciphers: readonly string[],
+  identity: TlsIdentity | null,
+): TlsVersion {
+  if (versionMax !== 'TLSv1.3' || versionMin === 'TLSv1.3' || !excludesTls13(ciphers)) return versionMax
+  if (identity === null) return 'TLSv1.2'
+  const isRsa = process.getBuiltinModule('node:crypto').createPrivateKey(identity.privateKey).asymmetricKeyType?.startsWith('rsa')
+  return ciphers.some((cipher) => /ECDSA/i.test(cipher) !== isRsa) ? 'TLSv1.2' : versionMax
+}
+
+/** Converts a JKS or PKCS #12 store to PEM: its key with the chain, or its trusted certificates. Throws an error with the reason. */
+export function storeAsPem(
+  bytes: Uint8Array,
+  use: 'keyStore' | 'trustStore',
+  type: string | null,
+  password: string | null,
+): string {
+  try {
+    const store = parseStore(bytes, '', type, password)
+    if (use === 'keyStore') {
+      const { privateKey, certificates } = identityIn(store, (reason) => new KeyStoreError(reason))
+      return privateKey + certificates
+    }
+    if (store.trusted.length === 0) throw new KeyStoreError('it has no trusted certificate')
+    return store.trusted.map((certificate) => pem('CERTIFICATE', certificate)).join('')
+  } catch (cause) {
+    throw cause instanceof KeyStoreError ? cause : new KeyStoreError('the file is damaged', { cause })
   }
 }
 
@@ -95,15 +137,14 @@ function parseStore(bytes: Uint8Array, path: string, type: string | null, passwo
 }
 
 /** The first private key and its certificate chain, from the leaf to the root. */
-function identityIn(store: KeyStore, settings: StoreSettings): TlsIdentity {
+function identityIn(store: KeyStore, failure: (reason: string, remedy: string) => Error): TlsIdentity {
   const { createPrivateKey, X509Certificate } = process.getBuiltinModule('node:crypto')
   const [encodedKey] = store.privateKeys
-  if (encodedKey === undefined) throw refusal(settings, 'it has no private key', 'put the key and its certificate into it')
+  if (encodedKey === undefined) throw failure('it has no private key', 'put the key and its certificate into it')
   const key = createPrivateKey({ key: Buffer.from(encodedKey), format: 'der', type: 'pkcs8' })
   const certificates = store.certificates.map((encoded) => new X509Certificate(encoded))
   const own = certificates.find((certificate) => certificate.checkPrivateKey(key))
-  if (own === undefined)
-    throw refusal(settings, 'it has no certificate for its private key', 'add the certificate to the same file')
+  if (own === undefined) throw failure('it has no certificate for its private key', 'add the certificate to the same file')
   const chain = [own]
   for (const last of chain) {
     const issuer = certificates.find((certificate) => !chain.includes(certificate) && last.checkIssued(certificate))
@@ -118,23 +159,4 @@ function pem(label: string, bytes: Uint8Array): string {
       .toString('base64')
       .match(/.{1,64}/g) ?? []
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`
-}
-
-const STANDARD_NAME = /^(?:TLS|SSL)_(\w+)_WITH_(\w+)$/
-
-/**
- * Translates the standard name of a cipher suite, which Java uses, to OpenSSL's. Other names are returned unchanged.
- *
- *   TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256    ECDHE-RSA-AES128-GCM-SHA256
- *   TLS_RSA_WITH_AES_256_CBC_SHA             AES256-SHA
- *   TLS_AES_128_GCM_SHA256                   unchanged, like all suites of TLS 1.3
- */
-function opensslCipherName(name: string): string {
-  const [, exchange, cipher] = STANDARD_NAME.exec(name) ?? []
-  if (exchange === undefined || cipher === undefined) return name
-  const short = cipher
-    .replace(/AES_(\d+)/, 'AES$1')
-    .replace(/^(AES\d+)_CBC/, '$1')
-    .replace('CHACHA20_POLY1305_SHA256', 'CHACHA20_POLY1305')
-  return [...(exchange === 'RSA' ? [] : [exchange]), short].join('_').replaceAll('_', '-')
 }

@@ -54,3 +54,19 @@ test('a server whose client port is closed is alive, but all readiness checks fa
   expect(await ask(admin, '/commands/ready')).toMatchObject([503, { ready: false, error: reason }])
   expect(await ask(admin, '/commands/ruok')).toMatchObject([200, { error: reason }])
 })
+
+test("OPTIONS, which HAProxy's checks send, gets the status of the health check", async () => {
+  const admin = new FakeAdmin()
+  const statusOf = async (path: string) => (await admin.ask(path, { method: 'OPTIONS' })).status
+  expect(await statusOf('/health/ready')).toBe(200)
+  admin.view.servingState = 'not serving'
+  expect(await Promise.all(['/health/ready', '/health/live', '/health/redy'].map(statusOf))).toEqual([503, 200, 404])
+})
+
+test.each(['/commands', '/commands/ruok', '/commands/snapshot', '/commands/nosuch', '/metrics', '/other'])(
+  "OPTIONS %s succeeds without running anything, as on Apache's server",
+  async (path) => {
+    const { status, headers, body } = await new FakeAdmin().ask(path, { method: 'OPTIONS' })
+    expect([status, headers['Allow'], body]).toEqual([200, expect.stringContaining('OPTIONS'), ''])
+  },
+)

@@ -203,7 +203,7 @@ test.each([
     'a certificate for another address',
     'elsewhere',
     { 'ssl.clientHostnameVerification': 'true' },
-    /is for DNS:elsewhere\.example, not for 127\.0\.0\.1/,
+    /is for DNS:elsewhere\.example, not for 127\.0\.0\.1: .* ssl\.clientHostnameVerification=false/,
   ],
   [
     'a revoked certificate',
@@ -240,7 +240,7 @@ test('a client verifies the name of the server unless that check is disabled', a
   const gate = new Gate()
   const server = await listen(new NodeSecureNetwork(options('elsewhere'), gate))
   await expect(dial(new NodeSecureNetwork(options('client'), gate), server.port, new Receiver())).rejects.toThrow(
-    /is for DNS:elsewhere\.example, not for 127\.0\.0\.1/,
+    /is for DNS:elsewhere\.example, not for 127\.0\.0\.1: .* ssl\.hostnameVerification=false$/,
   )
   const lax = options('client', { 'ssl.hostnameVerification': 'false' })
   await dial(new NodeSecureNetwork(lax, gate), server.port, new Receiver())
@@ -371,6 +371,16 @@ test('the configured versions and cipher suites are enforced, and an unknown sui
   expect([socket.getProtocol(), socket.getCipher().standardName]).toEqual(['TLSv1.2', ciphersuites])
   const unknown = options('server', { 'ssl.ciphersuites': 'TLS_NULL_WITH_NOTHING' })
   expect(() => new NodeSecureNetwork(unknown, gate)).toThrow('there is no cipher suite NULL-NOTHING')
+})
+
+test('a list of suites for TLS 1.2 admits no client with a suite of TLS 1.3', async () => {
+  const gate = new Gate()
+  const ciphersuites = 'TLS_DHE_RSA_WITH_AES_128_GCM_SHA256,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384'
+  const server = await listen(new NodeSecureNetwork(options('server', { 'ssl.ciphersuites': ciphersuites }), gate))
+  const dialWith = (protocol: string) =>
+    dial(new NodeSecureNetwork(options('client', { 'ssl.protocol': protocol }), gate), server.port, new Receiver())
+  await expect(dialWith('TLSv1.3')).rejects.toThrow(/protocol version/)
+  expect((await dialWith('TLS')).remotePort).toBe(server.port)
 })
 
 test.each([

@@ -238,3 +238,12 @@ describe('login sections', () => {
     )
   })
 })
+
+test('another package under the name of the Kerberos package is reported, with the way to the right one', async () => {
+  const text = 'Server { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true principal="zk/one"; };'
+  const login = kerberosLoginOf(parseLoginFile(text, 'jaas.conf'), 'Server') as KerberosLogin
+  const runtime = { findPackage: () => 'file:///main.js', importPackage: async () => ({ connect() {} }) }
+  await expect(KerberosSections.open(login, { configFile: null } as never, runtime as never)).rejects.toThrow(
+    /^jaas\.conf:1: .*A git address installs the main package.*npm pack --workspace @tskeeper\/kerberos/,
+  )
+})

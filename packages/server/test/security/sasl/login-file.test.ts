@@ -124,3 +124,19 @@ test('an unset or empty property is refused, and is named unless it is part of a
   expect(() => optionsOf(`password="\${secret}"`)).toThrow(/^(?!.*secret).*not set/)
   expect(() => optionsOf(`user_a="\${empty}"`)).toThrow('the value of user_a refers to a property that is empty')
 })
+
+test.each([
+  ["'hunter2'", "'hunter2'", 'only "double quotes"'],
+  ['“hunter2”', '“hunter2”', 'only "double quotes"'],
+  ['"hunter\\062"', 'hunter062', 'Java reads a backslash'],
+])('the password %s keeps its value, with a warning that names the line and not the password', (written, value, text) => {
+  const parsed = parseLoginFile(`Server {\n  ${DIGEST} required\n  user_bob=${written};\n};`, 'jaas.conf')
+  expect(usersOf(parsed, 'Server').get('bob')).toBe(value)
+  expect(parsed.warnings).toEqual([expect.stringContaining(`jaas.conf:3: ${text}`)])
+  expect(parsed.warnings?.join()).not.toContain('hunter')
+})
+
+test('apostrophes in comments and texts, and escaped backslashes, cause no warning', () => {
+  const text = `// bob's\nServer { ${DIGEST} required user_bob="'a'" user_eve="C:\\\\admin" user_al=it's; };`
+  expect(parseLoginFile(text, 'jaas.conf').warnings).toEqual([])
+})

@@ -114,7 +114,7 @@ test.each(['server.jks', 'server.p12', 'server-java.p12', 'server-old.p12'])(
 test('TLS versions and cipher suites are accepted by their Java names', () => {
   expect(load({})).toMatchObject({ versionMin: 'TLSv1.2', versionMax: 'TLSv1.3', ciphers: [], clientCertificate: 'need' })
   expect(load({ protocol: 'TLSv1.2' })).toMatchObject({ versionMin: 'TLSv1.2', versionMax: 'TLSv1.2' })
-  expect(load({ protocol: 'TLS', enabledProtocols: 'TLSv1.3,TLSv1.1' })).toMatchObject({
+  expect(load({ protocol: 'TLS', enabledProtocols: 'TLSv1.3,TLSv1.1,TLSv1.2' })).toMatchObject({
     versionMin: 'TLSv1.1',
     versionMax: 'TLSv1.3',
   })
@@ -128,6 +128,28 @@ test('TLS versions and cipher suites are accepted by their Java names', () => {
     'DHE-RSA-CHACHA20-POLY1305',
     'ECDHE-RSA-AES256-SHA384',
   ])
+})
+
+test('a version that the list omits is off, even between two listed ones', () => {
+  expect(load({ enabledProtocols: 'TLSv1.1,TLSv1.3' })).toMatchObject({ versionMin: 'TLSv1.3', versionMax: 'TLSv1.3' })
+  expect(load({ enabledProtocols: 'TLSv1,TLSv1.2' })).toMatchObject({ versionMin: 'TLSv1.2', versionMax: 'TLSv1.2' })
+})
+
+const ECDSA_SUITE = 'TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256'
+
+test.each([
+  [{ ciphersuites: ECDSA_SUITE }, 'TLSv1.2'],
+  [{ ciphersuites: `${ECDSA_SUITE},TLS_EMPTY_RENEGOTIATION_INFO_SCSV` }, 'TLSv1.2'],
+  [{ ciphersuites: `${ECDSA_SUITE},TLS_AES_128_GCM_SHA256` }, 'TLSv1.3'],
+  // No client could connect with TLS 1.2.
+  [{ ciphersuites: ECDSA_SUITE, protocol: 'TLSv1.3' }, 'TLSv1.3'],
+  [{ ciphersuites: 'TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256' }, 'TLSv1.3'],
+])('with an EC key and %j, the newest version is %s', (settings, version) => {
+  expect(load({ 'keyStore.location': golden('server.pem'), ...settings }).versionMax).toBe(version)
+})
+
+test('a detection timeout below 1 means the default, as in Java', () => {
+  expect(load({ handshakeDetectionTimeoutMillis: '0' }).detectionTimeoutMs).toBe(5000)
 })
 
 test('an unknown TLS version is refused with a list of the valid ones', () => {

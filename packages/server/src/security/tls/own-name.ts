@@ -1,0 +1,50 @@
+// Applies the members' check of host names to this member's own certificates, for `tskeeper doctor`. Apache's 3.9 skips that check
+// by default, so the certificates of a running ensemble may fail it.
+
+import { isAnyAddress } from '@tskeeper/core'
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import type { ServerConfig } from '../../config/server-config.ts'
+import { outgoingTls, type TlsSettings } from '../../config/tls-settings.ts'
+import { nodeLookUp } from '../../runtime/node/node-names.ts'
+import { checkName } from '../../runtime/node/tls-acceptor.ts'
+import { loadTlsOptions } from './key-material.ts'
+
+/** Returns the reason for a refusal, or null. Throws a `StartupError` if a store is unusable. */
+export async function whyOwnNameIsRefused({ peerTls, membership, myId }: ServerConfig, disk: Disk): Promise<string | null> {
+  const member = myId === null ? undefined : membership?.members.get(myId)
+  if (member === undefined || !peerTls?.isServerNameChecked) return null
+  const isSeenAsClient = peerTls.isClientNameChecked && peerTls.clientCertificate !== 'none'
+  for (const { host } of member.addresses) {
+    // The other members have another address in their line for this one.
+    if (isAnyAddress(host)) continue
+    const addresses = await new Promise<readonly string[]>((resolve) => nodeLookUp(host, (_error, found) => resolve(found)))
+    const reason =
+      (await whyRefused(peerTls, host, addresses, disk)) ??
+      (isSeenAsClient ? await whyRefused(outgoingTls(peerTls), null, addresses, disk) : null)
+    if (reason !== null) return reason
+  }
+  return null
+}
+
+/** A connection may use any address of the host, so one match is enough. */
+async function whyRefused(
+  tls: TlsSettings,
+  host: string | null,
+  addresses: readonly string[],
+  disk: Disk,
+): Promise<string | null> {
+  const options = loadTlsOptions(tls, disk)
+  if (options.identity === null) return null
+  const certificate = new (process.getBuiltinModule('node:crypto').X509Certificate)(options.identity.certificates)
+  const failures = await Promise.all(
+    addresses.map((address) =>
+      checkName(certificate, host, address, options).then(
+        () => null,
+        (error: Error) => error.message,
+      ),
+    ),
+  )
+  return failures.length === 0 || failures.includes(null)
+    ? null
+    : `${tls.keyStore.key}.location=${tls.keyStore.path}: ${failures[0]}`
+}

@@ -1,0 +1,46 @@
+import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { afterEach, expect, test, vi } from 'vitest'
+import { checkName } from '../../../src/runtime/node/tls-acceptor.ts'
+
+const ADDRESS = '127.0.0.7'
+const NAME = 'elsewhere.example'
+const certificate = new X509Certificate(readFileSync(new URL('../../security/tls/golden/elsewhere.pem', import.meta.url)))
+
+afterEach(() => vi.restoreAllMocks())
+
+/** Replaces the resolver: `system` is its name for the address, `records` are those of `reverse`, and each name has `forward`. */
+function resolver({ system = ADDRESS, records = [] as string[], forward = ADDRESS }): void {
+  const dns = process.getBuiltinModule('node:dns').promises
+  vi.spyOn(dns, 'lookupService').mockResolvedValue({ hostname: system, service: '0' })
+  vi.spyOn(dns, 'reverse').mockResolvedValue(records)
+  vi.spyOn(dns, 'lookup').mockImplementation((async (name: string, options?: { all: boolean }) => {
+    const found = { address: name === ADDRESS ? ADDRESS : forward, family: 4 }
+    return options?.all ? [found] : found
+  }) as typeof dns.lookup)
+}
+
+const check = (areNamesLookedUp = true) =>
+  checkName(certificate, null, ADDRESS, { areNamesLookedUp, settingPrefix: 'ssl.quorum.' })
+
+test.each([
+  ['the first name of a line in the hosts file', { system: NAME }],
+  ['a further name of the address', { system: 'first.example', records: ['second.example', NAME] }],
+])('a certificate for %s is accepted, if names are looked up', async (_what, names) => {
+  resolver(names)
+  await expect(check()).resolves.toBeUndefined()
+  await expect(check(false)).rejects.toThrow('ssl.quorum.hostnameVerification=false')
+})
+
+test('a name from a reverse lookup does not count if it belongs to another address', async () => {
+  resolver({ system: NAME, records: [NAME], forward: '127.0.0.8' })
+  await expect(check()).rejects.toThrow(`the certificate is for DNS:${NAME}, not for ${ADDRESS}:`)
+})
+
+test("the subject's name does not count if the certificate lists other addresses", async () => {
+  resolver({ system: NAME })
+  const checkHost = vi.spyOn(X509Certificate.prototype, 'checkHost')
+  const withAddress = new X509Certificate(readFileSync(new URL('../../security/tls/golden/server.pem', import.meta.url)))
+  await expect(checkName(withAddress, null, ADDRESS, { areNamesLookedUp: true })).rejects.toThrow(`not for ${ADDRESS}, ${NAME}`)
+  expect(checkHost).toHaveBeenCalledWith(NAME, { subject: 'never' })
+})
