@@ -133,7 +133,7 @@ async function examineKeytab(kerberos: Kerberos, keytab: string, principals: Rea
   return findings
 }
 
-/** Logs the principal in to itself. The KDC checks the key, and the acceptor checks the key version of the new ticket. */
+/** Logs the principal in to itself. The KDC checks the key, and the acceptor must find the key of the new ticket. */
 async function compareWithKdc(
   kerberos: Kerberos,
   key: { readonly principal: string; readonly keytab: string },
