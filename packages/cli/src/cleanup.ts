@@ -35,13 +35,15 @@ export async function runCleanup(args: readonly string[], environment: Environme
   const words = args.slice(hasDirectory ? 2 : 0).flatMap((word) => (/^-n\s/.test(word) ? word.trim().split(/\s+/) : word))
   const at = words.indexOf('-n')
   const [countText, configFile, ...more] = words.slice(at + 1)
-  if (at < 0 || at > 2 || countText === undefined || more.length > 0) return refuse(null, environment)
+  const names = words.slice(0, Math.max(at, 0))
+  const areNamesGood = names.length <= 2 && !names.some((name) => name.startsWith('-'))
+  if (at < 0 || !areNamesGood || countText === undefined || more.length > 0) return refuse(null, environment)
   if (!/^[+-]?\d+$/.test(countText)) return refuse(`'${countText}' can not be parsed to integer.`, environment)
   const count = Number(countText)
   if (count < RETAINED_SNAPSHOTS_MIN) return refuse('count should be greater than or equal to 3', environment)
   const configDirectory = hasDirectory ? (args[1] ?? null) : null
   const settings = readLaunchSettings({ configDirectory, configFile: configFile ?? null }, environment)
-  const target = findTarget(words.slice(0, at), settings, environment)
+  const target = findTarget(names, settings, environment)
   return typeof target === 'string' ? refuse(target, environment) : cleanUp(target, count, environment)
 }
 

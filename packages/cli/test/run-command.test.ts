@@ -55,6 +55,7 @@ test.each([
   [['3'], ''],
   [['-n'], ''],
   [['--help'], ''],
+  [['--help', '-n', '3'], ''],
   [['-n', '3', 'zoo.cfg', 'more'], ''],
   [['-n', '2'], 'count should be greater than or equal to 3\n'],
   [['-n', 'x'], "'x' can not be parsed to integer.\n"],
