@@ -127,7 +127,7 @@ test("the right key under another version number is accepted, but neither a repl
   const entry = (password: string, version: number) =>
     `addent -password -p ${service}@${REALM} -k ${version} -e aes256-cts-hmac-sha1-96\n${password}\n`
   const input = `${entry('scratch', 1)}${entry('older', 2)}rkt ${realm.keytabOf('other/127.0.0.1')}\nwkt ${keytab}\nquit\n`
-  execFileSync('ktutil', { input, env: { ...process.env, KRB5_CONFIG: realm.configFile } })
+  execFileSync('/usr/bin/ktutil', { input, env: { ...process.env, KRB5_CONFIG: realm.configFile } })
   const ticketFor = (target: string) => users.kerberos.initiate(users.credentialsOf('bob'), target).start()
   const accept = (ticket: Uint8Array) => users.kerberos.accept({ principal: service, keytab }).step(ticket)
   const ticket = await ticketFor(service)
