@@ -234,4 +234,6 @@ test('a member with TLS that finds no leader gets a hint about the names in cert
   }
   expect(remedyWith({ servers: 200 })).toContain('ssl.quorum.hostnameVerification=false')
   expect(remedyWith({ clients: 200 })).not.toContain('TLS')
+  const unexamined = exampleMember(1, { diagnosis: null, client: { kind: 'not serving' } })
+  expect(checkQuorum({ members: [unexamined], membership: null, file: null })[0]?.remedy).toContain('hostnameVerification')
 })

@@ -19,7 +19,7 @@ function aloneAndAway(member: MemberFacts): Finding {
     severity: 'error',
     problem: `${capital(member.name)} serves no clients. ${whyNot(member)}`,
     meaning: 'Clients can neither read nor write here.',
-    remedy: 'Start the server, or look for the reason at the end of its log.',
+    remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
   }
 }
 
