@@ -1,12 +1,11 @@
 // Runs the suites of `table.ts`, on one machine for `.ci/run` and one at a time for the workflows.
 
-import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installRuntime, NEWEST_NODE, NODE_24, SOURCES } from '../runtimes/runtimes.ts'
+import { forwardSignals, type Outcome, runShell } from './shell.ts'
 import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite } from './table.ts'
 
 const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
@@ -16,7 +15,7 @@ const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
   run NAME              runs one suite
   all                   runs all suites of a change
 
-TSKEEPER_SEED sets the seed (default: 1).`
+TSKEEPER_SEED sets the seed (default: 1). A suite that exceeds its time limit is ended, and fails.`
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** The lanes share these ports, which are below the range that Linux uses for outgoing connections. */
@@ -24,6 +23,11 @@ const FIRST_PORT = 12_000
 const PORTS_PER_LANE = 3_900
 /** The summary repeats this many lines from the end of a failed suite's output. */
 const FAILURE_LINES = 25
+/** The slowest suite of a change needs about half of this on two busy cores. */
+const CHANGE_LIMIT_MINUTES = 15
+/** Below the limit of the nightly workflow's jobs, which also install. */
+const NIGHTLY_LIMIT_MINUTES = 165
+const INSTALL_LIMIT_MINUTES = 15
 
 interface Result {
   readonly suite: ChangeSuite
@@ -32,15 +36,26 @@ interface Result {
   readonly lines: readonly string[]
 }
 
-/** `output` is a file descriptor. A pipe would stay open as long as any process that a failed suite left behind. */
-async function runShell(command: string, env: NodeJS.ProcessEnv = {}, output: number | 'inherit' = 'inherit'): Promise<boolean> {
-  const child = spawn('bash', ['-c', command], {
+function run(
+  command: string,
+  env: NodeJS.ProcessEnv,
+  limitMinutes: number,
+  output: number | 'inherit' = 'inherit',
+): Promise<Outcome> {
+  return runShell(command, {
     cwd: ROOT,
     env: { TSKEEPER_SEED: '1', ...process.env, ...env },
-    stdio: ['ignore', output, output],
+    output,
+    limitMs: limitMinutes * 60_000,
   })
-  const [code] = await once(child, 'exit')
-  return code === 0
+}
+
+function limitMinutesOf(suite: Suite): number {
+  return NIGHTLY_SUITES.includes(suite) ? NIGHTLY_LIMIT_MINUTES : CHANGE_LIMIT_MINUTES
+}
+
+function timeoutLine(suite: Suite): string {
+  return `The suite '${suite.name}' was ended at its time limit of ${limitMinutesOf(suite)} minutes.`
 }
 
 function environmentOf({ node }: Suite): NodeJS.ProcessEnv {
@@ -54,8 +69,12 @@ async function install(suites: readonly Suite[]): Promise<boolean> {
   const packages = [...new Set(suites.flatMap((suite) => suite.packages?.split(' ') ?? []))].join(' ')
   const apt = `apt-get update -qq && apt-get install -y -qq --no-install-recommends ${packages}`
   const commands = packages === '' ? [] : [`dpkg -s ${packages} >/dev/null 2>&1 || { ${apt}; }`]
-  for (const command of [...commands, ...suites.flatMap((suite) => suite.setUp ?? [])])
-    if (!(await runShell(command, { DEBIAN_FRONTEND: 'noninteractive' }))) return false
+  for (const command of [...commands, ...suites.flatMap((suite) => suite.setUp ?? [])]) {
+    const outcome = await run(command, { DEBIAN_FRONTEND: 'noninteractive' }, INSTALL_LIMIT_MINUTES)
+    if (outcome === 'passed') continue
+    console.error(`This step of the installation ${outcome}: ${command}`)
+    return false
+  }
   return true
 }
 
@@ -67,14 +86,17 @@ async function runInLane(suite: ChangeSuite, directory: string): Promise<Result>
   const path = join(directory, suite.name)
   const output = openSync(path, 'w')
   const startMs = performance.now()
-  const isPassed = await runShell(suite.command, { ...environmentOf(suite), ...ports }, output)
+  const outcome = await run(suite.command, { ...environmentOf(suite), ...ports }, limitMinutesOf(suite), output)
   closeSync(output)
   // The simulator's progress lines would hide its result.
   const lines = readFileSync(path, 'utf8')
     .split('\n')
     .filter((line) => !line.endsWith('runs/s'))
-  console.log(`== ${suite.name}: ${isPassed ? 'passed' : 'FAILED'}\n${lines.join('\n')}`)
-  return { suite, isPassed, seconds: Math.round((performance.now() - startMs) / 1000), lines }
+  if (outcome === 'timed out') lines.push(timeoutLine(suite))
+  const isPassed = outcome === 'passed'
+  const seconds = Math.round((performance.now() - startMs) / 1000)
+  console.log(`== ${suite.name}: ${isPassed ? 'passed' : 'FAILED'} after ${seconds} s\n${lines.join('\n')}`)
+  return { suite, isPassed, seconds, lines }
 }
 
 /** A failed suite does not stop the others, so one run shows all failures. */
@@ -120,7 +142,9 @@ async function main([command, argument, ...rest]: readonly string[]): Promise<bo
   if (command === 'all' && argument === undefined) return runAll()
   if (command === 'run' && argument !== undefined) {
     const suite = suiteNamed(argument)
-    return runShell(suite.command, environmentOf(suite))
+    const outcome = await run(suite.command, environmentOf(suite), limitMinutesOf(suite))
+    if (outcome === 'timed out') console.error(timeoutLine(suite))
+    return outcome === 'passed'
   }
   if (command === 'install') {
     if (argument !== undefined) return install([suiteNamed(argument)])
@@ -135,4 +159,5 @@ async function main([command, argument, ...rest]: readonly string[]): Promise<bo
   return refuse(USAGE)
 }
 
+forwardSignals()
 process.exitCode = (await main(process.argv.slice(2))) ? 0 : 1
