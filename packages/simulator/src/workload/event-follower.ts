@@ -2,6 +2,7 @@
 // once and in order, however often the connection breaks.
 
 import type { WatchEvent, ZooKeeper } from '@tskeeper/client'
+import { PIN_NAME } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { CommittedChange, NodeHistory } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
@@ -45,15 +46,16 @@ export class EventFollower {
     if (last !== null) {
       if (zxid < last)
         throw new Violation(INVARIANT, `${this.who} got events out of order: ${hexText(zxid)} after ${hexText(last)}`)
-      const missed = this.owed[0] ?? changes.filter((change) => change.zxid > last && change.zxid < zxid).map(describe)[0]
+      const missed = this.owed[0] ?? shown(changes.filter((change) => change.zxid > last && change.zxid < zxid))[0]
       if (missed !== undefined)
         throw new Violation(INVARIANT, `${this.who} missed ${missed} between ${hexText(last)} and ${hexText(zxid)}`)
     }
     this.zxid = zxid
-    this.owed = changes.filter((change) => change.zxid === zxid).map(describe)
+    this.owed = shown(changes.filter((change) => change.zxid === zxid))
   }
 }
 
-function describe({ kind, path }: CommittedChange): string {
-  return `${kind} ${path}`
+/** Describes the changes that a program must see. The client hides the recipes' pins from recursive watches. */
+function shown(changes: readonly CommittedChange[]): string[] {
+  return changes.filter(({ path }) => !path.endsWith(`/${PIN_NAME}`)).map(({ kind, path }) => `${kind} ${path}`)
 }
