@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.4.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "196bebbcd3b9feb2ff3b2a254f0b31a3d09d97b807cdacc5fc77e3f7cbed0533"
+        checksum/settings: "7264b63532af37ed9c0430596006cbb75b281fdd2b2220f27ea6986919fe3943"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
