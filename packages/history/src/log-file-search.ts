@@ -1,7 +1,7 @@
 // Finds the entries of one log file that may concern a path, without decoding them. Most entries have their path at a fixed
 // offset. The others are searched for the path's bytes, which can also occur in node data, so the results are only candidates.
 
-import { DIGEST_VERSION, Op, TXN_HEADER_SIZE, txnCxid, txnSessionId } from '@tskeeper/protocol/server'
+import { DIGEST_VERSION, Op, RESUMPTION_CXID, TXN_HEADER_SIZE, txnCxid, txnSessionId } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, type LogBuffer, LogCursor, type PathEnding } from '@tskeeper/storage/log/log-cursor'
@@ -13,7 +13,7 @@ const TXN_DIGEST_SIZE = 12
 /** A filter that matches no path. */
 const NO_ENDING: PathEnding = { at: 0, mask: 0, bits: -1, isRecursive: false }
 
-/** A createSession or a closeSession. */
+/** The beginning or the end of a session. */
 export interface SessionEvent {
   readonly isEnd: boolean
   readonly sessionId: bigint
@@ -86,7 +86,8 @@ function collect(cursor: LogCursor, wanted: PathBytes | null, ending: PathEnding
   do {
     const { zxid, type, offset } = cursor
     if (offset === found.end && zxid !== found.lastZxid + 1) found.jumps.push([found.lastZxid, zxid, offset])
-    if (type === Op.createSession || type === Op.closeSession) found.sessionEvents.push(sessionEventAt(cursor))
+    if (type === Op.closeSession || (type === Op.createSession && !isResumption(cursor)))
+      found.sessionEvents.push(sessionEventAt(cursor))
     if (wanted !== null && mayName(cursor, wanted)) found.offsets.push(offset)
     found.lastZxid = zxid
     found.end = cursor.nextOffset
@@ -118,6 +119,10 @@ function mayName({ type, buffer: { view }, start, end }: LogCursor, wanted: Path
   const record = start + TXN_HEADER_SIZE
   if (type === Op.createSession || type === Op.error) return false
   return beginsWithPath(type) ? wanted.mayBeAt(view, record, end) : wanted.mayBeIn(view, record, end)
+}
+
+function isResumption({ buffer: { view }, start }: LogCursor): boolean {
+  return txnCxid(view, start) === RESUMPTION_CXID
 }
 
 function sessionEventAt({ type, zxid, timeMs, buffer: { view }, start, end }: LogCursor): SessionEvent {

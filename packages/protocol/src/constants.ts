@@ -24,6 +24,9 @@ export const Xid = {
   setWatches: -8,
 } as const
 
+/** The cxid of a createSession transaction which records that a client has resumed its session. That of a new session is 0. */
+export const RESUMPTION_CXID = -101
+
 /** Permission bits of an access control list's entry. */
 export const Perm = {
   read: 1,

@@ -190,7 +190,7 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 // tskeeper servers append an extension to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO:
 //
 //     | mark, int | length of what follows, int | readableBytes, long | from a leader: zxid of its last transaction, long | fingerprint, int |
-//     | flags, int |
+//     | flags, int | from a leader: unloggedEpoch, int |
 //
 // Apache's servers ignore it. New fields go at the end, and the length lets older servers skip them.
 
@@ -198,8 +198,8 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 const EXTENSION_MARK = 0x74736b70
 /** Mark and length. */
 const EXTENSION_PREFIX_SIZE = 8
-/** The flag for `Extension.hasLeases`. */
-const HAS_LEASES = 1
+/** The bits of the flags. */
+const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS] = [1, 2, 4]
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -212,17 +212,28 @@ export interface Extension {
    * and leases with a quorum; an observer master passes on its leader's flag. False for releases that send no flags.
    */
   readonly hasLeases: boolean
+  /** The server understands the packets with which a leader hands over to a successor. */
+  readonly knowsHandover?: boolean
+  /** The learner has kept client connections, which a snapshot would close. Its tree holds only committed transactions. */
+  readonly hasClients?: boolean
+  /**
+   * The latest epoch whose leader may not have logged the resumptions of sessions. Absent if the sender is a learner, or a leader that
+   * does not log them.
+   */
+  readonly unloggedEpoch?: number | undefined
 }
 
-export function writeExtension(out: ByteWriter, { readableBytes, lastTransaction, hasLeases }: Extension): void {
+export function writeExtension(out: ByteWriter, extension: Extension): void {
+  const { readableBytes, lastTransaction, hasLeases, knowsHandover, hasClients, unloggedEpoch } = extension
   out.writeInt(EXTENSION_MARK)
-  out.writeInt(lastTransaction === null ? 12 : 24)
+  out.writeInt((lastTransaction === null ? 12 : 24) + (unloggedEpoch === undefined ? 0 : 4))
   out.writeNumber(readableBytes)
   if (lastTransaction !== null) {
     out.writeNumber(lastTransaction.zxid)
     out.writeInt(lastTransaction.fingerprint)
   }
-  out.writeInt(hasLeases ? HAS_LEASES : 0)
+  out.writeInt((hasLeases ? HAS_LEASES : 0) | (knowsHandover ? KNOWS_HANDOVER : 0) | (hasClients ? HAS_CLIENTS : 0))
+  if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
 }
 
 /** Returns null if the other server sent no extension. */
@@ -233,8 +244,16 @@ export function readExtension(input: ByteReader): Extension | null {
   const readableBytes = input.readNumber()
   const isLastTold = length >= 20 && input.remaining() >= 12
   const lastTransaction = isLastTold ? { zxid: input.readNumber(), fingerprint: input.readInt() } : null
-  const flags = length >= (isLastTold ? 24 : 12) && input.remaining() >= 4 ? input.readInt() : 0
-  return { readableBytes, lastTransaction, hasLeases: (flags & HAS_LEASES) !== 0 }
+  const flagsEnd = isLastTold ? 24 : 12
+  const flags = length >= flagsEnd && input.remaining() >= 4 ? input.readInt() : 0
+  return {
+    readableBytes,
+    lastTransaction,
+    hasLeases: (flags & HAS_LEASES) !== 0,
+    knowsHandover: (flags & KNOWS_HANDOVER) !== 0,
+    hasClients: (flags & HAS_CLIENTS) !== 0,
+    unloggedEpoch: length >= flagsEnd + 4 && input.remaining() >= 4 ? input.readInt() : undefined,
+  }
 }
 
 /** The data of a learner's first packet. */
@@ -242,8 +261,10 @@ export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'> {
   readonly serverId: number | null
   /** The longest packet data and log entry that the learner accepts. Null if it does not say. */
   readonly readableBytes: number | null
-  /** See `Extension`. */
+  /** See `Extension` for these three fields. */
   readonly hasLeases: boolean
+  readonly knowsHandover: boolean
+  readonly hasClients: boolean
 }
 
 /**
@@ -251,11 +272,9 @@ export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'> {
  * get defaults. Throws a `DecodeError` if the id is truncated.
  */
 export function readLearnerInfoData(input: ByteReader): LearnerIntroduction {
-  if (input.remaining() === 0)
-    return { serverId: null, protocolVersion: 1, configVersion: 0, readableBytes: null, hasLeases: false }
-  const serverId = input.readNumber()
+  const serverId = input.remaining() === 0 ? null : input.readNumber()
   const protocolVersion = input.remaining() >= 4 ? input.readInt() : 1
   const configVersion = input.remaining() >= 8 ? input.readNumber() : 0
-  const { readableBytes = null, hasLeases = false } = readExtension(input) ?? {}
-  return { serverId, protocolVersion, configVersion, readableBytes, hasLeases }
+  const { readableBytes = null, hasLeases = false, knowsHandover = false, hasClients = false } = readExtension(input) ?? {}
+  return { serverId, protocolVersion, configVersion, readableBytes, hasLeases, knowsHandover, hasClients }
 }

@@ -159,6 +159,8 @@ test('a learner sends its id, protocol version and configuration version', () =>
     configVersion: 0x200000003,
     readableBytes: null,
     hasLeases: false,
+    knowsHandover: false,
+    hasClients: false,
   })
 })
 
@@ -172,6 +174,8 @@ test.each([
     ...expected,
     readableBytes: null,
     hasLeases: false,
+    knowsHandover: false,
+    hasClients: false,
   })
 })
 
@@ -194,6 +198,21 @@ test('a leader also appends its last transaction', () => {
   const extension = { readableBytes: 4096, lastTransaction: { zxid: 0x200000003, fingerprint: -7 }, hasLeases: true }
   writeExtension(out, extension)
   expect(Buffer.from(out.toBytes()).toString('hex')).toBe('74736b700000001800000000000010000000000200000003fffffff900000001')
+  expect(readExtension(new ByteReader(out.toBytes()))).toEqual({ ...extension, knowsHandover: false, hasClients: false })
+})
+
+test.each([null, { zxid: 0x200000003, fingerprint: -7 }])('the unlogged epoch follows the flags: %j', (lastTransaction) => {
+  const out = new ByteWriter()
+  const extension = {
+    readableBytes: 4096,
+    lastTransaction,
+    hasLeases: true,
+    knowsHandover: true,
+    hasClients: false,
+    unloggedEpoch: 9,
+  }
+  writeExtension(out, extension)
+  expect(Buffer.from(out.toBytes()).toString('hex')).toMatch(/0000000300000009$/)
   expect(readExtension(new ByteReader(out.toBytes()))).toEqual(extension)
 })
 
@@ -202,7 +221,7 @@ test.each([
   ['74736b700000001400000000000010000000000200000003fffffff9', { zxid: 0x200000003, fingerprint: -7 }],
 ])('a release that sends no flags has no leases: %s', (hex, lastTransaction) => {
   const extension = readExtension(new ByteReader(Buffer.from(hex, 'hex')))
-  expect(extension).toEqual({ readableBytes: 4096, lastTransaction, hasLeases: false })
+  expect(extension).toEqual({ readableBytes: 4096, lastTransaction, hasLeases: false, knowsHandover: false, hasClients: false })
 })
 
 test.each([

@@ -2,92 +2,10 @@
 // on their way. The disks are slow, so there is much time between a write's proposal and its commit.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { type Logger, silentLogger } from '@tskeeper/server'
 import { expect, test } from 'vitest'
-import type { Machine } from '../src/world/machine.ts'
-import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
-import type { VirtualNetwork } from '../src/world/virtual-network.ts'
-import { World } from '../src/world/world.ts'
-import { closeSession, create, exists, RawClient, type Request, sync, TIMEOUT_MS } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
-
-const SERVER_IDS = [1, 2, 3]
-/** A packet takes half a millisecond. So after this time a request has reached every server that needs it. */
-const ARRIVAL_MS = 5
-/** The shortest time of a write while the disks are slow. */
-const SYNC_MS = 50
-
-/** Three servers, one of which leads. */
-class Trio {
-  readonly world: World = new World(1)
-  readonly nodes: readonly ServerNode[]
-  readonly network: VirtualNetwork
-  /** The leading server, 0 for none, and the number of followers. */
-  leaderId = 0
-  private followerCount = 0
-  private readonly machine: Machine
-
-  private constructor(properties: Readonly<Record<string, string>>) {
-    const placed = placeServers(this.world, SERVER_IDS.length, { properties, loggerOf: (id) => this.loggerOf(id) })
-    this.network = placed.network
-    this.nodes = placed.nodes
-    this.machine = placed.clientMachine
-    Object.assign(this.network.weather, { latencyMinMs: 0.5, latencyMaxMs: 0.5, splitRate: 0 })
-  }
-
-  static async start(settings: Readonly<Record<string, string>> = {}): Promise<Trio> {
-    const ensemble = new Trio(settings)
-    for (const node of ensemble.nodes) ensemble.world.after(0, () => node.start())
-    await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
-    return ensemble
-  }
-
-  private loggerOf(id: number): Logger {
-    const info = (message: string): void => {
-      if (message.startsWith('LEADING in epoch')) this.leaderId = id
-      if (message.startsWith('FOLLOWING in epoch')) this.followerCount++
-    }
-    return { ...silentLogger, info }
-  }
-
-  get followerIds(): readonly [number, number] {
-    const [one = 0, other = 0] = SERVER_IDS.filter((id) => id !== this.leaderId)
-    return [one, other]
-  }
-
-  /** Makes all disks slow, except that of server `fastId`. */
-  slowDown(syncMs: number = SYNC_MS, fastId = 0): void {
-    for (const { disk, id } of this.nodes) if (id !== fastId) Object.assign(disk.pace, { syncMinMs: syncMs, syncMaxMs: syncMs })
-  }
-
-  /** The follower loses its leader for a moment and follows it again. */
-  async followAgain(id: number): Promise<void> {
-    const count = this.followerCount
-    this.network.reset(serverAddress(id), serverAddress(this.leaderId))
-    await this.until(() => this.followerCount > count)
-  }
-
-  async until(isDone: () => boolean): Promise<void> {
-    if (!(await this.world.runUntil(this.world.nowMs + 20_000, isDone)))
-      throw new Error('timed out waiting until the condition holds')
-  }
-
-  async pass(durationMs: number): Promise<void> {
-    await this.world.runUntil(this.world.nowMs + durationMs)
-  }
-
-  /** A connection that asks for this session, 0 for a new one, and sends these requests together with it. */
-  connect(serverId: number, sessionId: bigint, ...requests: readonly Request[]): RawClient {
-    return new RawClient(this.network, this.machine, serverId, sessionId, requests)
-  }
-
-  /** A client that has a session with this server. */
-  async openSession(serverId: number): Promise<{ readonly old: RawClient; readonly sessionId: bigint }> {
-    const old = this.connect(serverId, 0n)
-    await this.until(() => old.sessionId !== null)
-    return { old, sessionId: old.sessionId ?? 0n }
-  }
-}
+import { serverAddress } from '../src/world/server-node.ts'
+import { closeSession, create, exists, sync, TIMEOUT_MS } from './raw-client.ts'
+import { ARRIVAL_MS, Trio } from './trio.ts'
 
 const roles: readonly (readonly [string, (ensemble: Trio) => number])[] = [
   ['the leader', ({ leaderId }) => leaderId],

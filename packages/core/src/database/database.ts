@@ -327,7 +327,7 @@ export class Database {
     const { reader, multi, type } = this
     switch (type) {
       case Op.createSession:
-        // A leader logs another createSession when a client resumes its session with a longer timeout.
+        // A leader logs another createSession when a client resumes its session.
         if (!this.sessions.has(this.sessionId)) this.recent.sessionBegan(this.sessionId, zxid)
         this.sessions.set(this.sessionId, reader.readInt())
         return ErrorCode.OK

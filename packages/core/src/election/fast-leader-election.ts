@@ -332,12 +332,12 @@ export class FastLeaderElection {
   }
 
   /**
-   * Whether the notification announces a new leader. Two kinds of server learn of it only this way: observers, which take no part
-   * in early failover, and voters that are still waiting for a different winner.
+   * Whether the notification announces a new leader. Three kinds of server learn of it this way: observers, which take no part
+   * in early failover, the former leader, and voters that are still waiting for a different winner.
    */
   private isReplacing(from: number, { state, leader, peerEpoch }: ElectionNotification): boolean {
     if (state !== PeerState.leading || leader !== from || peerEpoch <= this.outcome.peerEpoch) return false
-    if (this.servingEpoch !== null) return this.peerState === PeerState.observing
+    if (this.servingEpoch !== null) return this.peerState !== PeerState.following
     return this.peerState !== PeerState.leading && from !== this.outcome.leader
   }
 

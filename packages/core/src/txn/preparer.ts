@@ -126,9 +126,9 @@ export class Preparer {
     this.options.onTooLong?.({ op, sessionId: requester.sessionId, bytes: tooLongBytes, bytesMax: transactionBytesMax })
   }
 
-  prepareCreateSession(sessionId: bigint, timeoutMs: number, timeMs: number, out: ByteWriter): void {
+  prepareCreateSession(sessionId: bigint, timeoutMs: number, timeMs: number, out: ByteWriter, cxid = 0): void {
     this.begin({ sessionId, identities: SERVER.identities }, timeMs, out)
-    this.writeHeader(Op.createSession, 0, out)
+    this.writeHeader(Op.createSession, cxid, out)
     out.writeInt(timeoutMs)
     this.writeDigest(out)
   }

@@ -34,6 +34,8 @@ export class CommittedWindow {
   private count = 0
   private committed = 0
   private byteCount = 0
+  /** The newest transaction that has left the window; 0 if none has since it was cleared. */
+  lastEvicted = 0
 
   constructor(entriesMax: number = COMMITTED_ENTRIES_MIN, bytesMax: number = WINDOW_BYTES_MAX) {
     assert(entriesMax >= 1, 'the transaction window must have room for at least one entry')
@@ -103,12 +105,14 @@ export class CommittedWindow {
   truncate(zxid: number): void {
     while (this.count > 0 && this.zxidAt(this.count - 1) > zxid) this.dropNewest()
     this.committed = Math.min(this.committed, this.count)
+    this.lastEvicted = Math.min(this.lastEvicted, zxid)
   }
 
   /** Drops all transactions, because the database was replaced. */
   clear(): void {
     while (this.count > 0) this.dropNewest()
     this.committed = 0
+    this.lastEvicted = 0
   }
 
   /** Index of the first entry after `zxid`; `size` if there is none. */
@@ -149,6 +153,7 @@ export class CommittedWindow {
 
   private evictOldest(): void {
     assert(this.committed > 0, 'the transaction window must not drop an uncommitted proposal')
+    this.lastEvicted = this.zxidAt(0)
     this.byteCount -= this.endAt(0) - this.startAt(0)
     this.forget(this.head)
     this.head = (this.head + 1) & this.mask

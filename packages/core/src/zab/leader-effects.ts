@@ -58,8 +58,8 @@ export interface LeaderEffects<Link extends object> extends OwnLineageView {
    */
   activate(config: QuorumVerifier, designatedLeader: number): void
   /**
-   * A quorum has acknowledged NEWLEADER: start the write path with `zxid` as the last one, advance the vote's epoch, serve clients.
-   * The first transaction is `zxid + 1`.
+   * A quorum has acknowledged NEWLEADER: apply the rest of the log, start the write path with `zxid` as the last one, advance the vote's
+   * epoch, serve clients. The first transaction is `zxid + 1`.
    */
   established(zxid: number): void
   /**
@@ -95,7 +95,7 @@ export interface LeaderOptions {
   readonly sid: number
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  /** Zxid of the last transaction in tree and log. */
+  /** Zxid of the last transaction in the log. */
   readonly lastZxid: number
   /** False if no transaction has ever been logged. `lastZxid` is then 0, or the start of an epoch. */
   readonly hasTransactions: boolean

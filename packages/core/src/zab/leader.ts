@@ -28,7 +28,11 @@ import { ReachableVoters } from './reachable-voters.ts'
  */
 export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over'
 
-const COUNTER_USED_UP = 'the counter of this epoch is used up: a new epoch begins'
+/** A moment in the leader's epoch: see `Leader.askAll`. */
+export interface Checkpoint {
+  readonly round: number
+  readonly zxid: number
+}
 
 /**
  * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the shell sends and receives the
@@ -56,15 +60,12 @@ export class Leader<Link extends object> {
    * follow, or acknowledged NEWLEADER.
    */
   private quorum: QuorumTracker
-  /**
-   * Heartbeats since the leader began to wait for the current quorum or the final round, or since a synchronisation last made
-   * progress.
-   */
+  /** Heartbeats since the leader began to wait for the current quorum, or since a synchronisation last made progress. */
   private phaseBeats = 0
   /** Null until a quorum has acknowledged NEWLEADER. */
   private broadcast: Broadcast<Link> | null = null
-  /** The confirmation round after the last commit of an epoch that has run out of zxids. Null until then. */
-  private finalRound: number | null = null
+  /** The confirmation round of the last `askAll`, which observers answer too. */
+  private commonRound = 0
   private anonymousSid = 0
 
   constructor(options: LeaderOptions, effects: LeaderEffects<Link>) {
@@ -253,6 +254,8 @@ export class Leader<Link extends object> {
    */
   handedOver(link: Link): void {
     if (!this.learners.handOver(link)) return
+    // The learner's ACK of NEWLEADER will cover all that is committed now.
+    this.learners.get(link)?.acknowledged(Math.max(this.lastCommitted, epochStart(this.proposedEpoch)))
     // Before the epoch is established, NEWLEADER carries the last proposed configuration, and the quorum for NEWLEADER commits
     // it. Afterwards, that configuration may belong to an uncommitted transaction. A late learner therefore gets the committed
     // one.
@@ -301,20 +304,21 @@ export class Leader<Link extends object> {
     if (this.state !== 'leading') return
     if (this.broadcast?.beginRound() !== true) return
     for (const [link, { phase, isObserver }] of this.learners) {
-      if (phase === 'broadcast' && (!isObserver || this.finalRound !== null)) this.effects.sendPing(link, this.round)
+      if (phase === 'broadcast' && (!isObserver || this.round === this.commonRound)) this.effects.sendPing(link, this.round)
     }
     this.answerOwnRound()
-    this.resignIfDone()
   }
 
-  /**
-   * The epoch has run out of zxids, and all its transactions are committed. The leader sends a last PING and resigns when every
-   * learner has answered, or after one tick. An answer shows that the learner has passed the results on to its clients.
-   */
-  counterExhausted(): void {
-    if (this.state !== 'leading') return
-    this.finalRound = this.requestRound(null)
-    this.phaseBeats = 0
+  /** Asks every learner for an answer. Returns the checkpoint for `hasReached`. */
+  askAll(): Checkpoint {
+    this.commonRound = this.requestRound(null)
+    return { round: this.commonRound, zxid: this.lastProposed }
+  }
+
+  /** Whether the learner has handled all packets from before the checkpoint. A follower must also have synced those proposals. */
+  hasReached(link: Link, { round, zxid }: Checkpoint): boolean {
+    const learner = this.learners.get(link)
+    return learner !== undefined && learner.answeredRound >= round && (learner.isObserver || learner.ackedZxid >= zxid)
   }
 
   /** Half a tick has passed. */
@@ -328,7 +332,6 @@ export class Leader<Link extends object> {
     }
     // The members may have changed since the round began.
     this.answerOwnRound()
-    if (this.finalRound !== null && ++this.phaseBeats >= 2) this.resign(COUNTER_USED_UP)
     this.beatQuorum()
   }
 
@@ -618,20 +621,12 @@ export class Leader<Link extends object> {
   private pingAnswered(learner: LearnerState, round: number): void {
     learner.answeredRound = Math.max(learner.answeredRound, round)
     if (!learner.isObserver && learner.sid !== null) this.broadcast?.roundAnswered(learner.sid, round)
-    this.resignIfDone()
   }
 
   private answerOwnRound(): void {
     this.broadcast?.roundAnswered(this.options.sid, this.round)
     const partner = this.replacedPartner()
     if (partner !== null) this.broadcast?.roundAnswered(partner, this.round)
-  }
-
-  private resignIfDone(): void {
-    const { finalRound } = this
-    if (finalRound === null) return
-    for (const [, { phase, answeredRound }] of this.learners) if (phase === 'broadcast' && answeredRound < finalRound) return
-    this.resign(COUNTER_USED_UP)
   }
 
   private liveAck(learner: LearnerState, zxid: number): void {

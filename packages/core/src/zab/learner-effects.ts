@@ -27,7 +27,7 @@ export interface LearnerEffects {
   /** WAITS for `snapshotLoaded`: discard the database, read the raw snapshot and its signature from the stream. */
   loadSnapshot(zxid: number): void
   /**
-   * WAITS for `truncated`: truncate the log after `zxid`, durably, and reload the database from disk. `fingerprint` is that of the leader's
+   * WAITS for `truncated`: truncate the log after `zxid`, durably. Reload the database if it has later transactions. `fingerprint` is that of the leader's
    * transaction with this zxid, null if the leader did not send it. If this server has another transaction with this zxid, or cannot
    * truncate its log, it sets its whole history aside and the role ends.
    */
@@ -75,6 +75,9 @@ export interface LearnerEffects {
   /** The tree already has the received transaction from the snapshot: drop it, or commit it in the window without applying it. */
   skip(zxid: number): void
 
+  /** Whether clients are connected. The tree must then get no transaction before it is known to be committed. */
+  hasClients(): boolean
+
   /** The id of this server's lineage, as sent by a tskeeper leader. */
   adoptHistoryId(historyId: number): void
   /** Synchronised: start the request path, serve clients, advance the vote's epoch. */
@@ -99,8 +102,10 @@ export interface LearnerOptions {
   readonly isObserver: boolean
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  /** Zxid of the last transaction in tree and log. */
+  /** Zxid of the last transaction in the log. */
   readonly lastZxid: number
+  /** The transactions at the end of the log that the tree does not have yet. They count as received and logged. */
+  readonly unapplied: readonly number[]
   /**
    * There is no snapshot on disk yet, because the data directory comes from an old version that wrote none. The learner then
    * writes a snapshot after any kind of synchronisation.

@@ -27,6 +27,8 @@ export class LearnerState {
   deadlineTick: number
   /** The latest confirmation round for which the learner has answered a PING. */
   answeredRound = 0
+  /** The learner has all transactions up to this zxid on its disk. */
+  ackedZxid = 0
   /** From ACKEPOCH. */
   lineage: LearnerLineage = { zxid: 0, relation: 'unknown', knowsFingerprints: false }
   /** The kind of synchronisation for which the learner has a slot, or null. */
@@ -65,6 +67,7 @@ export class LearnerState {
 
   /** The learner has acknowledged everything up to `zxid`. */
   acknowledged(zxid: number): void {
+    if (zxid > this.ackedZxid) this.ackedZxid = zxid
     if (this.watchedZxid === 0 || zxid < this.watchedZxid) return
     const isNextOpen = this.nextZxid > zxid
     this.watchedZxid = isNextOpen ? this.nextZxid : 0

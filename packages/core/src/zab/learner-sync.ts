@@ -18,7 +18,7 @@ export interface SyncSink {
 
 /** The inputs, besides the window, that decide between DIFF, TRUNC and SNAP. */
 export interface SyncOptions {
-  /** Zxid of the last transaction in the tree. */
+  /** The last transaction of this server's history. The tree of a new leader may not have it yet. */
   readonly lastProcessed: number
   /** The first zxid of an epoch in which the tree has not changed yet. A learner with this zxid is also up to date. */
   readonly epochStart?: number
@@ -26,6 +26,8 @@ export interface SyncOptions {
   readonly isSnapshotForced: boolean
   /** The leader may read the log on disk for learners (`zookeeper.snapshotSizeFactor` is not negative). */
   readonly isLogAllowed: boolean
+  /** The learner has kept its clients, which a snapshot would disconnect. */
+  readonly hasClients?: boolean
 }
 
 /**
@@ -34,14 +36,14 @@ export interface SyncOptions {
  *     start            -> 'planned' | 'log'
  *     offerLogEntry *  -> reads from disk until it returns false     } only after 'log'
  *     endOfLog         -> then everything is planned                 }
- *     offerFollowing *    after a snapshot, while `isBehindWindow`: transactions that have left the window since the snapshot began
+ *     offerFollowing *    while `isBehindWindow`: transactions that have left the window meanwhile
  *     handOver            later committed ones      }
  *     (NEWLEADER)                                   } in one turn, with `leader.handedOver`
  *     forwardProposed     uncommitted proposals     }
  *
  * If this server also has the learner's last transaction, the learner gets all later ones (DIFF). If the learner's last transaction is
- * beyond all of this server's, the learner must drop the extra ones (TRUNC). In all other cases, and if this server does not know, the
- * learner gets all data (SNAP).
+ * beyond all of this server's, the learner must drop the extra ones (TRUNC). A learner with clients whose last transactions were never
+ * committed gets both. In all other cases, and if this server does not know, the learner gets all data (SNAP).
  */
 export class LearnerSync {
   private readonly learnerZxid: number
@@ -53,7 +55,10 @@ export class LearnerSync {
   private queued: number
   /** The last entry of the log that was offered, -1 before the first. */
   private lastOffered = -1
+  /** This server's last transaction before the learner's last one, -1 if none was offered. */
+  private lastShared = -1
   private isHopeless = false
+  private hasClients = false
 
   constructor(window: CommittedWindow, learnerZxid: number, sink: SyncSink) {
     this.window = window
@@ -79,6 +84,7 @@ export class LearnerSync {
   start(options: SyncOptions): 'planned' | 'log' {
     const { learnerZxid, window } = this
     this.lastProcessed = options.lastProcessed
+    this.hasClients = options.hasClients === true
     const minCommitted = window.minCommitted ?? options.lastProcessed
     const maxCommitted = window.maxCommitted ?? options.lastProcessed
     if (options.isSnapshotForced) return this.sendSnapshot()
@@ -105,13 +111,20 @@ export class LearnerSync {
 
   /**
    * Ends the reading of the log, and continues with the window. `isReadable` is false if the log could not be read.
-   * `lastProcessed` is the tree's current last zxid.
+   * `lastProcessed` is the current end of this server's history.
    */
   endOfLog(isReadable: boolean, lastProcessed: number): void {
     this.lastProcessed = lastProcessed
     const hasGap = this.queued < this.logEnd()
-    if (!isReadable || this.isHopeless || this.begun === null || hasGap) this.startOver()
-    else this.streamWindow()
+    // Under load the window moves on while the log is read. The caller then sends the rest with `offerFollowing`.
+    const mayFollow = this.hasClients && this.window.lastEvicted > 0
+    if (!isReadable || this.isHopeless || this.begun === null || (hasGap && !mayFollow)) this.startOver()
+    else if (!hasGap) this.streamWindow()
+  }
+
+  /** The snapshot begins now, with the tree at `zxid`. All later transactions must follow it. */
+  snapshotBegins(zxid: number): void {
+    this.queued = zxid
   }
 
   /**
@@ -119,12 +132,7 @@ export class LearnerSync {
    * window drops only transactions that are committed and logged.
    */
   get isBehindWindow(): boolean {
-    const { window, queued } = this
-    if (window.size === 0) return false
-    const first = window.zxidAt(0)
-    // The learner has transactions of this epoch, or everything from the earlier epochs. So its next zxid must be the direct
-    // successor.
-    return first > queued && !isSuccessor(queued, first)
+    return this.queued < this.window.lastEvicted
   }
 
   /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */
@@ -177,7 +185,10 @@ export class LearnerSync {
   }
 
   private offer(zxid: number, bytes: Uint8Array, start: number, end: number): void {
-    if (zxid < this.learnerZxid) return
+    if (zxid < this.learnerZxid) {
+      this.lastShared = zxid
+      return
+    }
     if (this.begun === null && !this.beginAt(zxid)) return
     if (zxid <= this.queued) return
     this.sink.committed(zxid, bytes, start, end)
@@ -187,11 +198,12 @@ export class LearnerSync {
   /**
    * Begins the synchronisation at `zxid`, this server's first transaction at or after the learner's last one. An epoch has no
    * gaps, so if the two zxids differ, `zxid` belongs to a later epoch and the learner's last transactions were never committed.
-   * Across epochs this server cannot be sure where the learner must truncate. Returns false if the learner gets a snapshot
-   * instead.
+   * Their leader had `lastShared` before it proposed them, so the learner has it too. Only a learner with clients is sure to have no
+   * snapshot after it. Returns false if the learner gets a snapshot instead.
    */
   private beginAt(zxid: number): boolean {
     if (zxid === this.learnerZxid || isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())
+    else if (this.hasClients && this.lastShared >= 0) this.cutBackTo(this.lastShared)
     else this.isHopeless = true
     return !this.isHopeless
   }

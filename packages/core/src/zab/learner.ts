@@ -31,8 +31,10 @@ const EXIT_UNEXPECTED_PACKET = 13
  *
  * An acknowledged history is safe because of the following order, which only this class controls:
  *
- *     received -> logged and applied, or in the snapshot -> synced -> currentEpoch written -> ACK of NEWLEADER
- *                                                                              -> UPTODATE -> proposals logged -> their ACKs
+ *     received -> logged, or in the snapshot -> synced -> currentEpoch written -> ACK of NEWLEADER
+ *                                                                  -> UPTODATE -> history applied -> proposals logged -> their ACKs
+ *
+ * The leader's history is committed only when a quorum has acknowledged NEWLEADER. So a learner with clients applies it at UPTODATE.
  */
 export class Learner {
   private readonly options: LearnerOptions
@@ -54,6 +56,8 @@ export class Learner {
   private isDatabaseBroken = false
   /** Version of the configuration in NEWLEADER, null for none. */
   private configVersion: number | null = null
+  /** The transactions of the leader's history that are logged but not applied. They precede `pending`. */
+  private readonly history = new ZxidQueue()
   /**
    * Proposals that were received but not applied. During the synchronisation, the oldest `committedCount` of them are committed.
    */
@@ -91,6 +95,11 @@ export class Learner {
   /** The zxid of the newest received proposal, or of DIFF, TRUNC or SNAP if no proposal has arrived yet. */
   get lastReceivedZxid(): number {
     return this.lastReceived ?? this.operationZxid
+  }
+
+  /** The end of the history for which the learner acknowledges NEWLEADER, unless the tree has all of it. */
+  get lastUnapplied(): number | null {
+    return this.history.size === 0 ? null : this.history.at(this.history.size - 1)
   }
 
   /** The shell must call `heartbeat` at this interval, in milliseconds. */
@@ -236,6 +245,7 @@ export class Learner {
     this.state = 'syncing'
     this.lastAcknowledged = this.operationZxid
     this.lastCommitted = this.operationZxid
+    if (!this.isFromSnapshot) for (const zxid of this.options.unapplied) if (zxid <= this.operationZxid) this.history.push(zxid)
     this.effects.beginSync()
   }
 
@@ -309,6 +319,8 @@ export class Learner {
     }
     this.state = 'adopting'
     this.logCommitted()
+    // A long history should not delay the first heartbeats, so it is applied now if no client can see it.
+    if (!this.effects.hasClients()) this.applyHistory()
     if (!this.needsSnapshot) {
       this.flush()
       return
@@ -317,17 +329,18 @@ export class Learner {
     this.effects.writeSnapshot()
   }
 
-  /**
-   * Logs and applies the transactions that arrived with their commits. Other proposals wait until UPTODATE. Then the learner logs and
-   * acknowledges them.
-   */
+  /** Logs the transactions that arrived with their commits. Other proposals wait until UPTODATE, and are then logged and acknowledged. */
   private logCommitted(): void {
     for (; this.committedCount > 0; this.committedCount--) {
       const zxid = this.pending.shift()
       this.effects.log(zxid)
-      this.effects.apply(zxid)
+      this.history.push(zxid)
       this.lastAcknowledged = zxid
     }
+  }
+
+  private applyHistory(): void {
+    while (this.history.size > 0) this.effects.apply(this.history.shift())
   }
 
   private flush(): void {
@@ -352,6 +365,7 @@ export class Learner {
       this.leave(`UPTODATE came in the stage ${this.state}, before NEWLEADER was acknowledged`)
       return
     }
+    this.applyHistory()
     if (this.isConfigDecided() && this.effects.activateLastSeen()) {
       this.leave('the configuration that came with NEWLEADER changes the role or the leader')
       return

@@ -436,33 +436,23 @@ test('I20: the counter 0xffffffff is never proposed', () => {
   expect(() => bench.leader.proposed(zxidOf(2, 0xffffffff))).toThrow('must not have the counter 0xffffffff')
 })
 
-test('I20: a leader whose counter is used up resigns when all learners have read its last commits', () => {
+test('I20: a learner reaches a checkpoint when it has answered a later PING, and a follower has synced the proposals', () => {
   const bench = new Bench({ observers: [4] })
   const [two] = bench.lead(2) as [NamedLink]
   const observer = bench.join(4, true)
+  bench.leader.proposed(zxidOf(2, 1))
   bench.take()
 
-  bench.leader.counterExhausted()
+  const checkpoint = bench.leader.askAll()
+  const reached = (): boolean[] => [two, observer].map((link) => bench.leader.hasReached(link, checkpoint))
   bench.leader.beginRound()
   bench.send(two, Packet.ping, 1)
   expect(bench.take()).toEqual(['round due', 's2 ping 0.1', 's4 ping 0.1', 'round 1 confirmed'])
+  expect(reached()).toEqual([false, false])
   bench.send(observer, Packet.ping, 1)
+  bench.send(two, Packet.ack, zxidOf(2, 1))
 
-  expect(bench.take()).toEqual(['resign: the counter of this epoch is used up: a new epoch begins'])
-  expect(bench.leader.phase).toBe('over')
-})
-
-test('a leader whose counter is used up waits a tick at most for a silent learner', () => {
-  const bench = new Bench()
-  bench.lead(2, 3)
-
-  bench.leader.counterExhausted()
-  bench.leader.beginRound()
-  bench.leader.heartbeat()
-  expect(bench.leader.phase).toBe('leading')
-  bench.leader.heartbeat()
-
-  expect(bench.leader.phase).toBe('over')
+  expect(reached()).toEqual([true, true])
 })
 
 test("a sync of the leader's own client waits for the answers of a quorum to a later PING", () => {

@@ -38,7 +38,12 @@ function packetsOf(given: Case): string[] {
   const sink = new SyncRecorder()
   const lastProcessed = given.lastProcessed ?? given.window.maxCommitted ?? 0
   const sync = new LearnerSync(given.window, given.learnerZxid, sink)
-  const options = { lastProcessed, isSnapshotForced: given.isSnapshotForced ?? false, isLogAllowed: given.isLogAllowed ?? true }
+  const options = {
+    lastProcessed,
+    isSnapshotForced: given.isSnapshotForced ?? false,
+    isLogAllowed: given.isLogAllowed ?? true,
+    hasClients: given.hasClients ?? false,
+  }
   if (sync.start(options) === 'log') {
     sink.lines.push('log')
     for (const counter of given.log ?? []) if (!sync.offerLogEntry(zxidOf(1, counter), BYTES, 0, 4)) break
@@ -190,4 +195,14 @@ test('transactions evicted from the window while the log is read come from the l
   handOver(sync, sink)
 
   expect(sink.lines.slice(1)).toEqual([2, 3, 4, 5, 6, 7, 8].map((counter) => `committed 1.${counter}`))
+})
+
+test('a learner with clients and an uncommitted proposal is truncated to the last common transaction, and gets the rest', () => {
+  const given = { window: windowOf([3, 4, 5], [1]), learnerZxid: zxidOf(1, 7) }
+
+  expect(packetsOf({ ...given, hasClients: true })).toEqual([
+    'trunc 1.5',
+    ...packetsOf({ ...given, learnerZxid: zxidOf(1, 5) }).slice(1),
+  ])
+  expect(packetsOf(given)).toEqual(['snap 2.1'])
 })

@@ -21,13 +21,14 @@ class Bench {
   readonly effects = new LearnerRecorder()
   readonly learner: Learner
 
-  constructor(start: Start = {}) {
+  constructor(start: Start = {}, unapplied: readonly number[] = []) {
     this.learner = new Learner(
       {
         isObserver: start.isObserver ?? false,
         acceptedEpoch: start.acceptedEpoch ?? 1,
         currentEpoch: start.currentEpoch ?? 1,
         lastZxid: start.lastZxid ?? zxidOf(1, 3),
+        unapplied,
         isFirstSnapshotNeeded: start.isFirstSnapshotNeeded ?? false,
         tickTimeMs: 2000,
         initLimitTicks: 10,
@@ -146,7 +147,7 @@ test('ZOOKEEPER-3911, ZOOKEEPER-4646: committed transactions are synced before N
   expect(bench.take()).toEqual(['receive 1.4 of 36 bytes', 'receive 1.5 of 36 bytes'])
 
   bench.newLeader()
-  expect(bench.take()).toEqual(['log 1.4', 'apply 1.4', 'log 1.5', 'apply 1.5', 'flush log'])
+  expect(bench.take()).toEqual(['log 1.4', 'log 1.5', 'apply 1.4', 'apply 1.5', 'flush log'])
   expect(bench.learner.isWaiting).toBe(true)
 
   bench.learner.logFlushed()
@@ -491,7 +492,7 @@ test('a reconfiguration that is activated during the synchronisation is applied 
   bench.data(Packet.commitAndActivate, zxidOf(1, 5), sidBytes(2))
   bench.newLeader()
 
-  expect(bench.take()).toEqual(['activate 1.5 led by 2', 'log 1.4', 'apply 1.4', 'log 1.5', 'apply 1.5', 'flush log'])
+  expect(bench.take()).toEqual(['activate 1.5 led by 2', 'log 1.4', 'log 1.5', 'apply 1.4', 'apply 1.5', 'flush log'])
 })
 
 test('a follower answers PING with the same zxid, releases syncs and handles REVALIDATE', () => {
@@ -587,4 +588,20 @@ test('after the role has ended nothing happens any more', () => {
   bench.learner.linkClosed()
 
   expect(bench.take()).toEqual([])
+})
+
+test("a learner with clients applies the end of its log and the leader's history only at UPTODATE", () => {
+  const bench = new Bench({}, [zxidOf(1, 2), zxidOf(1, 3)])
+  bench.effects.areClientsKept = true
+  const applied = (): string[] => bench.take().filter((line) => line.startsWith('apply') || line === 'serve')
+  bench.discover()
+  bench.bare(Packet.trunc, zxidOf(1, 2))
+  bench.learner.truncated()
+  bench.propose(2, 1)
+  bench.commit(2, 1)
+  bench.bare(Packet.newLeader, zxidOf(2, 0))
+  bench.learner.logFlushed()
+  expect(applied()).toEqual([])
+  bench.bare(Packet.upToDate, -1)
+  expect(applied()).toEqual(['apply 1.2', 'apply 2.1', 'serve'])
 })

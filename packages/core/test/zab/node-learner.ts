@@ -97,6 +97,7 @@ export function learnerEffectsOf(node: EnsembleNode, link: EnsembleLink): Learne
       node.apply(take(zxid))
       received.delete(zxid)
     },
+    hasClients: () => false,
     serve() {
       node.isServing = true
     },

@@ -19,6 +19,7 @@ export function zxidText(zxid: number): string {
 
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
+  areClientsKept = false
   lines: string[] = []
   isMajor = false
 
@@ -93,6 +94,9 @@ export class LearnerRecorder implements LearnerEffects {
   }
   skip(zxid: number): void {
     this.lines.push(`skip ${zxidText(zxid)}`)
+  }
+  hasClients(): boolean {
+    return this.areClientsKept
   }
   serve(): void {
     this.lines.push('serve')

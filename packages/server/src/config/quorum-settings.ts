@@ -25,6 +25,8 @@ export interface QuorumSettings {
 
   // Leader.
   readonly leaderServes: boolean
+  /** Client connections outlive a change of leader. */
+  readonly keepsConnections: boolean
   /**
    * How long a new leader waits for a quorum after a voter has started another election. See `leader.maxTimeToWaitForEpoch` for
    * negative values.
@@ -72,6 +74,7 @@ export function readQuorumSettings(settings: Settings, workingDirectory: string)
     ...readNotificationIntervals(settings),
     oraclePath: oraclePath === '' ? null : resolvePath(workingDirectory, oraclePath),
     leaderServes: settings.yesNo('leaderServes'),
+    keepsConnections: settings.boolean('keepConnections'),
     epochWaitMs: settings.integer('leader.maxTimeToWaitForEpoch'),
     snapshotSyncsMax: settings.integer('maxConcurrentSnapSyncs'),
     diffSyncsMax: settings.integer('maxConcurrentDiffSyncs'),

@@ -123,6 +123,7 @@ export class ClientService implements ConnectionService {
 
   refuse(connection: ClientConnection, reason: string): void {
     this.parts.logger.warn(`Closing ${connection.name}: ${reason}`)
+    this.parts.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
     connection.destroy()
   }
 

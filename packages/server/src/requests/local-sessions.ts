@@ -56,7 +56,12 @@ export class LocalSessions {
     this.tracker.remove(id)
   }
 
-  /** Stops expiring sessions, because the server's role has ended. */
+  /** Forgets all sessions, because the server's role has ended. */
+  clear(): void {
+    for (const { id } of [...this.tracker.sessions()]) this.tracker.remove(id)
+  }
+
+  /** Stops expiring sessions. */
   stop(): void {
     this.expiry.stop()
   }

@@ -1,20 +1,19 @@
 // Enforces the two limits on requests in progress, and queues the connections that wait because of them:
 //
-// - `globalOutstandingLimit` pauses each connection that has requests in progress.
+// - `globalOutstandingLimit` pauses each connection that has requests in progress. So does a full write path.
 // - `requestThrottleLimit` stops the handling of all requests.
 
 import { Ring } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { PauseReason } from '../connections/listener/read-pause.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import type { SyncPath, WritePath } from '../writes/write-path.ts'
+import type { WritePath } from '../writes/write-path.ts'
 
 export interface RequestLimitsParts {
   readonly metrics: ServerMetrics
   readonly writes: WritePath
-  readonly syncs: SyncPath | null
   /** When more requests than this are in progress, the server pauses every connection that has a request in progress. */
-  readonly outstandingLimit: number
+  readonly outstandingLimit: () => number
   /** With this many requests in progress, no further ones are handled. 0 or less means no limit. */
   readonly requestThrottleLimit: number
   /** Frames longer than this count as large. -1 disables the check. */
@@ -40,8 +39,7 @@ export class RequestLimits {
 
   /** The number of requests that have been accepted but not answered. */
   get outstanding(): number {
-    const { writes, syncs } = this.parts
-    return writes.inProcess + (syncs?.waitingCount ?? 0) + this.deferredReads
+    return this.parts.writes.inProcess + this.deferredReads
   }
 
   /** Call after accepting a request that is not answered at once. Updates `isThrottled`. */
@@ -57,7 +55,7 @@ export class RequestLimits {
 
   /** Call after handling a connection's input. Pauses the connection if `globalOutstandingLimit` is exceeded. */
   inputHandled(connection: ClientConnection): void {
-    if (connection.queue.size > 0 && this.outstanding > this.parts.outstandingLimit)
+    if (connection.queue.size > 0 && (this.outstanding > this.parts.outstandingLimit() || this.parts.writes.isFull))
       this.addTo(this.unread, connection, PauseReason.OUTSTANDING_LIMIT)
   }
 
@@ -77,7 +75,8 @@ export class RequestLimits {
 
   /** The connection that has waited longest for `globalOutstandingLimit`, once the load has fallen to half of it; else null. */
   nextUnread(): ClientConnection | null {
-    return this.outstanding > this.parts.outstandingLimit / 2 ? null : this.unread.shift()
+    const { outstandingLimit, writes } = this.parts
+    return this.unread.size === 0 || writes.isFull || this.outstanding > outstandingLimit() / 2 ? null : this.unread.shift()
   }
 
   /**

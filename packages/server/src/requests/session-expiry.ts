@@ -47,6 +47,7 @@ export class SessionExpiry {
   stop(): void {
     this.isRunning = false
     this.timer?.cancel()
+    this.timerDueMs = Number.POSITIVE_INFINITY
   }
 
   /** Sets the timer to an earlier time if this session is due before it fires. */

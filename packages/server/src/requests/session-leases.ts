@@ -11,6 +11,8 @@
 // The lease is a third of the timeout because a client trusts an answer for two thirds. So the client knows that it is disconnected before
 // its session can expire, even if it does not see the connection close. Closing it earlier gives the client time to move.
 //
+// A member without a leader has a grantor that confirms nothing, so its leases run out as on a follower that is cut off.
+//
 // All times are monotonic milliseconds of this server: a pause of the process uses the lease up.
 
 import { type Session, type SessionTracker } from '@tskeeper/core'
@@ -32,13 +34,19 @@ const FIRST_SIGN_MS = 20
 export interface LeaseGrantor {
   /** True if another server expires the sessions, so that a report may arrive after an expiry. */
   readonly isRemote: boolean
-  /**
-   * True until the learner has received UPTODATE. If the learner asked for a confirmation earlier, the leader would close the
-   * link.
-   */
-  readonly isJoining?: boolean
   /** Reports the sessions as active. Calls `confirmed` in a later turn, in the order of the calls, or never if the role ends. */
   confirm(sessions: readonly ClientSession[], confirmed: () => void): void
+}
+
+/** The grantor of a member without a leader. */
+export const NO_LEADER: LeaseGrantor = { isRemote: true, confirm: () => {} }
+
+/** A request for a confirmation. */
+interface Renewal {
+  /** The interval in which it was sent. */
+  readonly interval: number
+  readonly sessions: readonly ClientSession[]
+  readonly waiting: readonly OutputSlot[]
 }
 
 export interface SessionLeasesParts {
@@ -60,6 +68,7 @@ export interface SessionLeasesParts {
 
 export class SessionLeases {
   private readonly parts: SessionLeasesParts
+  private grantor: LeaseGrantor | null
   /** The sessions for the next renewal, and the connections that wait for it. */
   private active: ClientSession[] = []
   private waiting: OutputSlot[] = []
@@ -70,16 +79,35 @@ export class SessionLeases {
    * silent leader.
    */
   private interval = 0
-  /** The interval in which each unconfirmed renewal was sent, oldest first. */
-  private readonly unconfirmed: number[] = []
+  /** Oldest first. */
+  private unconfirmed: Renewal[] = []
   private timer: TimerHandle | null = null
   private signTimer: TimerHandle | null = null
   private isStopped = false
 
   constructor(parts: SessionLeasesParts) {
     this.parts = parts
+    this.grantor = parts.grantor
     if (parts.grantor !== null) this.scheduleInterval()
-    if (parts.onCurrent !== undefined) this.scheduleSign(parts.onCurrent, FIRST_SIGN_MS)
+    else this.scheduleSign(FIRST_SIGN_MS)
+  }
+
+  /** The member has lost its leader. The renewals in flight stay unconfirmed. */
+  detach(): void {
+    this.grantor = NO_LEADER
+    this.signTimer?.cancel()
+  }
+
+  /** The member has a leader again. One new renewal replaces the unconfirmed ones, which that leader has not seen. */
+  attach(grantor: LeaseGrantor): void {
+    this.grantor = grantor
+    this.scheduleSign(FIRST_SIGN_MS)
+    const { unconfirmed } = this
+    this.unconfirmed = []
+    this.active = [...new Set([...unconfirmed.flatMap(({ sessions }) => sessions), ...this.active])]
+    this.waiting = [...unconfirmed.flatMap(({ waiting }) => waiting), ...this.waiting]
+    this.isUrgent = false
+    if (this.active.length + this.waiting.length > 0) this.renewSoon()
   }
 
   stop(): void {
@@ -101,7 +129,7 @@ export class SessionLeases {
   /** The session's client has sent something. */
   heard(session: ClientSession, nowMs: number): void {
     if (session.isRenewalDue) return
-    if (this.parts.grantor !== null && !session.isLocal) {
+    if (this.grantor !== null && !session.isLocal) {
       session.isRenewalDue = true
       this.active.push(session)
     } else if (nowMs >= session.confirmedMs + session.timeoutMs / 6) this.begin(session, nowMs)
@@ -136,15 +164,14 @@ export class SessionLeases {
    * Periodically calls `onCurrent` with a time up to which this server has all commits. The time of a confirmation request
    * qualifies: the confirmation proves that the leader still led then, and it arrives after all earlier commits.
    */
-  private scheduleSign(onCurrent: (timeMs: number) => void, delayMs: number): void {
-    const { clock, timers, grantor } = this.parts
+  private scheduleSign(delayMs: number): void {
+    const { clock, timers, onCurrent } = this.parts
+    if (onCurrent === undefined) return
     this.signTimer = timers.after(delayMs, () => {
-      const isJoining = grantor?.isJoining === true
-      this.scheduleSign(onCurrent, isJoining ? FIRST_SIGN_MS : HEARTBEAT_INTERVAL_MS)
-      if (isJoining) return
+      this.scheduleSign(HEARTBEAT_INTERVAL_MS)
       const askedMs = clock.nowMs()
-      if (grantor === null) onCurrent(askedMs)
-      else grantor.confirm([], () => onCurrent(askedMs))
+      if (this.grantor === null) onCurrent(askedMs)
+      else this.grantor.confirm([], () => onCurrent(askedMs))
     })
   }
 
@@ -161,15 +188,16 @@ export class SessionLeases {
   }
 
   private renew(waiting: readonly OutputSlot[], isUrgent: boolean): void {
-    const { clock, grantor } = this.parts
+    const { clock } = this.parts
     for (const session of this.active) session.isRenewalDue = false
     const sessions = this.active.filter(({ attachment }) => attachment !== null)
     this.active = []
     const sentMs = clock.monotonicMs()
-    this.unconfirmed.push(this.interval)
-    grantor?.confirm(sessions, () => {
+    const renewal = { interval: this.interval, sessions, waiting }
+    this.unconfirmed.push(renewal)
+    this.grantor?.confirm(sessions, () => {
+      if (this.isStopped || this.unconfirmed[0] !== renewal) return
       this.unconfirmed.shift()
-      if (this.isStopped) return
       const nowMs = clock.monotonicMs()
       for (const session of sessions) this.extend(session, sentMs, nowMs)
       for (const slot of waiting) slot.close()
@@ -184,7 +212,7 @@ export class SessionLeases {
     // If the report arrived too late, the leader has expired the session and ignored the report. So close the connection: the
     // client learns the state of its session when it reconnects.
     const mayBeExpired = nowMs >= session.confirmedMs + session.timeoutMs * (1 - CLOCK_DRIFT_MAX)
-    if (mayBeExpired && this.parts.grantor?.isRemote === true) close(session)
+    if (mayBeExpired && this.grantor?.isRemote === true) close(session)
     else this.begin(session, sentMs)
   }
 
@@ -194,7 +222,7 @@ export class SessionLeases {
    */
   private closeUnconfirmed(): void {
     const { clock, intervalMs, tracker } = this.parts
-    const silentMs = (this.interval - (this.unconfirmed[0] ?? this.interval)) * intervalMs
+    const silentMs = (this.interval - (this.unconfirmed[0]?.interval ?? this.interval)) * intervalMs
     if (silentMs <= intervalMs) return
     const nowMs = clock.monotonicMs()
     for (const session of tracker.sessions()) {

@@ -1,5 +1,6 @@
 // Creates, resumes, expires and closes sessions. A standalone server or a leader tracks all sessions. A learner tracks only those
-// of its own clients, asks the leader about sessions that move to it, and expires none.
+// of its own clients, asks the leader about sessions that move to it, and expires none. A member without a leader keeps the sessions
+// that it has, and accepts no others.
 
 import {
   localOwner,
@@ -57,8 +58,8 @@ export interface SessionServiceParts {
   readonly journal: SessionJournal | null
   /** Null when connections are not throttled. */
   readonly throttle: ConnectionThrottle | null
-  /** Null if this server tracks all sessions itself. */
-  readonly authority: SessionAuthority | null
+  /** True for a member of an ensemble, which has no leader until `attach`. */
+  readonly needsLeader: boolean
   /** If set, new sessions are local. Null if every session is global. */
   readonly local: LocalSessions | null
   /** The server accepts only clients that allow read-only mode. */
@@ -76,6 +77,9 @@ const PASSWORD_LENGTH_AT = 24
 
 export class SessionService {
   private readonly parts: SessionServiceParts
+  /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
+  private authority: SessionAuthority | null = null
+  private isLeaderless: boolean
   private readonly ids: SessionIdSource
   private readonly expiry: SessionExpiry
   /** The connections that wait for the leader's answer, by session and in the order of their questions. */
@@ -85,6 +89,7 @@ export class SessionService {
 
   constructor(parts: SessionServiceParts) {
     this.parts = parts
+    this.isLeaderless = parts.needsLeader
     this.ids = new SessionIdSource(parts.serverId, parts.clock.nowMs())
     this.expiry = new SessionExpiry(
       parts.tracker,
@@ -119,10 +124,70 @@ export class SessionService {
     this.expiry.stop()
   }
 
+  // --- a change of leader ----------------------------------------------------------------------
+
+  /** The member has lost its leader. The caller must have closed the connections of local and half-made sessions. */
+  detach(): void {
+    this.authority = null
+    this.isLeaderless = true
+    this.expiry.stop()
+    this.questions.clear()
+    this.parts.local?.clear()
+    this.forgetUnconnected()
+  }
+
+  /** The member has a leader again. `authority` is null if the member itself leads. */
+  attach(authority: SessionAuthority | null): void {
+    this.forgetUnconnected()
+    this.authority = authority
+    this.isLeaderless = false
+  }
+
+  /** This also voids the expiries and closes that the lost leader has not committed. */
+  private forgetUnconnected(): void {
+    const { tracker } = this.parts
+    for (const session of [...tracker.sessions()]) {
+      if (session.attachment?.isOpen === true) continue
+      if (session.attachment !== null) this.disconnect(session.attachment)
+      tracker.remove(session.id)
+    }
+  }
+
+  /** Closes a connection, and does not report its session's last activity to the leader. */
+  disconnect(connection: ClientConnection): void {
+    const { session } = connection
+    connection.session = null
+    connection.destroy()
+    if (session?.attachment !== connection) return
+    session.attachment = null
+    this.parts.journal?.gone(connection, session, 'server')
+  }
+
+  /**
+   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left, if
+   * it must close now: the transactions of the new connection could otherwise pass for its answers.
+   */
+  resumptionApplied(sessionId: bigint): ClientConnection | null {
+    for (const { connection } of this.questions.get(sessionId) ?? []) connection.otherResumptions++
+    const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
+    if (connection === null) return null
+    connection.otherResumptions++
+    // The leader accepts a closeSession from any server, so that request still gets its reply.
+    const isWaiting = this.isLeaderless || (connection.queue.writeCount > 0 && !connection.hasAskedToClose)
+    return connection.state === ConnectionState.OPEN && isWaiting ? connection : null
+  }
+
+  // --- connecting ------------------------------------------------------------------------------
+
   // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
     const { parts } = this
+    if (this.isLeaderless) {
+      parts.metrics.connections.closedWhileNotServing++
+      connection.destroy()
+      return
+    }
     const extension = keeperExtensionIn(request)
     if (extension !== null) {
       this.refuseExtension(connection, extension)
@@ -207,7 +272,8 @@ export class SessionService {
   }
 
   private resume(connection: ClientConnection, sessionId: bigint, password: Uint8Array | null, timeoutMs: number): void {
-    const { authority, tracker, clock, metrics } = this.parts
+    const { authority } = this
+    const { tracker, clock, metrics } = this.parts
     metrics.sessions.revalidated++
     // The password is checked first, so that a client without it cannot disconnect the session's owner.
     if (!passwordMatches(sessionId, password)) {
@@ -225,6 +291,7 @@ export class SessionService {
       connection.destroy()
       return
     }
+    connection.otherResumptions = -1
     if (authority !== null) {
       this.ask(authority, connection, sessionId, timeoutMs)
       return
@@ -282,8 +349,8 @@ export class SessionService {
     // The new timeout may be shorter than the old one.
     if (!session.isLocal) this.expiry.watch(session)
     const { writes } = this.parts
-    if (!session.isLocal) writes.sessionResumed?.(session)
-    if (writes.inProcess === 0) {
+    const isRecorded = session.isLocal || writes.sessionResumed?.(session) !== false
+    if (isRecorded && writes.inProcess === 0) {
       this.open(connection, session)
       return
     }
@@ -352,10 +419,11 @@ export class SessionService {
 
   /** The session's connection has closed. A learner stops tracking the session. */
   detached(session: Session<ClientConnection>): void {
-    const { authority, tracker } = this.parts
+    const { authority } = this
     if (authority === null || session.isLocal) return
-    authority.leftBehind(session.id, session.timeoutMs)
-    if (!session.isClosing) tracker.remove(session.id)
+    // Without new activity, a report would only delay the expiry of a silent client's session.
+    if (session.isRenewalDue) authority.leftBehind(session.id, session.timeoutMs)
+    if (!session.isClosing) this.parts.tracker.remove(session.id)
   }
 
   /**
@@ -412,6 +480,7 @@ export class SessionService {
   /** Handles a client's closeSession request. */
   close(connection: ClientConnection, session: Session<ClientConnection>, { xid, arrivedMs }: RequestCursor): void {
     this.parts.tracker.markClosing(session)
+    connection.hasAskedToClose = true
     connection.queue.pushMark()
     this.parts.writes.submitCloseSession(connection, session.id, xid, this.parts.clock.nowMs(), arrivedMs)
   }
@@ -432,10 +501,7 @@ export class SessionService {
       return
     }
     const connection = session?.attachment ?? null
-    if (session === null || connection === null) return
-    this.parts.journal?.gone(connection, session, 'server')
-    connection.session = null
-    connection.destroy()
+    if (connection !== null) this.disconnect(connection)
   }
 
   // --- expiry ----------------------------------------------------------------------------------

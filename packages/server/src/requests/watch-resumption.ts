@@ -18,14 +18,14 @@ export class WatchResumption {
   private readonly database: Database
   private readonly schemes: AclSchemes
   private readonly isAclSkipped: boolean
-  private readonly knowsOutcomes: boolean
+  private readonly knowsOutcomes: () => boolean
   /** The connections that have used their free pages. */
   private readonly served = new WeakSet<ClientConnection>()
   private pageCredit = 0
   private creditedMs = Number.NEGATIVE_INFINITY
 
   /** `knowsOutcomes` is false if a write from a session's old connection could still be applied after the session has moved here. */
-  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: boolean) {
+  constructor(database: Database, schemes: AclSchemes, isAclSkipped: boolean, knowsOutcomes: () => boolean) {
     this.knowsOutcomes = knowsOutcomes
     this.database = database
     this.schemes = schemes
@@ -37,7 +37,7 @@ export class WatchResumption {
   /** `input` is at the record of a valid setWatches. Writes nothing unless that asks for outcomes. */
   writeOutcomes({ session, identities }: ClientConnection, input: ByteReader, out: ByteWriter): void {
     const since = decodeResumePoint(input.readLong())
-    if (since === null || session === null || !this.knowsOutcomes || !hasNoOneShotWatches(input)) return
+    if (since === null || session === null || !this.knowsOutcomes() || !hasNoOneShotWatches(input)) return
     const mayKnowChildren = (acl: AclList): boolean =>
       isAllowed(acl, Perm.read | Perm.create, identities, this.schemes, this.isAclSkipped)
     this.database.outcomes.answer(session.id, Number(since), mayKnowChildren, out)

@@ -18,6 +18,7 @@ import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../telemetry/server-view.ts'
 import { ContainerReaper } from '../writes/container-reaper.ts'
 import { ProposingPipeline } from '../writes/proposing-pipeline.ts'
+import { aloneReplication } from '../writes/replication.ts'
 
 /** The server id of every standalone server. */
 const STANDALONE_SERVER_ID = 1
@@ -101,12 +102,10 @@ class StandaloneServer implements RunningServer {
       journal,
       database,
       serverId: STANDALONE_SERVER_ID,
-      authority: null,
-      grantor: null,
       local: null,
       isReadOnly: false,
       syncsOf: null,
-      outstandingLimit: config.globalOutstandingLimit,
+      outstandingLimit: () => config.globalOutstandingLimit,
       words: endpoints,
       threads: endpoints.threads,
       onEnding: (connection) => listener.ended(connection),
@@ -117,7 +116,7 @@ class StandaloneServer implements RunningServer {
           preparer,
           commits,
           log: replica.log,
-          replication: null,
+          replication: aloneReplication(metrics.stateObserver, (zxid, nowMs) => stack.writes.commit(zxid, nowMs)),
           clock,
           timers,
           metrics,

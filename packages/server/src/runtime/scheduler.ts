@@ -5,7 +5,7 @@
 // least one step per turn, even if the budget is used up. So no task starves.
 
 import { type OTHERS_FIRST, SLICE_NODES } from '@tskeeper/core'
-import { type Clock, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
+import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 
 export const Priority = {
   /** Work that many clients wait for, such as transactions and their events. */
@@ -40,6 +40,8 @@ export interface Limits {
   readonly auditedLoadMax: number
   /** A batch of records for another thread is sent before the end of the turn once it is longer than this. */
   readonly threadBatchBytes: number
+  /** The most transactions in one epoch. */
+  readonly epochLength: number
 }
 
 export const DEFAULT_LIMITS: Limits = {
@@ -51,6 +53,7 @@ export const DEFAULT_LIMITS: Limits = {
   loadMax: 4096,
   auditedLoadMax: 1024,
   threadBatchBytes: 256 * 1024,
+  epochLength: COUNTER_EXHAUSTED - 1,
 }
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */

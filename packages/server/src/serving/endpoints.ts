@@ -249,9 +249,14 @@ export class Endpoints implements WordService {
     if (isOpen) this.threads?.serve(database)
   }
 
-  /** Stops serving new connections. Existing ones stay open until `closeConnections`. */
+  /** Stops serving. Existing connections stay open until `closeConnections`. */
   stopServing(): void {
     this.threads?.stopServing()
+    this.refuseNewClients()
+  }
+
+  /** Makes the server appear as not serving. Existing connections are served as before. */
+  refuseNewClients(): void {
     this.view.stopServing()
     this.listener.service = this.idle
   }

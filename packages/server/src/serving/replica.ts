@@ -1,5 +1,5 @@
 // A server's copy of the data: the database, the transaction log and the snapshots. It outlives the server's roles. A leader's
-// snapshot can replace the database and the log, so no object may keep a reference to those for longer than one role.
+// snapshot can replace the database and the log, so no object may keep a reference to those beyond `onReplacing` or the end of a role.
 
 import {
   assert,
@@ -33,6 +33,7 @@ import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
+import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { type DatabaseParts, newDatabase, recoverDatabase } from './database-loading.ts'
 import { SnapshotService } from './snapshot-service.ts'
@@ -62,6 +63,13 @@ export class Replica {
   readonly window: CommittedWindow
   database: Database
   log: TxnLog
+  /**
+   * The end of the log that the tree lacks, because no leader is known to have committed it. The next role takes it: see `keepUnapplied`.
+   * Votes and synchronisations must include it, since it may hold acknowledged writes.
+   */
+  unapplied: ReceivedBatch = new ReceivedBatch()
+  /** Called before the database is dropped. All clients must then be disconnected. */
+  onReplacing: () => void = () => {}
   /**
    * True if the tree was dropped to make room for a new one. The database then holds only its zxids, and must not be served or
    * stored.
@@ -143,6 +151,30 @@ export class Replica {
     }
   }
 
+  /** The last zxid that a restart would find. */
+  get lastZxid(): number {
+    return this.unapplied.zxids.at(-1) ?? this.database.lastZxid
+  }
+
+  /** Like `lastZxid`, but never the start of an epoch. */
+  get lastTransactionZxid(): number {
+    return this.unapplied.zxids.at(-1) ?? this.database.lastTransactionZxid
+  }
+
+  /** Call at the end of a role, when the log is synced. From now on the window holds the history that this server would lead with. */
+  keepUnapplied(unapplied: ReceivedBatch): void {
+    this.unapplied = unapplied
+    this.window.truncate(this.lastZxid)
+    this.window.commit(Number.POSITIVE_INFINITY)
+  }
+
+  /** The caller must apply these transactions, or give them back with `keepUnapplied`. */
+  takeUnapplied(): ReceivedBatch {
+    const { unapplied } = this
+    this.unapplied = new ReceivedBatch()
+    return unapplied
+  }
+
   /** Creates a preparer for the current database. */
   newPreparer(authentication: Authentication, reconfigAuthority?: ReconfigAuthority): Preparer {
     const { config, logger, metrics, journal } = this.parts
@@ -191,6 +223,7 @@ export class Replica {
    * database follows, the caller must `reload`. The server must not serve clients meanwhile.
    */
   makeRoomForTree(): void {
+    this.onReplacing()
     if (this.hasRoomForTwo()) return
     this.snapshots.abandon()
     this.unload()
@@ -208,7 +241,8 @@ export class Replica {
   }
 
   private unload(): void {
-    const { lastZxid, lastTransactionZxid } = this.database
+    const { lastZxid, lastTransactionZxid } = this
+    this.takeUnapplied()
     this.database = newDatabase(this.parts)
     this.database.createReservedNodes()
     this.database.lastZxid = lastZxid
@@ -227,7 +261,7 @@ export class Replica {
    * written the new database and set them aside.
    */
   replaceDatabase(database: Database): void {
-    const ownZxid = this.database.lastTransactionZxid
+    const ownZxid = this.lastTransactionZxid
     const text = `the snapshot of the leader, of ${hexText(database.lastZxid)}, took its place`
     const reason =
       database.restoredAt > ownZxid
@@ -253,14 +287,16 @@ export class Replica {
 
   /** Like `restoreDatabase`, but synchronous. The snapshot is already durable and only needs its final name. */
   placeRestored(database: Database, backupZxid: number, snapshot: { readonly path: string; readonly name: string }): void {
-    this.parts.metrics.stateObserver?.restored(this.database.lastZxid, backupZxid, database)
+    this.parts.metrics.stateObserver?.restored(this.lastZxid, backupZxid, database)
     this.replace(database, RESTORED)
     this.publishSnapshot(snapshot.path, snapshot.name)
   }
 
   private replace(database: Database, reason: SetAsideReason, continuation: Continuation | null = null): void {
+    this.onReplacing()
     this.snapshots.abandon()
-    this.replaced = { reason, lastZxid: this.database.lastZxid, ...this.replaced, continuation }
+    this.replaced = { reason, lastZxid: this.lastZxid, ...this.replaced, continuation }
+    this.takeUnapplied()
     this.database = database
     this.isUnloaded = false
     this.window.clear()
@@ -298,6 +334,7 @@ export class Replica {
     const recovery = await recoverDatabase(this.parts, this.directories, this.window)
     this.isUnloaded = false
     this.replaced = null
+    this.takeUnapplied()
     this.database = recovery.database
     this.log = this.openLog()
     this.watchMetrics()
@@ -305,8 +342,8 @@ export class Replica {
   }
 
   /**
-   * Truncates the log after `zxid` and reloads the database. Returns false if the files cannot reproduce the state at `zxid`. If
-   * this server never had that transaction, its data ends earlier, at `database.lastTransactionZxid`.
+   * Truncates the log after `zxid`, and reloads the database if it has later transactions. Returns false if the files cannot reproduce the state at `zxid`. If
+   * this server never had that transaction, its data ends earlier, at `lastTransactionZxid`.
    */
   async truncate(zxid: number): Promise<boolean> {
     const { config } = this.parts
@@ -316,8 +353,13 @@ export class Replica {
     const isCut = truncateLogs({ ...this.store(), entryLengthMax }, zxid)
     this.log = this.openLog()
     if (!isCut) return false
+    if (zxid >= this.database.lastTransactionZxid && !isEpochStart(zxid)) {
+      this.keepUnapplied(this.unapplied.upTo(zxid))
+      return true
+    }
     await this.reload()
     if (isEpochStart(zxid)) this.database.lastZxid = Math.max(this.database.lastZxid, zxid)
+    this.dropOrphanedEphemerals()
     return true
   }
 
@@ -336,7 +378,7 @@ export class Replica {
   async setHistoryAside(reason: string): Promise<void> {
     this.snapshots.abandon()
     this.closeQuietLog()
-    const { lastZxid } = this.replaced ?? this.database
+    const { lastZxid } = this.replaced ?? this
     setHistoryAside(this.store(), reason, lastZxid)
     await this.reload()
   }

@@ -1,4 +1,5 @@
 import type { Journal } from '@tskeeper/history/journal'
+import type { MoveLeader } from '../admin/leader-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { StartOptions } from '../runtime/runtime.ts'
@@ -20,7 +21,7 @@ export interface RunningServer {
   readonly adminPort: number | null
   /** The server's current role; null while it looks for a leader or prepares to serve. */
   readonly mode: ServerMode | null
-  /** Closes the listeners, syncs the log, and resolves when everything is closed. May be called more than once. */
+  /** Closes the listeners, answers the accepted requests, hands over if the server leads, syncs the log, and resolves when everything is closed. May be called more than once. */
   stop(): Promise<void>
   /**
    * Resolves when the server has closed: with null after a successful `stop()`, otherwise with the error that ended it. Never
@@ -32,6 +33,8 @@ export interface RunningServer {
    * role ends first. Returns false if this server cannot end the session: only standalone servers and leaders can.
    */
   expireSession(sessionId: bigint, done: () => void): boolean
+  /** Only members of an ensemble have this function. */
+  readonly moveLeader?: MoveLeader
 }
 
 /** The options of `startServer`, and the objects that must exist before the server is created. */

@@ -1,7 +1,7 @@
-// The objects that serve clients during one role: reads, sessions and the write path. When the role ends, the server closes the
-// connections and drops the stack.
+// The objects that serve clients from one database: reads, sessions and the write path. Before the database is replaced, the server
+// closes the connections and drops the stack.
 
-import { type Database, NODES_PER_CHANGE, OTHERS_FIRST, SessionTracker, type Steps } from '@tskeeper/core'
+import { type Database, localOwner, NODES_PER_CHANGE, OTHERS_FIRST, SessionTracker, type Steps } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -15,8 +15,8 @@ import { ConnectionThrottle } from '../requests/connection-throttle.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
-import { type LeaseGrantor, SessionLeases } from '../requests/session-leases.ts'
-import { type SessionAuthority, SessionService } from '../requests/session-service.ts'
+import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
+import { SessionService } from '../requests/session-service.ts'
 import { TransactionGate } from '../requests/transaction-gate.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -41,16 +41,17 @@ export interface ServingStackParts<Writes extends WritePath> {
   /** The server id, which becomes the top byte of its session ids. */
   readonly serverId: number
   /** The server stops reading from connections when this many requests are in process. */
-  readonly outstandingLimit: number
+  readonly outstandingLimit: () => number
   readonly words: WordService
   /** Null without I/O threads. */
   readonly threads: IoThreads | null
   readonly onEnding: (connection: ClientConnection) => void
   readonly onClosed: (connection: ClientConnection) => void
-  /** Validates sessions that come from other servers. Set only on a learner, which asks its leader. */
-  readonly authority: SessionAuthority | null
-  /** Confirms the leases of sessions. Null if no other server can expire a session. */
-  readonly grantor: LeaseGrantor | null
+  /**
+   * Set for a member of an ensemble, whose sessions and leases need a leader. It must close the given connection, whose session has
+   * moved.
+   */
+  readonly onMoved?: (connection: ClientConnection) => void
   /**
    * Returns the zxid of the newest proposal that a learner has received. If the disk is slow, this zxid is ahead of both the log
    * and the tree.
@@ -63,7 +64,7 @@ export interface ServingStackParts<Writes extends WritePath> {
    * The leader sees an observer master and its observers as one server. If the master is Apache's, nothing stops the old writes of
    * a session that moves between them.
    */
-  readonly isBehindObserverMaster?: boolean
+  readonly isBehindObserverMaster?: () => boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
   readonly syncsOf: ((writes: Writes) => SyncPath) | null
   /** Creates the write path, which applies committed transactions with the given stage. */
@@ -75,6 +76,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
+  readonly leases: SessionLeases
   readonly clients: ClientService
   readonly local: LocalSessions | null
   private readonly cleanup: Cleanup
@@ -90,7 +92,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
-    // The previous role may have left cleanup work.
+    // The previous stack may have left cleanup work.
     this.cleanup.wake()
     this.tracker = new SessionTracker<ClientConnection>(config.tickTimeMs)
     this.commits = new CommitStage({
@@ -102,6 +104,10 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       frame: changing,
       onUntidy: () => this.cleanup.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
+      onSessionResumed: (id) => {
+        const left = this.sessions.resumptionApplied(id)
+        if (left !== null) parts.onMoved?.(left)
+      },
       onSessionClosed: (id, connection, reply) => {
         this.sessions.closed(id, connection, reply)
         this.cleanup.wake()
@@ -114,15 +120,17 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         timeMs,
         committedZxid: database.lastZxid,
       })
+    const needsLeader = parts.onMoved !== undefined
     const leases = new SessionLeases({
       tracker: this.tracker,
-      grantor: parts.grantor,
+      grantor: needsLeader ? NO_LEADER : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
       onCurrent: parts.journal === null || parts.isReadOnly ? undefined : noteCurrent,
       clock,
       timers,
     })
+    this.leases = leases
     this.sessions = new SessionService({
       leases,
       tracker: this.tracker,
@@ -135,7 +143,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       writes: this.writes,
       journal: sessionJournal,
       throttle: connectionThrottleOf(config, runtime),
-      authority: parts.authority,
+      needsLeader,
       idsInUse: { has: (id) => this.tracker.has(id) || database.sessions.has(id) || parts.local?.tracker.has(id) === true },
       local: parts.local,
       isReadOnly: parts.isReadOnly,
@@ -165,7 +173,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       ),
       writes: this.writes,
       sessions: this.sessions,
-      resumption: new WatchResumption(database, authentication.schemes, skipAcl, parts.isBehindObserverMaster !== true),
+      resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => parts.isBehindObserverMaster?.() !== true),
       local: parts.local,
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
       words: parts.words,
@@ -193,7 +201,16 @@ export class ServingStack<Writes extends WritePath = WritePath> {
 
   /** Starts tracking the expiry of all sessions in the database, each with its full timeout. */
   adoptSessions(database: Database, nowMs: number): void {
-    for (const [id, timeoutMs] of database.sessions) this.tracker.add(id, timeoutMs, nowMs)
+    const { tracker } = this
+    for (const [id, timeoutMs] of database.sessions) {
+      const connected = tracker.get(id)
+      if (connected === null) tracker.add(id, timeoutMs, nowMs)
+      else {
+        connected.createdTimeoutMs = timeoutMs
+        connected.owner = localOwner
+        tracker.touch(connected, nowMs)
+      }
+    }
   }
 }
 

@@ -16,6 +16,8 @@ export interface ProposedBatch {
 /** A server's replica. Its database is replaced when the server loads a snapshot. */
 export interface ObservedReplica {
   readonly database: Database
+  /** The end of the log, which may be ahead of the database. */
+  readonly lastZxid: number
 }
 
 /** The server calls each method just before the step takes effect. An observer must not throw or change the server's state. */
@@ -32,7 +34,7 @@ export interface StateObserver extends DatabaseObserver {
   restored(previousZxid: number, backupZxid: number, backup: Database): void
   /** A learner promises not to follow a leader of a lower epoch (ACKEPOCH). */
   promised(epoch: number): void
-  /** A learner stores its leader's epoch as its current epoch. Its tree is at `lastZxid`. */
+  /** A learner stores its leader's epoch as its current epoch. Its log ends at `lastZxid`. */
   adopted(epoch: number, lastZxid: number): void
   /** A learner acknowledges that it has the leader's history up to `lastZxid`. */
   historyAcknowledged(epoch: number, lastZxid: number): void
@@ -44,6 +46,8 @@ export interface StateObserver extends DatabaseObserver {
   answering(clientPort: number, xid: number): void
   /** A leader or a learner ends its role. */
   roleEnded(reason: string): void
+  /** The server closes a connection. `reason` is a key of `NOT_KEPT`, or `refused` for a limit or a lease, or `silent`. */
+  closing(clientPort: number, reason: string): void
 }
 
 /** A separate type, so that the observer is not part of the public `Runtime`. */

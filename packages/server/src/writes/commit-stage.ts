@@ -3,7 +3,7 @@
 
 import { byteAreaOf, type ChangeHints, changeCountOf, changesPerStep, type Database, isLong, type Steps } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
-import { ErrorCode, Op, txnCxid } from '@tskeeper/protocol/server'
+import { ErrorCode, Op, RESUMPTION_CXID, txnCxid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock } from '../runtime/runtime.ts'
 import { Priority, type Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
@@ -45,6 +45,8 @@ export interface CommitStageParts {
   readonly onUntidy: () => void
   /** Called when a createSession is applied, so that its client can be answered. */
   readonly onSessionCreated: (connection: ClientConnection, arrivedMs: number) => void
+  /** Called when the record of a session's resumption is applied, on whichever server the client has resumed it. */
+  readonly onSessionResumed: (sessionId: bigint) => void
   /** Called when a closeSession is applied. `connection` and `reply` are null unless a client of this server sent it. */
   readonly onSessionClosed: (sessionId: bigint, connection: ClientConnection | null, reply: (() => void) | null) => void
 }
@@ -87,12 +89,6 @@ export class CommitStage {
     }
     this.applyAtOnce(transaction)
     return true
-  }
-
-  /** Applies a logged transaction at the end of a role, at once and without a reply. */
-  replay(transaction: CommittedTransaction): void {
-    this.expectResults(false, null)
-    this.applyAtOnce(transaction)
   }
 
   /** Runs the remaining steps of a long transaction now, if there is one. */
@@ -143,12 +139,14 @@ export class CommitStage {
     this.finishAudited(connection, transaction, nowMs)
   }
 
-  private finishAudited(connection: ClientConnection | null, request: AnsweredRequest, nowMs: number): void {
+  private finishAudited(connection: ClientConnection | null, request: CommittedTransaction, nowMs: number): void {
     const { database } = this.parts
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
     if (database.tree.compaction.isDue) this.parts.onUntidy()
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
+    else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)
+      this.parts.onSessionResumed(database.sessionId)
     else if (connection === null) return
     else if (request.op === Op.createSession) this.parts.onSessionCreated(connection, request.arrivedMs)
     else this.replies.reply(connection, request, nowMs)

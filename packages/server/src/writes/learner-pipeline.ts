@@ -6,7 +6,7 @@
 
 import { type CommittedWindow, changeCountOf, type Database, type Steps } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
-import { DecodeError, Op, txnTimeMs, txnType } from '@tskeeper/protocol/server'
+import { DecodeError, txnTimeMs, txnType } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -40,6 +40,8 @@ export interface LearnerPipelineParts {
   readonly commits: CommitStage
   readonly log: TxnLog
   readonly window: CommittedWindow
+  /** The end of the log that earlier roles have not applied. It counts as received and logged. */
+  readonly unapplied: ReceivedBatch
   /** The requests that this server has forwarded for its clients. */
   readonly requests: ForwardedRequests
   readonly metrics: ServerMetrics
@@ -61,11 +63,10 @@ export class LearnerPipeline {
   private readonly received: ReceivedBatch[] = []
   private isLastSealed = true
   private readonly spares: ReceivedBatch[] = []
-  /** Two cursors into `received`, each a batch number and an index: the next transaction to apply, and the next one to log. */
-  private applyBatch = 0
-  private applyIndex = 0
-  private logBatch = 0
-  private logIndex = 0
+  /** The next transaction to apply, and the next one to log. */
+  private readonly toApply = new BatchCursor(this.received)
+  private readonly toLog = new BatchCursor(this.received)
+  private receivedCount = 0
   /** The number of transactions at the log cursor that must be appended to the log. */
   private toLogCount = 0
   private readonly syncs: LogSyncs
@@ -83,16 +84,13 @@ export class LearnerPipeline {
   private onFlushed: (() => void) | null = null
   private onQuiet: (() => void) | null = null
   private readonly inSteps = (applying: Steps): Steps =>
-    this.resumeAfter(
-      applying,
-      this.received[this.applyBatch] as ReceivedBatch,
-      this.applyIndex - 1,
-      this.answered,
-      this.parts.times.commitMs(),
-    )
+    this.resumeAfter(applying, this.toApply.batch, this.toApply.index - 1, this.answered, this.parts.times.commitMs())
 
   constructor(parts: LearnerPipelineParts) {
     this.parts = parts
+    this.received.push(parts.unapplied)
+    this.receivedCount = parts.unapplied.count
+    this.toLog.position = this.receivedCount
     this.syncs = new LogSyncs({
       log: parts.log,
       metrics: parts.metrics.log,
@@ -108,10 +106,12 @@ export class LearnerPipeline {
     if (this.isLastSealed) {
       const batch = this.spares.pop() ?? new ReceivedBatch()
       batch.receivedMs = this.parts.metrics.slowRequests?.clock.monotonicMs() ?? 0
+      batch.position = this.receivedCount
       this.received.push(batch)
       this.isLastSealed = false
     }
     this.received.at(-1)?.add(zxid, bytes, start, end)
+    this.receivedCount++
   }
 
   /** Marks the next transaction for logging. The write happens in `chunkDone`. */
@@ -146,23 +146,18 @@ export class LearnerPipeline {
     const { times, isLogging } = this.parts
     if (isLogging) times.log.writing(this.toLogCount)
     while (this.toLogCount > 0) {
-      const batch = this.received[this.logBatch] as ReceivedBatch
-      const count = Math.min(this.toLogCount, batch.count - this.logIndex)
-      if (count > 0) this.appendOf(batch, this.logIndex, this.logIndex + count)
+      const batch = this.toLog.seek()
+      const { index } = this.toLog
+      const count = Math.min(this.toLogCount, batch.count - index)
+      this.appendOf(batch, index, index + count)
       this.toLogCount -= count
-      this.logIndex += count
-      if (this.toLogCount > 0) this.nextLogBatch()
+      this.toLog.position += count
       if (this.hasFailed) return
     }
     this.sync()
     if (!isLogging) return
     times.log.written()
     this.parts.onAppended()
-  }
-
-  private nextLogBatch(): void {
-    this.logBatch++
-    this.logIndex = 0
   }
 
   private appendOf(batch: ReceivedBatch, from: number, to: number): void {
@@ -245,12 +240,13 @@ export class LearnerPipeline {
   apply(zxid: number, nowMs: number): void {
     const { requests, commits, database, window, flow } = this.parts
     const batch = this.nextToApply(zxid)
-    const index = this.applyIndex - 1
+    const index = this.toApply.index - 1
     const { view } = batch.entries
     const start = batch.starts[index] as number
     const load = loadOf(txnType(view, start), changeCountOf(database.tree, view, start))
     const request = requests.takeAnswered(view, start)
-    const transaction = this.describe(batch, index, request)
+    this.answered = request
+    const transaction = batch.describe(index, request, this.transaction)
     try {
       if (!commits.apply(transaction, flow.mayPause ? this.inSteps : null)) {
         this.pauseForSteps(zxid)
@@ -265,21 +261,6 @@ export class LearnerPipeline {
     this.recordApplied(batch, index, request, nowMs)
     this.load += load
     if (this.load >= commits.loadMax) this.giveWay()
-  }
-
-  private describe(batch: ReceivedBatch, index: number, request: ForwardedRequest | null): CommittedTransaction {
-    const { transaction } = this
-    this.answered = request
-    transaction.bytes = batch.entries.bytes
-    transaction.view = batch.entries.view
-    transaction.start = batch.starts[index] as number
-    transaction.end = batch.ends[index] as number
-    transaction.connection = request?.connection ?? null
-    transaction.op = request?.op ?? Op.error
-    transaction.xid = request?.xid ?? 0
-    transaction.arrivedMs = request?.arrivedMs ?? 0
-    transaction.create2Parts = request?.create2Parts ?? null
-    return transaction
   }
 
   /**
@@ -330,19 +311,8 @@ export class LearnerPipeline {
     if (metrics.slowRequests !== null) traceForwarded(metrics.slowRequests, request, batch, index, nowMs)
   }
 
-  /**
-   * Stops the server if a transaction cannot be decoded. Part of it may already be in the tree, which then differs from the trees of the
-   * other servers. The transaction may also be in the log, where a restart would fail in the same way.
-   */
   private failToApply(zxid: number, error: unknown): void {
-    if (!(error instanceof DecodeError)) throw error
-    this.fail(
-      new StartupError(
-        `the leader's transaction 0x${zxid.toString(16)} cannot be applied: ${error.message}. Does the leader run a newer release?`,
-        EXIT_CANNOT_APPLY,
-        { cause: error },
-      ),
-    )
+    this.fail(applyFailureOf(zxid, error))
   }
 
   /** Skips the next transaction, because the tree already contains it. */
@@ -351,61 +321,34 @@ export class LearnerPipeline {
     if (this.isLastSealed) this.parts.window.commit(zxid)
   }
 
-  /** Passes the unapplied transaction with this zxid to `read`. */
-  peek(zxid: number, read: (bytes: Uint8Array, view: DataView, start: number, end: number) => void): void {
-    let batchIndex = this.applyBatch
-    let index = this.applyIndex
-    for (let batch = this.received[batchIndex]; batch !== undefined; batch = this.received[++batchIndex]) {
-      for (; index < batch.count; index++) {
-        if (batch.zxids[index] !== zxid) continue
-        read(batch.entries.bytes, batch.entries.view, batch.starts[index] as number, batch.ends[index] as number)
-        return
-      }
-      index = 0
-    }
+  /** Passes the next transaction to apply to `read`. */
+  peek(read: (bytes: Uint8Array, start: number, end: number) => void): void {
+    const { entries, starts, ends } = this.toApply.seek()
+    const { index } = this.toApply
+    read(entries.bytes, starts[index] as number, ends[index] as number)
   }
 
   /** Advances the apply cursor. If `logNext` was not called for a transaction by now, that transaction is never logged. */
   private nextToApply(zxid: number): ReceivedBatch {
-    while (this.applyIndex >= (this.received[this.applyBatch]?.count ?? 0)) {
-      assert(this.applyBatch < this.received.length, 'a transaction must be received before it is committed')
-      this.applyBatch++
-      this.applyIndex = 0
-    }
-    const batch = this.received[this.applyBatch] as ReceivedBatch
-    assert(batch.zxids[this.applyIndex] === zxid, 'commits must follow the order of the proposals')
-    this.applyIndex++
-    if (this.isLogBehindApply()) {
-      this.logBatch = this.applyBatch
-      this.logIndex = this.applyIndex
-    }
+    const { toApply, toLog } = this
+    assert(toApply.position < this.receivedCount, 'a transaction must be received before it is committed')
+    const batch = toApply.seek()
+    assert(batch.zxids[toApply.index] === zxid, 'commits must follow the order of the proposals')
+    toApply.position++
+    if (this.toLogCount === 0 && toLog.position < toApply.position) toLog.position = toApply.position
     return batch
-  }
-
-  private isLogBehindApply(): boolean {
-    if (this.toLogCount > 0) return false
-    return this.logBatch < this.applyBatch || (this.logBatch === this.applyBatch && this.logIndex < this.applyIndex)
   }
 
   /** Releases the batches that are fully logged and applied. */
   private dropDone(): void {
-    let done = Math.min(this.applyBatch, this.logBatch)
-    const isDone = (place: number, index: number): boolean => place > done || index >= (this.received[done]?.count ?? 0)
-    while (done < this.received.length && isDone(this.applyBatch, this.applyIndex) && isDone(this.logBatch, this.logIndex)) {
-      done++
-      if (this.applyBatch < done) {
-        this.applyBatch = done
-        this.applyIndex = 0
-      }
-      if (this.logBatch < done) {
-        this.logBatch = done
-        this.logIndex = 0
-      }
-    }
+    const { received, toApply, toLog } = this
+    const position = Math.min(toApply.position, toLog.position)
+    let done = 0
+    while (done < received.length && endOf(received[done] as ReceivedBatch) <= position) done++
     if (done === 0) return
-    for (const batch of this.received.splice(0, done)) this.recycle(batch)
-    this.applyBatch -= done
-    this.logBatch -= done
+    for (const batch of received.splice(0, done)) this.recycle(batch)
+    toApply.dropped(done)
+    toLog.dropped(done)
   }
 
   private recycle(batch: ReceivedBatch): void {
@@ -415,21 +358,14 @@ export class LearnerPipeline {
 
   // --- the end ---------------------------------------------------------------------------------
 
-  /**
-   * Ends the pipeline with its role. Calls `done` when the whole log is synced and applied, as after a restart. With `isBroken`
-   * the tree is unusable and nothing is applied. The caller must have closed the clients' connections.
-   */
-  stop(isBroken: boolean, done: () => void): void {
+  /** Ends the pipeline with its role. When the whole log is synced, `done` gets the transactions that are logged but not applied. */
+  stop(done: (unapplied: ReceivedBatch) => void): void {
     if (this.isStopped) return
     this.seal()
     this.append()
     this.isStopped = true
-    this.parts.requests.stop()
     this.onFlushed = null
-    this.onQuiet = () => {
-      if (!isBroken && !this.hasFailed) this.applyLogged()
-      done()
-    }
+    this.onQuiet = () => done(this.unapplied())
     if (!this.syncs.isBusy || this.hasFailed) this.becomeQuiet()
   }
 
@@ -445,25 +381,11 @@ export class LearnerPipeline {
     done?.()
   }
 
-  private applyLogged(): void {
-    const { window, database } = this.parts
-    while (this.applyBatch < this.logBatch || (this.applyBatch === this.logBatch && this.applyIndex < this.logIndex)) {
-      const batch = this.received[this.applyBatch] as ReceivedBatch
-      if (this.applyIndex >= batch.count) {
-        this.applyBatch++
-        this.applyIndex = 0
-        continue
-      }
-      const index = this.applyIndex++
-      try {
-        this.parts.commits.replay(this.describe(batch, index, null))
-      } catch (error) {
-        this.failToApply(batch.zxids[index] as number, error)
-        return
-      }
-    }
-    window.truncate(database.lastZxid)
-    window.commit(Number.POSITIVE_INFINITY)
+  private unapplied(): ReceivedBatch {
+    const { toApply, toLog } = this
+    const unapplied = new ReceivedBatch()
+    for (; toApply.position < toLog.position; toApply.position++) unapplied.addFrom(toApply.seek(), toApply.index)
+    return unapplied
   }
 
   private fail(error: unknown): void {
@@ -471,5 +393,55 @@ export class LearnerPipeline {
     this.hasFailed = true
     this.parts.onFailure(error instanceof Error ? error : new Error(String(error)))
     if (this.isStopped) this.becomeQuiet()
+  }
+}
+
+/**
+ * Returns the error that stops the server if a transaction cannot be decoded. Part of it may already be in the tree, which then differs
+ * from the trees of the other servers. The transaction may also be in the log, where a restart would fail in the same way.
+ */
+export function applyFailureOf(zxid: number, error: unknown): StartupError {
+  if (!(error instanceof DecodeError)) throw error
+  return new StartupError(
+    `the leader's transaction 0x${zxid.toString(16)} cannot be applied: ${error.message}. Does the leader run a newer release?`,
+    EXIT_CANNOT_APPLY,
+    { cause: error },
+  )
+}
+
+function endOf({ position, count }: ReceivedBatch): number {
+  return position + count
+}
+
+/** A running index into a list of batches. It only moves forwards. */
+class BatchCursor {
+  /** The number of transactions before the cursor, including those of dropped batches. */
+  position = 0
+  private readonly batches: readonly ReceivedBatch[]
+  private place = 0
+
+  constructor(batches: readonly ReceivedBatch[]) {
+    this.batches = batches
+  }
+
+  /** The batch that the last `seek` has found. */
+  get batch(): ReceivedBatch {
+    return this.batches[this.place] as ReceivedBatch
+  }
+
+  /** The cursor's index in `batch`. */
+  get index(): number {
+    return this.position - this.batch.position
+  }
+
+  /** Finds the batch with the transaction at the cursor, which must exist. */
+  seek(): ReceivedBatch {
+    while (this.position >= endOf(this.batch)) this.place++
+    return this.batch
+  }
+
+  /** Call after removing batches from the front of the list. */
+  dropped(count: number): void {
+    this.place = Math.max(0, this.place - count)
   }
 }

@@ -20,6 +20,7 @@ import type { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { WriteBatch } from './write-batch.ts'
 import { aclLoadOf, loadOf } from './write-load.ts'
+import type { SessionFacts } from './write-path.ts'
 import { type LongPreparation, type WaitingWrite, WriteQueue } from './write-queue.ts'
 
 /** The smallest size of one part of a multi: a header, a one-byte path and a version. */
@@ -81,13 +82,13 @@ export class PrepareStage {
 
   createSession(
     connection: ClientConnection | null,
-    sessionId: bigint,
-    timeoutMs: number,
+    { id, createdTimeoutMs }: SessionFacts,
+    xid: number,
     timeMs: number,
     arrivedMs: number,
   ): void {
-    this.inTurn({ sessionId, op: Op.createSession, xid: 0, arrivedMs }, connection, (entries) =>
-      this.preparer.prepareCreateSession(sessionId, timeoutMs, timeMs, entries),
+    this.inTurn({ sessionId: id, op: Op.createSession, xid, arrivedMs }, connection, (entries) =>
+      this.preparer.prepareCreateSession(id, createdTimeoutMs, timeMs, entries, xid),
     )
   }
 

@@ -8,9 +8,9 @@
 // ones, and commits come in the order of the proposals. After a disk failure nothing more is proposed or acknowledged, because the content
 // of the log is unknown.
 
-import { type CommittedWindow, changesPerStep, type Database, type Preparer, type Session, type Steps } from '@tskeeper/core'
-import { assert, COUNTER_EXHAUSTED, counterOf } from '@tskeeper/protocol/basics'
-import { ErrorCode } from '@tskeeper/protocol/server'
+import { changesPerStep, type Database, type Preparer, type Steps } from '@tskeeper/core'
+import { assert } from '@tskeeper/protocol/basics'
+import { ErrorCode, RESUMPTION_CXID } from '@tskeeper/protocol/server'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -23,33 +23,20 @@ import { type CommitStage, CommittedTransaction } from './commit-stage.ts'
 import { LogSyncs, LoneWriteDetector } from './log-syncs.ts'
 import { PrepareStage } from './prepare-stage.ts'
 import { ProposalTimes } from './proposal-times.ts'
+import { ReceivedBatch } from './received-batch.ts'
+import type { Replication } from './replication.ts'
 import { outstandingOf, WriteBatch } from './write-batch.ts'
 import type { SessionFacts, WritePath } from './write-path.ts'
 
 /** The maximum number of empty batches that are kept for reuse. */
 const SPARES_MAX = 8
 
-/** Connects a leader's pipeline to the ensemble. The leader calls `ProposingPipeline.commit` when a quorum has a proposal. */
-export interface Replication {
-  /** Keeps the recent transactions for learners that connect later. */
-  readonly window: CommittedWindow
-  /** Returns `OK` if a client of this server may write in the session, or else the error code for its request. */
-  checkSession(session: Session<ClientConnection> | null): number
-  /** Sends the batch to the learners. */
-  propose(batch: WriteBatch): void
-  /** Counts the leader's own acknowledgement: its log is synced up to `zxid`. */
-  synced(zxid: number): void
-  /** Called when the epoch has run out of zxids, and its last write is applied and answered. */
-  exhausted(): void
-}
-
 export interface ProposingPipelineParts {
   readonly database: Database
   readonly preparer: Preparer
   readonly commits: CommitStage
   readonly log: TxnLog
-  /** Null in a standalone server. */
-  readonly replication: Replication | null
+  readonly replication: Replication
   readonly clock: Clock
   readonly timers: Timers
   readonly metrics: ServerMetrics
@@ -64,10 +51,11 @@ export interface ProposingPipelineParts {
 }
 
 export class ProposingPipeline implements WritePath {
-  /** The epoch has run out of zxids. Further writes are dropped, and their clients reconnect when the role has ended. */
-  isExhausted = false
+  /** The epoch is ending, so further writes are dropped. Their members submit them to the next leader. */
+  isClosed = false
+  readonly isFull = false
   private readonly parts: ProposingPipelineParts
-  private readonly replication: Replication | null
+  private readonly replication: Replication
   private readonly prepare: PrepareStage
   /** Complete batches that wait to be proposed. A reconfiguration has a batch of its own. */
   private readonly sealed: WriteBatch[] = []
@@ -115,7 +103,7 @@ export class ProposingPipeline implements WritePath {
       onSynced: (zxid) => this.synced(zxid),
       onFailure: (error) => this.fail(error),
     })
-    this.times = new ProposalTimes(parts.metrics, parts.clock, parts.replication !== null)
+    this.times = new ProposalTimes(parts.metrics, parts.clock, !parts.replication.isAlone)
   }
 
   /** The zxid that the last submitted write has, or will have. */
@@ -159,7 +147,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   submit(connection: ClientConnection, request: RequestCursor): void {
-    if (this.mayPrepare()) this.submitChecked(connection, request, this.replication?.checkSession(connection.session))
+    if (this.mayPrepare()) this.submitChecked(connection, request, this.replication.checkSession(connection.session))
   }
 
   /**
@@ -172,7 +160,7 @@ export class ProposingPipeline implements WritePath {
   }
 
   submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void {
-    if (this.mayPrepare()) this.prepare.createSession(connection, session.id, session.createdTimeoutMs, timeMs, arrivedMs)
+    if (this.mayPrepare()) this.prepare.createSession(connection, session, 0, timeMs, arrivedMs)
   }
 
   submitCloseSession(
@@ -190,39 +178,24 @@ export class ProposingPipeline implements WritePath {
     if (this.mayPrepare()) this.prepare.deleteContainer(path, mzxid, timeMs, arrivedMs)
   }
 
-  /**
-   * Logs another createSession if the client has resumed its session with a longer timeout. The client relies on the new timeout,
-   * and the next leader would otherwise find only the old one in the log.
-   */
-  sessionResumed(session: Session<ClientConnection>): void {
-    if (this.replication === null || session.timeoutMs <= session.createdTimeoutMs) return
-    session.createdTimeoutMs = session.timeoutMs
-    this.submitCreateSession(null, session, this.parts.clock.nowMs(), this.parts.clock.monotonicMs())
+  /** Logs another createSession, which records that a client has resumed the session. */
+  submitResumption(session: SessionFacts): void {
+    const { clock } = this.parts
+    if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }
 
-  /** Returns false if the role has ended or the epoch has no zxid left. In the second case it also begins to end the role. */
+  /** Returns false if the role is ending or the epoch has no zxid left. In the second case it also begins to end the role. */
   mayPrepare(): boolean {
-    if (this.isStopped || this.isExhausted) return false
-    // A standalone server has no epochs: its counter carries into the upper half of the zxid.
-    if (this.replication === null || !this.isBeyondEpoch(this.lastZxid + 1)) return true
-    this.endEpoch(this.replication)
-    this.isExhausted = true
+    if (this.isStopped || this.isClosed) return false
+    if (this.lastZxid < this.replication.zxidMax) return true
+    this.isClosed = true
+    this.replication.exhausted()
     return false
-  }
-
-  /** The simulator replaces this method to make epochs shorter. */
-  private isBeyondEpoch(zxid: number): boolean {
-    return counterOf(zxid) === COUNTER_EXHAUSTED
-  }
-
-  /** The writes in process get their replies before the role ends. */
-  private endEpoch(replication: Replication): void {
-    this.whenApplied(() => replication.exhausted())
   }
 
   whenApplied(done: () => void): void {
     // Never call `done` in these states, because some writes were dropped and will never be applied.
-    if (this.isStopped || this.isExhausted) return
+    if (this.isStopped || this.isClosed) return
     if (this.inProcess === 0) done()
     else this.appliedWaiters.add(this.lastZxid, done)
   }
@@ -243,12 +216,8 @@ export class ProposingPipeline implements WritePath {
     this.parts.timers.soon(this.flushSoon)
   }
 
-  /**
-   * A leader proposes at once, so that learners do not wait. A standalone server lets the batch grow until a sync can begin,
-   * which saves system calls.
-   */
   private mayFlush(): boolean {
-    return this.replication !== null || this.syncs.isDue(this.unproposedCount)
+    return !this.replication.isAlone || this.syncs.isDue(this.unproposedCount)
   }
 
   /** Proposes the prepared writes. `mayBlock` is true if the caller allows a blocking sync and a commit within this call. */
@@ -269,25 +238,16 @@ export class ProposingPipeline implements WritePath {
     this.proposed.push(batch)
     this.proposedZxid = batch.lastZxid
     times.proposed(batch)
-    if (replication === null) this.parts.metrics.stateObserver?.proposed(0, batch)
-    else this.replicate(replication, batch)
+    replication.propose(batch)
     // The leader must log its proposal even if the role has just ended. The exception is a reconfiguration whose file could not be
     // written: no learner has received that proposal.
     if (this.hasFailed || !this.append(batch)) return
-    const isSynced = this.isLone(batch) && mayBlock && this.syncs.syncIfQuick()
+    const isSynced = replication.isAlone && this.isLone(batch) && mayBlock && this.syncs.syncIfQuick()
     if (!isSynced) this.sync()
     if (this.hasFailed) return
     times.logged(batch)
     this.parts.onAppended()
     if (isSynced) this.synced(batch.lastZxid)
-  }
-
-  private replicate(replication: Replication, batch: WriteBatch): void {
-    // The window makes a copy, because the batch's buffer is reused after the commit.
-    const { bytes } = batch.entries
-    for (let i = 0; i < batch.count; i++)
-      replication.window.append(batch.firstZxid + i, bytes, batch.starts[i] as number, batch.ends[i] as number)
-    replication.propose(batch)
   }
 
   /** Returns false if the log has failed. */
@@ -302,12 +262,8 @@ export class ProposingPipeline implements WritePath {
     return true
   }
 
-  /**
-   * True if this is a standalone server with nothing to do but wait for this batch's sync. Always false on a leader, which must
-   * keep serving its learners.
-   */
+  /** True if the server has nothing to do but wait for this batch's sync. */
   private isLone(batch: WriteBatch): boolean {
-    if (this.replication !== null) return false
     return this.loneWrites.isLone(batch.count, this.parts.metrics.connections.packetsReceived) && this.proposed.length === 1
   }
 
@@ -316,15 +272,13 @@ export class ProposingPipeline implements WritePath {
   }
 
   private synced(zxid: number): void {
-    const { replication } = this
     const nowMs = this.parts.clock.monotonicMs()
     this.times.synced(this.proposed, zxid, nowMs)
     // The disk works on the next batch while the server applies this one.
-    if (replication === null) this.flush(false)
+    if (this.replication.isAlone) this.flush(false)
     this.sync()
     if (this.isStopped) this.reportIdle()
-    else if (replication !== null) replication.synced(zxid)
-    else if (!this.hasFailed) this.commit(zxid, nowMs)
+    else if (!this.hasFailed) this.replication.synced(zxid, nowMs)
   }
 
   // --- committing ------------------------------------------------------------------------------
@@ -332,12 +286,9 @@ export class ProposingPipeline implements WritePath {
   /** Applies and answers all transactions up to `zxid`, which a quorum has synced. */
   commit(zxid: number, nowMs: number = this.parts.clock.monotonicMs()): void {
     assert(this.committedZxid < zxid && zxid <= this.proposedZxid, 'commits must follow the order of the proposals')
-    assert(this.replication !== null || zxid <= this.syncs.syncedZxid, 'a standalone server must commit only synced transactions')
-    if (this.replication === null) this.parts.metrics.stateObserver?.committed(zxid)
     this.committedZxid = zxid
     this.committedMs = nowMs
     this.parts.onCommitting(nowMs)
-    this.replication?.window.commit(zxid)
     this.applyCommitted()
   }
 
@@ -369,6 +320,7 @@ export class ProposingPipeline implements WritePath {
     const inSteps = batch.isExclusive ? this.inSteps : null
     while (this.appliedZxid < lastZxid) {
       batch.describe(this.appliedZxid + 1, transaction)
+      if (transaction.connection !== null) this.replication.answering()
       if (!commits.apply(transaction, inSteps)) return false
       // The reply may cause the client's next write to be prepared, so the pending view must be up to date first.
       preparer.view.applied(++this.appliedZxid)
@@ -394,19 +346,17 @@ export class ProposingPipeline implements WritePath {
   }
 
   /**
-   * Ends a leader's pipeline: nothing more is accepted or proposed. Calls `done` when the whole log is synced and applied, as after a
-   * restart. The caller must have closed the clients' connections, because some of these transactions are not committed.
+   * Ends a leader's pipeline: nothing more is accepted, proposed or applied. When the whole log is synced, `done` gets the proposals
+   * that were not committed.
    */
-  stop(done: () => void): void {
+  stop(done: (unapplied: ReceivedBatch) => void): void {
     if (this.isStopped) return
     this.isStopped = true
     this.appliedWaiters.clear()
     this.finishSteps()
     this.whenIdle(() => {
-      if (!this.hasFailed) this.applyLogged()
-      // Drops writes that were prepared but not proposed.
       this.parts.preparer.view.applied(Number.POSITIVE_INFINITY)
-      done()
+      done(this.unapplied())
     })
   }
 
@@ -431,15 +381,13 @@ export class ProposingPipeline implements WritePath {
     done()
   }
 
-  private applyLogged(): void {
-    const { transaction } = this
-    for (const batch of this.proposed.splice(0)) {
-      while (this.appliedZxid < batch.lastZxid) {
-        batch.describe(++this.appliedZxid, transaction)
-        this.parts.commits.replay(transaction)
-      }
+  private unapplied(): ReceivedBatch {
+    const unapplied = new ReceivedBatch()
+    for (const { firstZxid, count, entries, starts, ends } of this.proposed.splice(0)) {
+      for (let i = Math.max(0, this.appliedZxid + 1 - firstZxid); i < count; i++)
+        unapplied.add(firstZxid + i, entries.bytes, starts[i] as number, ends[i] as number)
     }
-    this.replication?.window.commit(Number.POSITIVE_INFINITY)
+    return unapplied
   }
 
   private fail(error: unknown): void {

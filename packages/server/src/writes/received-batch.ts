@@ -1,7 +1,9 @@
-import { ByteWriter } from '@tskeeper/protocol/server'
+import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '@tskeeper/storage/log/txn-log-entry'
+import type { CommittedTransaction } from './commit-stage.ts'
+import type { ForwardedRequest } from './forwarded-requests.ts'
 
-/** The transactions from one chunk of the leader's packets, encoded as log entries. */
+/** Transactions, encoded as log entries: those from one chunk of the leader's packets, or the unapplied end of the log. */
 export class ReceivedBatch {
   readonly entries: ByteWriter = new ByteWriter(4096)
   readonly zxids: number[] = []
@@ -10,6 +12,8 @@ export class ReceivedBatch {
   readonly ends: number[] = []
   /** The monotonic time at which the chunk arrived. Set only if requests are traced. */
   receivedMs = 0
+  /** The number of transactions that the pipeline has received before this batch. */
+  position = 0
 
   get count(): number {
     return this.zxids.length
@@ -24,6 +28,32 @@ export class ReceivedBatch {
     this.zxids.push(zxid)
     this.starts.push(entryStart + ENTRY_PREFIX_SIZE)
     this.ends.push(entries.position - 1)
+  }
+
+  /** Takes a copy of the transaction at `index` in another batch. */
+  addFrom({ entries, zxids, starts, ends }: ReceivedBatch, index: number): void {
+    this.add(zxids[index] as number, entries.bytes, starts[index] as number, ends[index] as number)
+  }
+
+  /** Returns a new batch with the transactions up to `zxid`. */
+  upTo(zxid: number): ReceivedBatch {
+    const kept = new ReceivedBatch()
+    for (let i = 0; i < this.count && (this.zxids[i] as number) <= zxid; i++) kept.addFrom(this, i)
+    return kept
+  }
+
+  /** Fills in `transaction` with the one at `index`, and with the request that it answers. */
+  describe(index: number, request: ForwardedRequest | null, transaction: CommittedTransaction): CommittedTransaction {
+    transaction.bytes = this.entries.bytes
+    transaction.view = this.entries.view
+    transaction.start = this.starts[index] as number
+    transaction.end = this.ends[index] as number
+    transaction.connection = request?.connection ?? null
+    transaction.op = request?.op ?? Op.error
+    transaction.xid = request?.xid ?? 0
+    transaction.arrivedMs = request?.arrivedMs ?? 0
+    transaction.create2Parts = request?.create2Parts ?? null
+    return transaction
   }
 
   clear(): void {

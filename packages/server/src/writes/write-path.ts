@@ -17,6 +17,8 @@ export interface SessionFacts {
 export interface WritePath {
   /** The number of writes that are submitted but not yet applied. */
   readonly inProcess: number
+  /** True while so many bytes wait for replies that connections with requests in process must pause. */
+  readonly isFull: boolean
   /** The total size of the large requests among those writes. */
   readonly largeRequestBytes: number
   /** Counts the next submitted write as a large request of `length` bytes. */
@@ -24,8 +26,8 @@ export interface WritePath {
   submit(connection: ClientConnection, request: RequestCursor): void
   /** `connection` is null if no client waits for the reply, as when a local session becomes global. */
   submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void
-  /** Called when a client resumes its session here, perhaps with another timeout. Only a leader acts on this. */
-  sessionResumed?(session: Session<ClientConnection>): void
+  /** Called when a client resumes its session here. Only a leader acts on this. Returns false if it cannot, because its epoch is ending. */
+  sessionResumed?(session: Session<ClientConnection>): boolean
   /** Ends a session; `connection` is null when the server ends it, not the client. */
   submitCloseSession(connection: ClientConnection | null, sessionId: bigint, xid: number, timeMs: number, arrivedMs: number): void
   /**
@@ -42,7 +44,5 @@ export interface WritePath {
  * sync.
  */
 export interface SyncPath {
-  /** The number of waiting syncs that `WritePath.inProcess` does not include. */
-  readonly waitingCount?: number
   submitSync(connection: ClientConnection, request: RequestCursor): void
 }

@@ -16,11 +16,15 @@ class RecordingSender implements RequestSender {
   readonly sent: string[] = []
   readonly requestBytesMax = PREFIX + 100
 
-  sendRequest(_sessionId: bigint, xid: number): void {
+  readonly pipeline = null
+
+  submit(_connection: unknown, { xid }: RequestCursor): void {
     this.sent.push(`request ${xid}`)
   }
 
-  sendCreateSession(): void {}
+  submitCreateSession(): void {}
+
+  submitCloseSession(): void {}
 
   sendSync(): void {
     this.sent.push('sync')
@@ -36,7 +40,8 @@ test('a request above the limit of the leader is not sent, and fails after all e
   const answers: string[] = []
   const answer = (_connection: unknown, { op, xid }: AnsweredRequest, code: number): number =>
     answers.push(`op ${op}, xid ${xid}: ${code}`)
-  const requests = new ForwardedRequests(sender, { answer } as unknown as CommitStage, new ManualClock())
+  const requests = new ForwardedRequests({ answer } as unknown as CommitStage, new ManualClock())
+  requests.attach(sender)
   const connection = { identities: [] } as unknown as ClientConnection
   const submit = (xid: number, length: number): void => {
     const request = new RequestCursor()

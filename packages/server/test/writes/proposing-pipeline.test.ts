@@ -1,4 +1,4 @@
-import { AclSchemes, CommittedWindow, Database, Preparer, SessionTracker } from '@tskeeper/core'
+import { AclSchemes, Database, Preparer, SessionTracker } from '@tskeeper/core'
 import { bareHexText } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter, ErrorCode, type MultiPart, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
@@ -12,8 +12,9 @@ import { LearnerRequests } from '../../src/roles/quorum/leader/learner-requests.
 import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
-import { LeaderSyncs } from '../../src/writes/leader-syncs.ts'
-import { ProposingPipeline, type Replication } from '../../src/writes/proposing-pipeline.ts'
+import { ForwardedRequests } from '../../src/writes/forwarded-requests.ts'
+import { ProposingPipeline } from '../../src/writes/proposing-pipeline.ts'
+import { aloneReplication, type Replication } from '../../src/writes/replication.ts'
 
 const EPOCH_START = 2 ** 32
 const SESSION = 7n
@@ -30,7 +31,6 @@ class Workbench {
     hasOldTtlNodes: false,
   })
   readonly preparer: Preparer
-  readonly window = new CommittedWindow()
   readonly tracker = new SessionTracker<ClientConnection>(1000)
   readonly clock = new ManualClock()
   readonly metrics = new ServerMetrics()
@@ -78,6 +78,7 @@ class Workbench {
       metrics,
       audit: null,
       onSessionCreated: () => {},
+      onSessionResumed: () => {},
       onSessionClosed: () => {},
     })
     this.pipeline = new ProposingPipeline({
@@ -85,7 +86,7 @@ class Workbench {
       preparer: this.preparer,
       commits: this.commits,
       log,
-      replication: isLeader ? this.replication() : null,
+      replication: isLeader ? this.replication() : aloneReplication(null, (zxid) => this.pipeline.commit(zxid)),
       clock,
       timers: this.timers,
       metrics,
@@ -101,6 +102,7 @@ class Workbench {
       metrics,
       mayBeLocalElsewhere: () => false,
       onSync: () => {},
+      onResumed: () => {},
       confirm: () => {},
       onTouched: () => {},
     })
@@ -109,7 +111,9 @@ class Workbench {
 
   private replication(): Replication {
     return {
-      window: this.window,
+      isAlone: false,
+      zxidMax: EPOCH_START + DEFAULT_LIMITS.epochLength,
+      answering: () => {},
       checkSession: () => ErrorCode.OK,
       propose: (batch) => {
         this.events.push(`proposed ${bareHexText(batch.firstZxid)} to ${bareHexText(batch.lastZxid)}`)
@@ -169,7 +173,7 @@ test('the writes of one turn are proposed together before they are synced, and a
   bench.pipeline.commit(EPOCH_START + 3)
   expect(bench.database.find('/c')).toBeGreaterThan(0)
   expect(bench.pipeline.inProcess).toBe(0)
-  expect([bench.preparer.view.size, bench.window.committedCount]).toEqual([0, 3])
+  expect(bench.preparer.view.size).toBe(0)
 })
 
 test('the latency of the leader’s own acknowledgement runs from proposal to sync, even if the followers commit first', () => {
@@ -201,15 +205,14 @@ test('a request over a link that does not own the session becomes a SESSION_MOVE
   expect([bench.database.find('/mine') > 0, bench.database.find('/stolen')]).toEqual([true, 0])
 })
 
-test('no transaction gets the counter 0xffffffff: the epoch ends after its last commit, and later writes are dropped', () => {
+test('no transaction gets the counter 0xffffffff: the epoch ends, and later writes are dropped', () => {
   const bench = new Workbench(EPOCH_START + 0xfffffffd)
   bench.create('/last')
   bench.create('/one-too-many')
   bench.create('/another')
   bench.turn()
-  expect(bench.takeEvents()).toEqual(['proposed 1fffffffe to 1fffffffe'])
+  expect(bench.takeEvents()).toEqual(['exhausted', 'proposed 1fffffffe to 1fffffffe'])
   bench.pipeline.commit(EPOCH_START + 0xfffffffe)
-  expect(bench.takeEvents()).toContain('exhausted')
   expect([bench.database.find('/last') > 0, bench.database.find('/one-too-many')]).toEqual([true, 0])
 })
 
@@ -229,25 +232,18 @@ test('when the server fails while a batch is proposed, nothing of that batch is 
   expect(bench.disk.list('/data').map((name) => bench.disk.size(`/data/${name}`))).toEqual([sizeBefore])
 })
 
-test('when the role ends, logged writes are applied after their sync, and unproposed writes are dropped', () => {
+test('when the role ends, logged writes are handed back after their sync, and unproposed writes are dropped', () => {
   const bench = new Workbench()
   bench.create('/logged')
   bench.turn()
   bench.create('/gathered')
-  let isQuiet = false
-  bench.pipeline.stop(() => {
-    isQuiet = true
-  })
-  expect(isQuiet).toBe(false)
+  const stopped = vi.fn()
+  bench.pipeline.stop(({ zxids }) => stopped(zxids))
+  expect(stopped).not.toHaveBeenCalled()
   bench.disk.completeSyncs()
-  expect(isQuiet).toBe(true)
+  expect(stopped.mock.calls).toEqual([[[EPOCH_START + 1]]])
   bench.turn()
-  expect([bench.database.find('/logged') > 0, bench.database.find('/gathered')]).toEqual([true, 0])
-  expect([bench.database.lastZxid, bench.window.lastZxid, bench.window.committedCount]).toEqual([
-    EPOCH_START + 1,
-    EPOCH_START + 1,
-    1,
-  ])
+  expect([bench.database.find('/logged'), bench.database.find('/gathered'), bench.database.lastZxid]).toEqual([0, 0, EPOCH_START])
   expect(bench.preparer.view.size).toBe(0)
   expect(bench.takeEvents()).toEqual(['proposed 100000001 to 100000001'])
 })
@@ -256,7 +252,7 @@ test('a sync is not answered between the last change of a long multi and its rep
   const bench = new Workbench()
   const { clock, commits, database, timers } = bench
   const answer = vi.spyOn(commits, 'answer').mockImplementation(() => {})
-  const syncs = new LeaderSyncs({ commits: () => commits, clock, timers, onSubmitted: () => {}, onAnswered: () => {} })
+  const syncs = new ForwardedRequests(commits, clock)
   const out = new ByteWriter()
   writeMultiRequest(out, Array<MultiPart>(12_000).fill({ op: Op.setData, request: { path: '/', data: null, version: -1 } }))
   bench.submit(Op.multi, out)
@@ -264,7 +260,7 @@ test('a sync is not answered between the last change of a long multi and its rep
   syncs.submitSync({} as ClientConnection, new RequestCursor())
   bench.pipeline.commit(EPOCH_START + 1)
   while (database.unfinished !== null) timers.turn()
-  syncs.release()
+  syncs.releaseSync()
   expect(answer).not.toHaveBeenCalled()
   bench.turn()
   syncs.answerReleased()

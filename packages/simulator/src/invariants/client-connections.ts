@@ -11,7 +11,9 @@ import {
   readWatcherEvent,
   Xid,
 } from '@tskeeper/protocol/server'
+import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
+import type { KeptConnections } from './kept-connections.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
 import { OwedEvents } from './owed-events.ts'
@@ -36,26 +38,36 @@ interface Request {
 export class ClientConnections {
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
+  private readonly kept: KeptConnections
   private readonly check: (action: () => void) => void
   /** The requests whose connections closed before the client had the reply, as "session xid". */
   private readonly lostRequests: string[] = []
   private readonly byClientPort = new Map<number, Connection>()
 
   /** `check` ends the run if its action throws. */
-  constructor(history: ReplicatedHistory, nodes: NodeHistory, check: (action: () => void) => void) {
+  constructor(history: ReplicatedHistory, nodes: NodeHistory, kept: KeptConnections, check: (action: () => void) => void) {
+    this.kept = kept
     this.history = history
     this.nodes = nodes
     this.check = check
   }
 
-  opened(server: string, clientPort: number): ConnectionTap {
-    const connection = new Connection(server, this.history, this.nodes)
+  opened(node: ServerNode, clientPort: number): ConnectionTap {
+    const { kept } = this
+    const facts = kept.opened(node, clientPort)
+    const connection = new Connection(node.machine.name, this.history, this.nodes)
+    connection.onResuming = (sessionId) => kept.asksToResume(facts, sessionId)
+    connection.onAccepted = (sessionId) => {
+      facts.sessionId = sessionId
+    }
     this.byClientPort.set(clientPort, connection)
     return {
       clientSent: (bytes) => this.check(() => connection.clientSent(bytes)),
       serverSent: (bytes) => this.check(() => connection.serverSent(bytes)),
       clientReceived: (length) => connection.clientReceived(length),
       clientClosed: () => this.lostRequests.push(...connection.outstanding()),
+      serverCloses: () => kept.closes(facts),
+      serverClosed: () => kept.closed(facts),
     }
   }
 
@@ -81,6 +93,8 @@ export class ClientConnections {
 }
 
 class Connection {
+  onResuming: (sessionId: bigint) => void = () => {}
+  onAccepted: (sessionId: bigint) => void = () => {}
   private readonly server: string
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
@@ -107,7 +121,7 @@ class Connection {
 
   clientSent(bytes: Uint8Array): void {
     for (const body of this.fromClient.add(bytes)) {
-      if (this.expiredBefore === null) this.expiredBefore = this.nodes.expiryOf(readConnectRequest(body).sessionId)
+      if (this.expiredBefore === null) this.connecting(readConnectRequest(body).sessionId)
       else
         this.unanswered.push({
           xid: body.readInt(),
@@ -116,6 +130,11 @@ class Connection {
           expiredBy: null,
         })
     }
+  }
+
+  private connecting(sessionId: bigint): void {
+    this.expiredBefore = this.nodes.expiryOf(sessionId)
+    if (sessionId !== 0n) this.onResuming(sessionId)
   }
 
   serverSent(bytes: Uint8Array): void {
@@ -145,7 +164,9 @@ class Connection {
     const { sessionId, timeoutMs, readOnly } = readConnectResponse(frame)
     this.sessionId = sessionId
     this.isReadOnly = readOnly === true
-    if (timeoutMs > 0 && !this.isReadOnly) this.checkSession('connect request', sessionId, this.expiredBefore ?? 0)
+    if (timeoutMs <= 0 || this.isReadOnly) return
+    this.onAccepted(sessionId)
+    this.checkSession('connect request', sessionId, this.expiredBefore ?? 0)
   }
 
   private replied(reply: ByteReader, sessionId: bigint): void {

@@ -4,11 +4,14 @@ import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import type { Backup, Probe, TransactionBytes } from '../probe/probe.ts'
+import type { Scenario } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
+import type { World } from '../world/world.ts'
 import { ClientConnections } from './client-connections.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
 import { holdsTransactions, isDurable, lastDurable } from './durable-log.ts'
 import { EpochPromises } from './epoch-promises.ts'
+import { KeptConnections } from './kept-connections.ts'
 import { checkBackup } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
 import { isQuorum } from './quorum.ts'
@@ -23,6 +26,8 @@ const DISK_CHECK_RATE = 0.03
 const SETTLED_MS = 500
 
 export interface InvariantParts {
+  readonly world: World
+  readonly scenario: Scenario
   readonly random: SeededRandom
   /** The voters' names, starting with server 1. */
   readonly voters: readonly string[]
@@ -40,8 +45,9 @@ export interface InvariantParts {
 export class Invariants implements Probe {
   readonly history: ReplicatedHistory = new ReplicatedHistory()
   readonly nodes: NodeHistory = new NodeHistory()
-  readonly connections: ClientConnections = new ClientConnections(this.history, this.nodes, (action) => this.check(action))
+  readonly connections: ClientConnections
   readonly disks: DiskLedger
+  private readonly kept: KeptConnections
   private readonly epochs = new EpochPromises()
   private readonly readable: ReadableProposals
   /** The time at which the last leader got its quorum. */
@@ -50,6 +56,8 @@ export class Invariants implements Probe {
 
   constructor(parts: InvariantParts) {
     this.parts = parts
+    this.kept = new KeptConnections(parts.world, parts.scenario, this.nodes)
+    this.connections = new ClientConnections(this.history, this.nodes, this.kept, (action) => this.check(action))
     this.readable = new ReadableProposals(parts.requestBytesMax)
     this.disks = new DiskLedger({ ...parts, history: this.history })
     this.history.onCommitted = (transaction) => {
@@ -95,6 +103,7 @@ export class Invariants implements Probe {
   established(server: string, epoch: number, lastZxid: number): void {
     this.parts.note(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
     this.establishedMs = this.parts.nowMs()
+    this.kept.serving(server)
     this.check(() => {
       if (this.disks.isForeign(server)) {
         throw new Violation(
@@ -190,6 +199,11 @@ export class Invariants implements Probe {
   serving(server: string, epoch: number): void {
     this.parts.note(server, `serves in epoch ${epoch}`)
     this.readable.serving(server, epoch)
+    this.kept.serving(server)
+  }
+
+  closing(clientPort: number, reason: string): void {
+    this.kept.claimed(clientPort, reason)
   }
 
   answering(clientPort: number, xid: number): void {

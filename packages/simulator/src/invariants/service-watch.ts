@@ -16,6 +16,8 @@ const LOOK_INTERVAL_MS = 100
 const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
   'crash',
   'kill',
+  'depose',
+  'move-leader',
   'pause',
   'partition',
   'isolate',

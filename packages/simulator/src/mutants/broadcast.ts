@@ -14,9 +14,8 @@ interface LeaderFields {
 interface PipelineFields {
   readonly syncs: { readonly appendedZxid: number; syncedZxid: number }
   readonly isStopped: boolean
-  readonly proposed: unknown[]
   readonly parts: { readonly onSynced?: (zxid: number) => void }
-  readonly replication?: { synced(zxid: number): void } | null
+  readonly replication?: { readonly isAlone: boolean; synced(zxid: number): void }
 }
 
 export const BROADCAST: readonly Mutant[] = [
@@ -46,29 +45,32 @@ export const BROADCAST: readonly Mutant[] = [
     'learner-forgets-logged',
     'a learner drops its logged, uncommitted transactions when its role ends',
     LearnerPipeline,
-    'applyLogged',
-    () => () => {},
+    'unapplied',
+    withoutTransactions,
   ),
   mutant(
     'leader-forgets-logged',
     'a leader drops its uncommitted proposals when its role ends',
     ProposingPipeline,
-    'applyLogged',
-    () =>
-      function (this: PipelineFields): void {
-        this.proposed.length = 0
-      },
+    'unapplied',
+    withoutTransactions,
   ),
   mutant('out-of-order', 'two transactions are sometimes applied in the wrong order', Database, 'apply', (own) =>
     outOfOrder(own),
   ),
 ]
 
+function withoutTransactions(own: Original): () => unknown {
+  return function (this: object): unknown {
+    return (own.call(this) as { upTo(zxid: number): unknown }).upTo(0)
+  }
+}
+
 function acknowledgeAtOnce(own: Original): (...args: never[]) => unknown {
   return function (this: object & PipelineFields): void {
     own.call(this)
     const { syncs, parts, replication } = this
-    if (this.isStopped || replication === null) return
+    if (this.isStopped || replication?.isAlone === true) return
     // Also deceives the pipeline's assertion, so that the simulator's own checks must find the bug.
     syncs.syncedZxid = syncs.appendedZxid
     replication?.synced(syncs.appendedZxid)

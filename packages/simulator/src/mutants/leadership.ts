@@ -1,10 +1,9 @@
-// Bugs of servers that are cut off from the quorum, and of a leader that resigns.
+// Bugs of servers that are cut off from the quorum.
 
 import { Broadcast, ConfirmationRounds } from '@tskeeper/core'
-import type { Timers } from '@tskeeper/server'
-import { LeaderRole, ProposingPipeline, SessionLeases, ThreadConnection } from '@tskeeper/server/internals'
+import { SessionLeases, ThreadConnection } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
-import { isolationScenario, shortEpochsScenario } from '../scenario/make-scenario.ts'
+import { isolationScenario } from '../scenario/make-scenario.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 const IN_ISOLATION: readonly Mutant[] = [
@@ -60,16 +59,7 @@ const IN_ISOLATION: readonly Mutant[] = [
   },
 ]
 
-export const LEADERSHIP: readonly Mutant[] = [
-  ...IN_ISOLATION.map((one) => ({ ...one, scenarioOf: isolationScenario })),
-  {
-    name: 'resigns-before-replies',
-    description: 'at the end of the zxid counter a leader resigns with writes in flight',
-    scenarioOf: shortEpochsScenario,
-    fitsSeed: (seed) => shortEpochsScenario(seed).faults.length === 0,
-    plant: resignAtOnce,
-  },
-]
+export const LEADERSHIP: readonly Mutant[] = IN_ISOLATION.map((one) => ({ ...one, scenarioOf: isolationScenario }))
 
 function hasHangBesideThreads(seed: number): boolean {
   const { traits, faults } = isolationScenario(seed)
@@ -80,29 +70,4 @@ function hasHangBesideThreads(seed: number): boolean {
 function hasLeaderWithLongLeases(seed: number): boolean {
   const { traits, faults } = isolationScenario(seed)
   return traits.sessionTimeoutMs > 10_000 && faults.some((fault) => fault.kind === 'isolate' && fault.roles.includes('leader'))
-}
-
-function resignAtOnce(): () => void {
-  const leaders: LeaderRole[] = []
-  const undoEstablished = insteadOf(
-    LeaderRole,
-    'established',
-    (own) =>
-      function (this: LeaderRole, ...call: never[]): void {
-        leaders.push(this)
-        own.apply(this, call)
-      },
-  )
-  const undoDrain = insteadOf(
-    ProposingPipeline,
-    'endEpoch',
-    () =>
-      function (this: { readonly parts: { readonly timers: Timers } }): void {
-        this.parts.timers.soon(() => leaders.at(-1)?.end('the epoch has no more zxids'))
-      },
-  )
-  return () => {
-    undoDrain()
-    undoEstablished()
-  }
 }

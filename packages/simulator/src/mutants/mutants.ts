@@ -5,6 +5,7 @@ import { BROADCAST } from './broadcast.ts'
 import { CLIENTS } from './clients.ts'
 import { DISCOVERY } from './discovery.ts'
 import { ELECTIONS } from './elections.ts'
+import { LEADER_CHANGES } from './leader-changes.ts'
 import { LEADERSHIP } from './leadership.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
@@ -22,6 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...BROADCAST,
   ...CLIENTS,
   ...LEADERSHIP,
+  ...LEADER_CHANGES,
   ...ELECTIONS,
   ...UNUSUAL,
   ...THREADS,

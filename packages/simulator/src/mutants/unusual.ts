@@ -21,7 +21,7 @@ interface ReaperFields {
 }
 
 interface AloneFields {
-  readonly replication: object | null
+  readonly replication: { readonly isAlone: boolean }
   readonly syncs: { parts: { readonly log: { readonly maySync: boolean; sync(done: (error: null) => void): void } } }
   readonly parts: { readonly timers: { soon(callback: () => void): void } }
 }
@@ -102,7 +102,7 @@ export const UNUSUAL: readonly Mutant[] = [
         const { syncs, replication } = this
         const { parts } = syncs
         const sync = (done: (error: null) => void): void => this.parts.timers.soon(() => done(null))
-        if (replication === null) syncs.parts = { ...parts, log: { maySync: parts.log.maySync, sync } }
+        if (replication.isAlone) syncs.parts = { ...parts, log: { maySync: parts.log.maySync, sync } }
         own.call(this)
         syncs.parts = parts
       },

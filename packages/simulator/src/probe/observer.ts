@@ -49,8 +49,7 @@ function reportServing(replica: ObservedReplica, send: (probe: Probe, server: st
 
 export const stateObserver: StateObserver = {
   beganAlone: (replica) => reportServing(replica, (probe, server) => probe.beganAlone(server, replica.database.lastZxid)),
-  established: (replica, epoch) =>
-    reportServing(replica, (probe, server) => probe.established(server, epoch, replica.database.lastZxid)),
+  established: (replica, epoch) => reportServing(replica, (probe, server) => probe.established(server, epoch, replica.lastZxid)),
   proposed(epoch, batch): void {
     const { bytes, view } = batch.entries
     for (let i = 0; i < batch.count; i++) {
@@ -79,5 +78,6 @@ export const stateObserver: StateObserver = {
   acknowledged: (zxid) => report((probe, server) => probe.acknowledged(server, zxid)),
   serving: (replica, epoch) => reportServing(replica, (probe, server) => probe.serving(server, epoch)),
   answering: (clientPort, xid) => report((probe) => probe.answering(clientPort, xid)),
+  closing: (clientPort, reason) => report((probe) => probe.closing(clientPort, reason)),
   roleEnded: (reason) => report((probe, server) => probe.roleEnded(server, reason)),
 }

@@ -21,7 +21,7 @@ export interface Backup {
 export interface Probe {
   /** A leader proposes a transaction. */
   proposed(server: string, epoch: number, transaction: TransactionBytes): void
-  /** A leader has the quorum for its epoch; its tree is at `lastZxid`. */
+  /** A leader has the quorum for its epoch; its log ends at `lastZxid`. */
   established(server: string, epoch: number, lastZxid: number): void
   /** A standalone server has read its data up to `lastZxid`. */
   beganAlone(server: string, lastZxid: number): void
@@ -41,7 +41,7 @@ export interface Probe {
   sessionClosed(server: string, sessionId: bigint, leftOver: number): void
   /** A learner promises to follow no leader of a lower epoch. */
   promised(server: string, leaderEpoch: number): void
-  /** A learner enters a leader's epoch. Its tree has the leader's history up to `lastZxid`. */
+  /** A learner enters a leader's epoch. Its log has the leader's history up to `lastZxid`. */
   adopted(server: string, leaderEpoch: number, lastZxid: number): void
   /** A learner acknowledges that it has the leader's history. */
   historyAcknowledged(server: string, leaderEpoch: number, lastZxid: number): void
@@ -51,6 +51,8 @@ export interface Probe {
   serving(server: string, epoch: number): void
   /** A main thread makes the reply to a ping or a read. */
   answering(clientPort: number, xid: number): void
+  /** A server closes a client's connection, and claims this reason. */
+  closing(clientPort: number, reason: string): void
   /** A server's role has ended. */
   roleEnded(server: string, reason: string): void
 }

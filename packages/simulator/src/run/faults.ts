@@ -93,6 +93,15 @@ export class Faults {
       case 'pause':
       case 'crash-in-write':
         return this.trouble(fault, ensemble.node(fault.server))
+      case 'depose': {
+        const leader = ensemble.nodes.find(({ server }) => server?.mode === 'leader')
+        return leader === undefined ? null : this.trouble({ ...fault, kind: fault.way, server: leader.id }, leader)
+      }
+      case 'move-leader':
+        ensemble.node(fault.server).moveLeader(fault.to === 0 ? null : fault.to, (outcome) => {
+          this.parts.note('operator', outcome instanceof Error ? outcome.message : `has made server ${outcome} the leader`)
+        })
+        return null
       case 'empty-disk':
       case 'lost-logs':
       case 'older-disk':

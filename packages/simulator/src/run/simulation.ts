@@ -69,11 +69,10 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const simulation = new Simulation(scenario, options, isForeignNeeded ? await foreignDisks() : [])
   const { seed, traits } = scenario
   const restoreLimits = hasSmallLimits(seed) ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
-  const restoreEpochs = traits.counterMax === null ? null : shortenEpochs(traits.counterMax)
+  if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
   const failure = await simulation.run(options)
   restorePages?.()
-  restoreEpochs?.()
   restoreLimits?.()
   return simulation.outcome(failure)
 }
@@ -114,6 +113,8 @@ class Simulation {
     this.ensemble = new Ensemble(world, network, scenario, logger)
     const onViolation = (error: unknown): void => world.fail(error)
     this.invariants = new Invariants({
+      world,
+      scenario,
       random: world.forkRandom(),
       voters: this.ensemble.nodes.slice(0, scenario.voterCount).map((node) => node.machine.name),
       hierarchy: scenario.traits.hierarchy,
@@ -129,10 +130,10 @@ class Simulation {
       this.invariants,
       this.ensemble.nodes.map((node) => node.machine.name),
     )
-    network.tap = ({ name }, serverPort, clientPort) =>
-      serverPort === CLIENT_PORT && this.ensemble.named(name) !== null
-        ? this.invariants.connections.opened(name, clientPort)
-        : null
+    network.tap = ({ name }, serverPort, clientPort) => {
+      const node = serverPort === CLIENT_PORT ? this.ensemble.named(name) : null
+      return node === null ? null : this.invariants.connections.opened(node, clientPort)
+    }
     for (const node of this.ensemble.nodes) node.onRemoving = (path) => this.invariants.removing(node.machine.name, path)
     this.promises = new ClientPromises(this.invariants.nodes)
     const locks = new LockWatch()

@@ -1,8 +1,7 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
 import { RecentChanges, TreeReader } from '@tskeeper/core'
-import { counterOf } from '@tskeeper/protocol/basics'
-import { DEFAULT_LIMITS, ProposingPipeline, Replica } from '@tskeeper/server/internals'
+import { DEFAULT_LIMITS, Replica } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import type { World } from '../world/world.ts'
 
@@ -68,7 +67,7 @@ export function shrinkRecentPages(): () => void {
   )
 }
 
-/** Ends each epoch after `counterMax` transactions instead of four billion. Returns a function that undoes this. */
-export function shortenEpochs(counterMax: number): () => void {
-  return insteadOf(ProposingPipeline, 'isBeyondEpoch', () => (zxid: number) => counterOf(zxid) >= counterMax)
+/** Ends each epoch before the counter reaches `counterMax`, instead of after four billion transactions. */
+export function shortenEpochs(world: World, counterMax: number): void {
+  world.limits = { ...world.limits, epochLength: counterMax - 1 }
 }

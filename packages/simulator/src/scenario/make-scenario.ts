@@ -2,8 +2,10 @@ import { SeededRandom } from '@tskeeper/core'
 import { OBSTACLES, type Obstacle, withObstacle } from './election-plan.ts'
 import { guestPlans } from './guest-plan.ts'
 import { withIsolation } from './isolation-plan.ts'
+import { withAbandonedConnections, withMoves, withSmoothChanges } from './leader-change-plan.ts'
 import { withOperators } from './operator-plan.ts'
 import { withBrokenRenewals } from './renewal-plan.ts'
+import { withRetries } from './retry-plan.ts'
 import { type Fault, type Operation, type Scenario, SHARED_KEYS } from './scenario.ts'
 import { steadyPlans, TRUST_EARNED_MS } from './steady-plan.ts'
 import { makeTraits, PLAIN_TRAITS, SESSION_TIMEOUT_MS } from './traits.ts'
@@ -41,6 +43,9 @@ const SPECIALS: readonly (readonly [number, (seed: number) => Scenario])[] = [
   [0.06, shortEpochsScenario],
   [0.03, renewalScenario],
   [0.08, obstacleScenario],
+  [0.08, smoothScenario],
+  [0.04, abandoningScenario],
+  [0.15, movingScenario],
 ]
 const SHORT_EPOCH_LENGTH = 30
 
@@ -74,6 +79,25 @@ export function obstacleScenario(seed: number, obstacle?: Obstacle): Scenario {
   const random = new SeededRandom(seed * 4 + PLAN_STREAM)
   const drawn = random.pick(OBSTACLES)
   return withObstacle(random, makeUsualScenario(seed, DEFAULT_INTENSITY), obstacle ?? drawn)
+}
+
+export function smoothScenario(seed: number): Scenario {
+  return withSmoothChanges(new SeededRandom(seed * 4 + PLAN_STREAM), makeUsualScenario(seed, DEFAULT_INTENSITY))
+}
+
+export function abandoningScenario(seed: number): Scenario {
+  return withAbandonedConnections(new SeededRandom(seed * 4 + PLAN_STREAM), makeUsualScenario(seed, DEFAULT_INTENSITY))
+}
+
+function movingScenario(seed: number): Scenario {
+  return withMoves(new SeededRandom(seed * 4 + PLAN_STREAM), makeWithoutOperators(seed, DEFAULT_INTENSITY))
+}
+
+/** Three servers without faults of their own, and only the counting clients. */
+export function countingScenario(seed: number, recentPageCount: number | null = null): Scenario {
+  const plain = { voterCount: 3, observerCount: 0, isReconfigEnabled: false, traits: PLAIN_TRAITS, idleMs: 0, calmMs: 0 }
+  const scenario = withRetries({ ...makeScenario(seed), ...plain, mustKeepConnections: false, faults: [], clients: [] })
+  return { ...scenario, traits: { ...scenario.traits, recentPageCount } }
 }
 
 export function renewalScenario(seed: number): Scenario {

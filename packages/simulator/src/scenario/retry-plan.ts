@@ -1,9 +1,7 @@
 // Scenarios in which all clients use `retryWrites`, and some of them count while their connections break.
 
 import { SeededRandom } from '@tskeeper/core'
-import { makeScenario } from './make-scenario.ts'
 import { COUNTING_WRITES, type Fault, type Operation, type Scenario } from './scenario.ts'
-import { PLAIN_TRAITS } from './traits.ts'
 
 /** The random streams for choosing the runs and for their plans. */
 const [CHOICE_STREAM, PLAN_STREAM] = [0x7e7a1e00, 0x7e7a1e01]
@@ -37,18 +35,16 @@ export function withRetries(scenario: Scenario): Scenario {
   return { ...scenario, traits, clients, faults, calmMs }
 }
 
-/** Three servers without faults of their own, and only the counting clients. */
-export function countingScenario(seed: number, recentPageCount: number | null = null): Scenario {
-  const plain = { voterCount: 3, observerCount: 0, isReconfigEnabled: false, traits: PLAIN_TRAITS, idleMs: 0, calmMs: 0 }
-  const scenario = withRetries({ ...makeScenario(seed), ...plain, faults: [], clients: [] })
-  return { ...scenario, traits: { ...scenario.traits, recentPageCount } }
-}
-
-function countingPlan(random: SeededRandom): Operation[] {
-  return Array.from({ length: CALL_COUNT }, () => ({
+/** The calls of a counting client, spread over `durationMs`. */
+export function countingPlan(
+  random: SeededRandom,
+  durationMs: number = DURATION_MS,
+  callCount: number = CALL_COUNT,
+): Operation[] {
+  return Array.from({ length: callCount }, () => ({
     kind: 'count',
     // Two of three calls are pipelined behind the preceding one.
-    waitMs: random.below(3) > 0 ? 0 : random.below((6 * DURATION_MS) / CALL_COUNT),
+    waitMs: random.below(3) > 0 ? 0 : random.below((6 * durationMs) / callCount),
     write: random.pick(random.next() < 0.5 ? (['set', 'create'] as const) : COUNTING_WRITES),
     deadlineMs: random.next() < 0.03 ? 1 + random.below(100) : null,
   }))

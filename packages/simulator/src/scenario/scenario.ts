@@ -10,6 +10,10 @@ export const SHARED_KEYS = 3
 /** A fault that starts at `atMs` and lasts for `durationMs`. */
 export type Fault = { readonly atMs: number; readonly durationMs: number } & (
   | { readonly kind: 'crash' | 'kill' | 'pause' | 'stop'; readonly server: number }
+  /** The current leader is killed or stopped. */
+  | { readonly kind: 'depose'; readonly way: 'kill' | 'stop' }
+  /** An operator asks `server` for another leader: `to`, or any if that is 0. */
+  | { readonly kind: 'move-leader'; readonly server: number; readonly to: number }
   /** The power of all servers fails. */
   | { readonly kind: 'blackout' }
   /** The servers restart one after the other, as in an upgrade. */
@@ -159,6 +163,8 @@ export interface Scenario {
   readonly traits: Traits
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
+  /** The faults are so mild that no running member may close the connection of a session that has not moved. */
+  readonly mustKeepConnections?: boolean
   /** The duration of the idle time at the end, in which no session may end. */
   readonly idleMs: number
   /** The time at which all faults are over. */

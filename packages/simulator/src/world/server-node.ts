@@ -48,6 +48,8 @@ export class ServerNode {
   server: RunningServer | null = null
   /** The reason why the server has ended by itself, for example a disk error. */
   ending: Error | null = null
+  /** True from `stop` until the next start. */
+  isStopping = false
   /** Called when the power fails in the middle of a change of the disk. */
   onCrashInWrite: () => void = () => {}
   /** Optional parts that the server's runtime gets at its next start. */
@@ -166,6 +168,7 @@ export class ServerNode {
     const incarnation = machine.boot()
     const runtime = machineRuntime(machine, this.network, this.disk.disk, options.hasFanOut === true)
     this.ending = null
+    this.isStopping = false
     const sources = { disk: runtime.disk, logger: options.logger, workingDirectory: '/', properties: options.systemProperties }
     const { logger } = options
     this.load(sources)
@@ -199,8 +202,18 @@ export class ServerNode {
     const { server, machine } = this
     if (server === null || !machine.isUp) return
     const { incarnation } = machine
+    this.isStopping = true
     machine.deliver(incarnation, () => {
       server.stop().catch((error: unknown) => this.ended(error instanceof Error ? error : new Error(String(error)), incarnation))
+    })
+  }
+
+  /** Asks for another leader, as an operator does. `done` gets the new leader's id or the refusal. */
+  moveLeader(targetId: number | null, done: (outcome: number | Error) => void): void {
+    const { server, machine } = this
+    if (server === null || !machine.isUp) return
+    machine.deliver(machine.incarnation, () => {
+      server.moveLeader?.(targetId).then(({ leaderId }) => done(leaderId), done)
     })
   }
 

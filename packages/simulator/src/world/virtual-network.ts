@@ -31,6 +31,10 @@ export interface ConnectionTap {
   readonly serverSent: (bytes: Uint8Array) => void
   readonly clientReceived: (length: number) => void
   readonly clientClosed: () => void
+  /** The server closes a connection whose client has not closed it, as far as the server can know. */
+  readonly serverCloses: () => void
+  /** The server's end is gone, for whatever reason. */
+  readonly serverClosed: () => void
 }
 
 /** How a blocked port treats a new connection: it refuses it, drops its packets, or accepts it and stays silent. */
@@ -341,7 +345,7 @@ export class VirtualNetwork {
     const tap = this.tap(binding.machine, port, nearPort)
     if (tap !== null) {
       near.tap = { sent: tap.clientSent, received: tap.clientReceived, closed: tap.clientClosed }
-      far.tap = { sent: tap.serverSent }
+      far.tap = { sent: tap.serverSent, closes: tap.serverCloses, closed: tap.serverClosed }
     }
     near.bytesToBreak = this.fragile.get(machine.address) ?? Number.POSITIVE_INFINITY
     this.fragile.delete(machine.address)
@@ -378,7 +382,7 @@ class Stream implements NetworkConnection {
   peer: Stream | null = null
   isForgotten = false
   bytesToBreak: number = Number.POSITIVE_INFINITY
-  tap: { sent?(bytes: Uint8Array): void; received?(length: number): void; closed?(): void } = {}
+  tap: { sent?(bytes: Uint8Array): void; received?(length: number): void; closes?(): void; closed?(): void } = {}
   private readonly network: VirtualNetwork
   private readonly incarnation: Incarnation
   /** Sent data that have not arrived yet. */
@@ -450,6 +454,7 @@ class Stream implements NetworkConnection {
 
   end(): void {
     if (this.isClosed || this.hasEnded) return
+    if (!this.hasPeerEnded) this.tap.closes?.()
     this.hasEnded = true
     this.outbox.push('end')
     this.pump()
@@ -457,6 +462,7 @@ class Stream implements NetworkConnection {
 
   destroy(): void {
     if (this.isClosed) return
+    if (!this.hasEnded && !this.hasPeerEnded) this.tap.closes?.()
     const { peer } = this
     this.close(null)
     if (peer !== null) this.network.world.after(this.latencyMs(), () => peer.peerIsGone())
@@ -487,6 +493,7 @@ class Stream implements NetworkConnection {
   vanish(): void {
     const { peer } = this
     this.isClosed = true
+    if (this.tap.closes !== undefined) this.tap.closed?.()
     this.network.forget(this)
     if (peer !== null) this.network.world.after(this.latencyMs(), () => peer.peerIsGone())
   }

@@ -1,9 +1,13 @@
 import { ByteWriter, ErrorCode, EventType, Op, type Stat, writeStat, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { ClientConnections } from '../../src/invariants/client-connections.ts'
+import { KeptConnections } from '../../src/invariants/kept-connections.ts'
 import { NodeHistory } from '../../src/invariants/node-history.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'
 import type { TransactionBytes } from '../../src/probe/probe.ts'
+import { makeScenario } from '../../src/scenario/make-scenario.ts'
+import type { ServerNode } from '../../src/world/server-node.ts'
+import { World } from '../../src/world/world.ts'
 import { createBytes, deleteBytes, expiryBytes, sessionBytes, setDataBytes } from './sample-transaction.ts'
 
 const PORT = 40_000
@@ -42,8 +46,9 @@ function setting(isReadOnly = false) {
     history.leaderCommits('server', bytes.zxid)
   }
   for (const bytes of [sessionBytes(1, Op.createSession), createBytes(2, '/p'), createBytes(3, '/p/a')]) commit(bytes)
-  const connections = new ClientConnections(history, nodes, (action) => action())
-  const tap = connections.opened('server', PORT)
+  const kept = new KeptConnections(new World(1), makeScenario(1), nodes)
+  const connections = new ClientConnections(history, nodes, kept, (action) => action())
+  const tap = connections.opened({ machine: { name: 'server' } } as ServerNode, PORT)
   const handshake = (isRequest: boolean): Uint8Array =>
     frame((out) => {
       out.writeInt(0)

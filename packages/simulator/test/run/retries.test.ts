@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { countingScenario } from '../../src/scenario/retry-plan.ts'
+import { countingScenario } from '../../src/scenario/make-scenario.ts'
 
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000

@@ -89,6 +89,12 @@ export const ensembleSettings: ConfigSection = {
       default: '33554432',
       unit: 'bytes',
     }),
+    setting(
+      'keepConnections',
+      'boolean',
+      'Whether client connections [outlive a change of leader](ensemble.md#changes-of-leader). With `false`, every election closes them, and a leader does not log that a client has resumed its session.',
+      { ...rare, property: true, default: 'true' },
+    ),
     setting('leaderServes', 'yes-no', 'Whether the leader accepts clients.', { ...ensemble, property: true, default: 'yes' }),
     setting('quorumListenOnAllIPs', 'boolean', 'Listen for peers on all addresses instead of the one in the `server.N` line.', {
       ...ensemble,

@@ -260,6 +260,7 @@ export class ClientListener {
       if (nowMs - connection.lastHeardMs < allowedMs) continue
       if (connection.session === null) metrics.connections.sessionlessExpired++
       logger.info(`Closing ${connection.name}: the client has been silent for ${Math.round(nowMs - connection.lastHeardMs)} ms`)
+      metrics.stateObserver?.closing(connection.socket.remotePort, 'silent')
       connection.destroy()
     }
     for (const connection of this.ending) {

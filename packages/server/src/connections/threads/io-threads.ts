@@ -109,6 +109,7 @@ export class IoThreads implements Network {
 
   /** Lets the threads answer reads from this database. */
   serve(database: Database): void {
+    if (database === this.database) return
     this.stopServing()
     this.database = database
     this.tellAll({ kind: 'tree', seed: database.options.hashSeed })

@@ -20,6 +20,7 @@ import { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
 import type { ServerParts } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
+import { ClientSide } from './client-side.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
 import { type ConfigurationFiles, EnsembleMembership } from './ensemble-membership.ts'
@@ -27,12 +28,13 @@ import { JoinState } from './join-state.ts'
 import { KeptEpochs } from './kept-epochs.ts'
 import { LeadingPort } from './leader/leading-port.ts'
 import { MemberLimits } from './leader/member-limits.ts'
+import { LeaderMoves } from './leader-moves.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
-import type { ForeignData, Role, RoleParts } from './role-parts.ts'
+import type { ForeignData, MemberParts, Role, RoleParts } from './role-parts.ts'
 
 /** The last zxid that a server votes with if it may have lost acknowledged data. */
 const UNTRUSTED_ZXID = -1
@@ -71,6 +73,7 @@ export interface PeerHost {
   foreignData(data: ForeignData): void
   leaderGivenUp(): void
   joinFailed(): void
+  successorNamed(serverId: number): void
   readonly joinLimitMs: number
   synchronised(epoch: number, hasSnapshot: boolean): void
   ended(): void
@@ -80,6 +83,8 @@ export interface PeerHost {
 export class PeerParts {
   readonly serverId: number
   readonly endpoints: Endpoints
+  readonly clients: ClientSide
+  readonly moves: LeaderMoves
   readonly membership: EnsembleMembership
   readonly epochs: KeptEpochs
   readonly lineage: OwnLineage
@@ -134,7 +139,9 @@ export class PeerParts {
     })
     this.joinState = this.makeJoinState()
     this.replacement = this.makeReplacement()
+    this.moves = new LeaderMoves(host, runtime.timers)
     this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget: this.replacement })
+    this.clients = new ClientSide(this.makeMemberParts())
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
@@ -142,7 +149,7 @@ export class PeerParts {
 
   /** The last zxid that this server votes with. */
   get votedZxid(): number {
-    return this.joinState.isTrusted ? this.start.replica.database.lastZxid : UNTRUSTED_ZXID
+    return this.joinState.isTrusted ? this.start.replica.lastZxid : UNTRUSTED_ZXID
   }
 
   /** The current configurations, for the election. */
@@ -161,25 +168,24 @@ export class PeerParts {
     for (const { host } of ownMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
   }
 
+  private makeMemberParts(): MemberParts {
+    const { endpoints, serverId, membership, linkRuntime: runtime } = this
+    const { config, options, metrics, replica } = this.start
+    const { logger, auditLog, journal } = options
+    const onFailure = (error: Error): void => this.host.fail(error)
+    return { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId, membership, onFailure }
+  }
+
   /** Returns the dependencies of a new role. */
   makeRoleParts(): RoleParts {
     const { host, election, joinState, serverId } = this
-    const { config, options, metrics, replica } = this.start
-    const { runtime, logger, auditLog, journal } = options
-    const { snapshotDirectory } = replica.directories
+    const { runtime } = this.start.options
+    const { snapshotDirectory } = this.start.replica.directories
     return {
-      config,
-      runtime: this.linkRuntime,
-      logger,
-      metrics,
-      replica,
-      endpoints: this.endpoints,
-      auditLog,
-      journal,
+      ...this.makeMemberParts(),
+      clients: this.clients,
       oracle: this.oracle,
-      serverId,
       limits: this.limits,
-      membership: this.membership,
       epochs: this.epochs,
       lineage: this.lineage,
       hasServedAlone: hasServedAlone(runtime.disk, snapshotDirectory),
@@ -194,10 +200,10 @@ export class PeerParts {
       reportLeaderMissed: () => election.reportLeaderMissed(),
       onJoinFailed: () => host.joinFailed(),
       onLeaderGivenUp: () => host.leaderGivenUp(),
+      onSuccessor: (id) => host.successorNamed(id),
       onSynchronised: (epoch, hasSnapshot) => host.synchronised(epoch, hasSnapshot),
       onEnding: () => election.beginLooking(),
       onEnded: () => host.ended(),
-      onFailure: (error) => host.fail(error),
     }
   }
 

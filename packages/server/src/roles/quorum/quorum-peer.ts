@@ -3,13 +3,14 @@
 //
 //     start -> looking -> leading | following | observing -> looking -> ...
 //
-// The data stay when a role ends. Before the next election they are in the state that a restart would find, so the server's vote is
-// correct.
+// The data and the clients stay when a role ends. Before the next election the log is synced, so the server's vote names the last zxid
+// that a restart would find.
 
 import { assert, type CurrentVote, type Membership, makeQuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { claimDisk } from '@tskeeper/storage/directory/disk-owner'
+import type { MoveLeader } from '../../admin/leader-control.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import type { Endpoints } from '../../serving/endpoints.ts'
@@ -24,10 +25,12 @@ import { LearnerRole } from './learner/learner-role.ts'
 import { type PeerHost, PeerParts, type PeerStart } from './peer-parts.ts'
 import { peerViewOf } from './peer-view.ts'
 import { ReadOnlyService } from './read-only-service.ts'
-import { type ForeignData, orFail, type Role } from './role-parts.ts'
+import { type ForeignData, orFail, type Role, SERVER_STOPS } from './role-parts.ts'
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
+/** The longest time for which a stopping server waits for other members, to answer its clients and to hand over. */
+const STOP_PATIENCE_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
@@ -67,10 +70,12 @@ class QuorumPeer implements RunningServer, PeerHost {
   /** True during an election. False during startup, in a role, and between a role and the next election. */
   private isLooking = false
   leaderId: number | null = null
+  /** The leader under which this server has last served. */
+  private servedLeaderId: number | null = null
   /** The leader that a quorum has just abandoned because it was silent. */
   private givenUpLeaderId: number | null = null
   private readonly searchPause: SearchPause
-  /** True if a reconfiguration has decided the next role, so that no election is needed. */
+  /** True if a reconfiguration or a handover has decided the next role, so that no election is needed. */
   private skipsElection = false
   /** The monotonic time at which this server began to look for a leader. */
   private lookingSinceMs = 0
@@ -131,6 +136,8 @@ class QuorumPeer implements RunningServer, PeerHost {
   expireSession(sessionId: bigint, done: () => void): boolean {
     return this.role?.expireSession(sessionId, done) ?? false
   }
+
+  readonly moveLeader: MoveLeader = (targetId) => this.parts.moves.move(targetId)
 
   async start(): Promise<void> {
     const { membership, serverId } = this.parts
@@ -263,6 +270,13 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (this.leaderId !== null) this.searchPause.joinFailed(this.leaderId)
   }
 
+  successorNamed(serverId: number): void {
+    const { election, epochs, votedZxid } = this.parts
+    this.leaderId = serverId
+    this.skipsElection = true
+    election.designate({ leader: serverId, zxid: votedZxid, round: election.currentVote.round, peerEpoch: epochs.current })
+  }
+
   get joinLimitMs(): number {
     return this.searchPause.joinLimitMs(this.leaderId ?? this.parts.serverId)
   }
@@ -280,8 +294,10 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (this.isSnapshotDue && !hasSnapshot) this.replica.snapshots.begin()
     this.isSnapshotDue = false
     election.synchronised(epoch)
-    if (this.roleState === PeerState.leading) election.tellObservers()
+    if (this.roleState === PeerState.leading) election.announceLeadership(this.servedLeaderId)
+    this.servedLeaderId = this.leaderId
     replacement.synchronised(epoch)
+    this.parts.moves.synchronised(this.leaderId ?? this.parts.serverId)
   }
 
   /**
@@ -309,7 +325,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     else this.replaceHistory(this.foreignHistory, goOn)
   }
 
-  /** Starts the next election, or the role that a reconfiguration has assigned. */
+  /** Starts the next election, or the role that is already assigned. */
   private goOn(wasObserving: boolean): void {
     this.restartElection()
     if (this.skipsElection) {
@@ -341,7 +357,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.pause = this.options.runtime.timers.after(delayMs, () => this.look())
   }
 
-  /** Takes the role that a reconfiguration has assigned, without an election. */
+  /** Takes the role that a reconfiguration or a handover has assigned, without an election. */
   private assume(): void {
     const { election } = this.parts
     const { currentVote } = election
@@ -395,25 +411,30 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.endReadOnly()
     this.endpoints.stop()
     const { role } = this
+    const { clients, election } = this.parts
     if (role !== null) {
-      const ended = new Promise<void>((resolve) => {
+      const patience = this.options.runtime.timers.after(STOP_PATIENCE_MS, () => role.end(SERVER_STOPS))
+      await new Promise<void>((resolve) => {
         this.settleStopped = resolve
+        role.finish()
       })
-      role.end('the server stops')
-      await ended
+      patience.cancel()
     }
+    // The other members do not wait for the vote of a server whose port is closed.
+    election.stop()
+    await new Promise<void>((resolve) => clients.endConnections(resolve))
     this.close()
     this.settleClosed(this.replica.close())
   }
 
   private close(): void {
-    const { joinState, leadingPort, election, replacement } = this.parts
+    const { joinState, leadingPort, election, replacement, clients, moves } = this.parts
     joinState.unwatch()
     leadingPort.stop()
     election.stop()
     this.options.peerTls?.stop()
-    this.endpoints.stopServing()
-    this.endpoints.closeConnections()
+    clients.drop()
+    moves.stop()
     replacement.stop()
     this.replica.snapshots.stop()
   }
@@ -423,6 +444,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (this.isStopping) {
       // The role can no longer end cleanly, so the shutdown must not wait for it.
       this.options.logger.error('An error occurred during shutdown', { error })
+      this.role?.abandon()
       this.settleStopped()
       return
     }

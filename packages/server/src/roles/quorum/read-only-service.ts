@@ -12,13 +12,15 @@ export class ReadOnlyService {
 
   constructor(parts: RoleParts) {
     this.parts = parts
-    const { config, runtime, logger, metrics, endpoints } = parts
+    const { config, runtime, logger, metrics, endpoints, clients } = parts
+    // Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
+    clients.closeAll('readOnly')
+    clients.applyUnapplied()
+    clients.drop()
     this.stack = new ServingStack({
       ...stackPartsOf(parts),
       // There are no changes to log.
       auditLog: null,
-      authority: null,
-      grantor: null,
       local: new LocalSessions({
         tickMs: config.tickTimeMs,
         clock: runtime.clock,
@@ -30,7 +32,7 @@ export class ReadOnlyService {
         },
       }),
       isReadOnly: true,
-      outstandingLimit: config.globalOutstandingLimit,
+      outstandingLimit: () => config.globalOutstandingLimit,
       syncsOf: (path) => path,
       makeWrites: (commits) => new ReadOnlyPath(commits, runtime.clock),
     })

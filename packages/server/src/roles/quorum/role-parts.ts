@@ -12,6 +12,7 @@ import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { AuditLog } from '../../writes/audit/audit-log.ts'
 import type { WritePath } from '../../writes/write-path.ts'
+import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './leader/member-limits.ts'
 import type { ObserverLink } from './leader/observer-link.ts'
@@ -63,8 +64,8 @@ export type ForeignData =
    */
   | { readonly kind: 'replaced'; readonly reason: string }
 
-/** The dependencies of a role. */
-export interface RoleParts {
+/** The dependencies that a member's client side shares with its roles. */
+export interface MemberParts {
   readonly config: ServerConfig
   readonly runtime: Runtime
   readonly logger: Logger
@@ -73,12 +74,19 @@ export interface RoleParts {
   readonly endpoints: Endpoints
   readonly auditLog: AuditLog | null
   readonly journal: Journal | null
+  readonly serverId: number
+  readonly membership: RoleMembership
+  /** Called on a fatal error. The server must stop. */
+  readonly onFailure: (error: Error) => void
+}
+
+/** The dependencies of a role. */
+export interface RoleParts extends MemberParts {
+  readonly clients: ClientSide
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: Oracle | null
-  readonly serverId: number
   /** The packet size limits of the other members. */
   readonly limits: MemberLimits
-  readonly membership: RoleMembership
   readonly epochs: RoleEpochs
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage
@@ -104,15 +112,18 @@ export interface RoleParts {
   readonly onJoinFailed: () => void
   /** Called when a quorum has lost the leader. The role ends next. */
   readonly onLeaderGivenUp: () => void
+  /** Called when the leader has named its successor. The role ends next, and the next one needs no election. */
+  readonly onSuccessor: (serverId: number) => void
   /** Called when the role begins to serve in this epoch. `hasSnapshot` is true if it has just written a snapshot. */
   readonly onSynchronised: (epoch: number, hasSnapshot: boolean) => void
   /** Called when the role stops serving clients. `onEnded` follows. */
   readonly onEnding: () => void
   /** Called when the role has ended and all its pending work is complete. */
   readonly onEnded: () => void
-  /** Called on a fatal error. The server must stop. */
-  readonly onFailure: (error: Error) => void
 }
+
+/** The reason for the end of a role when its server stops. */
+export const SERVER_STOPS = 'the server stops'
 
 /** The role of a member in its ensemble. It ends by itself, or the member ends it. */
 export interface Role {
@@ -133,6 +144,10 @@ export interface Role {
   leaderMissed(serverId: number, epoch: number | null): void
   /** See `RunningServer.expireSession`. */
   expireSession(sessionId: bigint, done: () => void): boolean
+  /** Asks the leader to hand over to `targetId`, or to any follower if that is null. The role then ends, or calls `refuse`. */
+  moveLeader(targetId: number | null, refuse: (reason: string) => void): void
+  /** Ends the role in an orderly way, because the server stops. That takes as long as the other members need to answer. */
+  finish(): void
   /** Ends the role; `onEnded` follows. Does nothing if it is over. */
   end(reason: string): void
   /** Ends the role at once, without any further callback, because the server has failed. */
@@ -154,7 +169,7 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
 }
 
 /** Creates the store for sessions that only this server knows. Returns null if local sessions are disabled. */
-export function localSessionsOf({ config, runtime, logger, metrics }: RoleParts): LocalSessions | null {
+export function localSessionsOf({ config, runtime, logger, metrics }: MemberParts): LocalSessions | null {
   const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = config.quorum
   if (!areLocalSessionsEnabled) return null
   const { clock, timers } = runtime
@@ -170,9 +185,9 @@ export function localSessionsOf({ config, runtime, logger, metrics }: RoleParts)
   })
 }
 
-/** Returns the dependencies of a `ServingStack` that are the same in all roles. */
+/** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
 export function stackPartsOf(
-  parts: RoleParts,
+  parts: MemberParts,
 ): Pick<
   ServingStackParts<WritePath>,
   | 'config'
@@ -215,7 +230,7 @@ export function learnerQueueOf({ metrics, runtime }: RoleParts, sid: number | nu
 }
 
 /** Returns this member's share of `globalOutstandingLimit`, so that the followers together cannot overload the leader. */
-export function outstandingLimitOf({ config, membership }: RoleParts): number {
+export function outstandingLimitOf({ config, membership }: MemberParts): number {
   const voterCount = membership.committed.voters.size
   return voterCount > 2
     ? Math.max(1, Math.floor(config.globalOutstandingLimit / (voterCount - 1)))

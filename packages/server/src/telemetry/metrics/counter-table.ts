@@ -115,6 +115,13 @@ export const COUNTERS: readonly CounterDefinition[] = [
     'client connections closed because the server had no leader',
     (m) => m.connections.closedWhileNotServing,
   ),
+  counter('connections_kept', 'ensemble', 'client connections that outlived a change of leader', (m) => m.connections.kept),
+  counter(
+    'connections_not_kept',
+    'ensemble',
+    'client connections closed at a change of leader; the log has the reasons',
+    (m) => m.connections.notKept,
+  ),
   counter('bytes_received_count', 'every server', 'bytes received from clients', (m) => m.connections.bytesReceived),
   counter('response_bytes', 'every server', 'bytes of replies sent to clients', (m) => m.requests.responseBytes),
   counter('watch_bytes', 'every server', 'bytes of watch events sent to clients', (m) => m.watches.notificationBytes),

@@ -55,6 +55,10 @@ export class ConnectionMetrics {
   sessionlessExpired: number = 0
   /** Connections that were closed because the server was not serving. */
   closedWhileNotServing: number = 0
+  /** Connections that have outlived a change of leader. */
+  kept: number = 0
+  /** Connections that were closed because they could not outlive a change of leader. */
+  notKept: number = 0
   /** Probability in [0, 1] with which the connection throttle refuses the next connect request. */
   dropProbability: number = 0
   /** Tokens that were missing from the connection throttle's full bucket, at each connect request. */

@@ -196,10 +196,13 @@ export class ElectionService {
     this.election.passOver(serverId)
   }
 
-  /** Announces this server's leadership to the observers, which may still follow a silent former leader. */
-  tellObservers(): void {
+  /** Tells the observers, which may still follow a silent former leader, and that leader itself, which may only have been paused. */
+  announceLeadership(formerLeaderId: number | null): void {
     const frame = frameOf(this.election.outcomeNotification)
-    for (const observer of this.configuration.committed.observers) this.links.send(observer, frame)
+    const { observers, voters } = this.configuration.committed
+    for (const observer of observers) this.links.send(observer, frame)
+    if (formerLeaderId !== null && formerLeaderId !== this.serverId && voters.has(formerLeaderId))
+      this.links.send(formerLeaderId, frame)
   }
 
   /**

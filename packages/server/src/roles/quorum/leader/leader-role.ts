@@ -1,5 +1,4 @@
-// The leader's role. It owns the links to the learners and, once a quorum follows, the objects that serve clients
-// (leader-serving.ts).
+// The leader's role. It owns the links to the learners and, once a quorum follows, the write pipeline (leader-serving.ts).
 //
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. An effect must
 // not call back into the state machine, so such calls are deferred to the end of the turn.
@@ -19,13 +18,15 @@ import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
+import type { LeaderTerm } from '../client-side.ts'
 import { LifeSigns } from '../life-signs.ts'
+import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
 import { BackupPacketType } from '../restore/backup-packets.ts'
 import { BackupReceiver, leaderGone } from '../restore/backup-receiver.ts'
-import { learnerQueueOf, orFail, type Role, type RoleParts } from '../role-parts.ts'
+import { learnerQueueOf, orFail, type Role, type RoleParts, SERVER_STOPS } from '../role-parts.ts'
 import { LeaderServing } from './leader-serving.ts'
 import { DisloyalVoters, HeartbeatDelays } from './leader-timeouts.ts'
 import type { LimitProbe } from './limit-probe.ts'
@@ -76,17 +77,20 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   /** The monotonic time at which this server began to lead. */
   private leadingSinceMs = 0
   private readonly heartbeats: HeartbeatDelays
+  /** See `Extension`. */
+  private readonly unloggedEpoch: number | undefined
 
   constructor(parts: RoleParts) {
     this.parts = parts
     const { config, membership, epochs, replica } = parts
+    this.unloggedEpoch = parts.clients.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
       {
         sid: parts.serverId,
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
-        lastZxid: replica.database.lastZxid,
-        hasTransactions: replica.database.lastTransactionZxid > 0,
+        lastZxid: replica.lastZxid,
+        hasTransactions: replica.lastTransactionZxid > 0,
         hasServedAlone: parts.hasServedAlone,
         isDiskFromElsewhere: parts.isDiskFromElsewhere,
         committed: membership.committed,
@@ -155,6 +159,18 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   expireSession(sessionId: bigint, done: () => void): boolean {
     return this.serving?.stack.sessions.expireEarly(sessionId, done) ?? false
+  }
+
+  moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
+    if (this.serving === null || this.isOver) refuse('the leader is not serving')
+    else this.serving.handover.move(targetId, refuse)
+  }
+
+  finish(): void {
+    // The handover commits and answers the accepted writes of all members.
+    this.parts.clients.finishRequests(() => {})
+    if (this.serving === null || this.isOver) this.end(SERVER_STOPS)
+    else this.serving.handover.begin(SERVER_STOPS, true)
   }
 
   start(): void {
@@ -247,7 +263,14 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.closeAll()
     const { serving } = this
     if (serving === null) this.parts.onEnded()
-    else serving.pipeline.stop(() => this.parts.onEnded())
+    else this.stopPipeline(serving, () => this.parts.onEnded())
+  }
+
+  private stopPipeline({ pipeline }: LeaderServing, done: () => void): void {
+    pipeline.stop((unapplied) => {
+      this.parts.replica.keepUnapplied(unapplied)
+      done()
+    })
   }
 
   /**
@@ -260,7 +283,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.parts.logger.warn(`LEADING is over: ${reason}`)
     this.stopServing()
     for (const link of this.links.keys()) link.hold()
-    serving.pipeline.stop(() => {
+    this.stopPipeline(serving, () => {
       act()
       this.parts.onEnding()
       this.closeLinks()
@@ -281,16 +304,12 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   }
 
   private stopServing(): void {
-    const { endpoints } = this.parts
     this.isOver = true
     this.heartbeatTimer?.cancel()
     this.lifeSigns.stop()
     for (const listener of this.listeners) listener.close(() => {})
-    if (this.serving !== null) {
-      endpoints.stopServing()
-      this.serving.stop()
-      endpoints.closeConnections()
-    }
+    this.serving?.stop()
+    this.parts.clients.detach()
   }
 
   private closeLinks(): void {
@@ -322,6 +341,11 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
       facts.isObserver = true
       link.traffic = new LinkTraffic(this.parts.runtime.clock.nowMs())
     }
+    if (type === HandoverPacketType.move && this.leader.isInBroadcast(link)) {
+      const data = dataOf(packet, bytes)
+      this.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendRefusal(link, reason))
+      return
+    }
     if (type === BackupPacketType.begin) {
       this.links.delete(link)
       this.leader.linkClosed(link)
@@ -334,6 +358,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     const dataEnd = dataStart + Math.max(dataLength, 0)
     const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) {
+      link.learnerId = this.leader.sidOf(link)
       this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
       this.serving?.limitTransactions()
     }
@@ -348,6 +373,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     facts.hasAsked = false
     facts.hasAnswered = false
     this.deliverAck(link, facts)
+    this.serving?.handover.progressed()
   }
 
   private deliverAck(link: QuorumLink, facts: LinkFacts): void {
@@ -373,6 +399,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.parts.logger.warn(`The link to server ${this.leader.sidOf(link) ?? link.name} is gone: ${reason}`)
     this.links.delete(link)
     this.leader.linkClosed(link)
+    this.serving?.handover.progressed()
   }
 
   // --- LeaderEffects ---------------------------------------------------------------------------
@@ -383,6 +410,11 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   persistCurrentEpoch(epoch: number): void {
     this.keep(() => this.parts.epochs.adopt(epoch), undefined)
+    if (!this.isOver) this.parts.clients.adopt(this.termOf(epoch))
+  }
+
+  private termOf(epoch: number): LeaderTerm {
+    return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster: false }
   }
 
   /**
@@ -399,7 +431,9 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
     const lastTransaction = this.parts.lineage.lastMark()
-    writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, hasLeases: true })
+    const { unloggedEpoch } = this
+    const features = { hasLeases: true, knowsHandover: true, unloggedEpoch }
+    writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, ...features })
     link.flushLater()
   }
 
@@ -410,8 +444,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
         `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
-    const isPeer =
-      learner.relation === 'same' || (learner.relation === 'unknown' && learner.zxid === this.parts.replica.database.lastZxid)
+    const isPeer = learner.relation === 'same' || (learner.relation === 'unknown' && learner.zxid === this.parts.replica.lastZxid)
     if (isPeer) this.learnersHistoryId ||= learner.historyId ?? 0
     beginSynchronisation(this.parts, this.leader, link, learner, this.links.get(link)?.isObserver !== true)
   }
@@ -500,8 +533,10 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   established(zxid: number): void {
     if (this.isOver) return
-    const { config, replica, endpoints, runtime, logger, lineage } = this.parts
+    const { config, replica, clients, runtime, logger, lineage } = this.parts
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
+    clients.applyUnapplied()
+    if (this.isOver) return
     replica.database.lastZxid = zxid
     this.leadingSinceMs = runtime.clock.monotonicMs()
     if (lineage.id === 0) this.keep(() => lineage.adoptId(this.learnersHistoryId || newLineageId(runtime.random)), undefined)
@@ -517,9 +552,8 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     if (this.isOver) return
     // After a process pause the leader sends a PING at once. Session expiry is delayed by one tick, so that the learners' answers
     // can report the sessions that were active during the pause.
-    serving.start(() => this.heartbeats.lastDelayMs() + config.tickTimeMs)
+    serving.start(this.termOf(this.leader.epoch), () => this.heartbeats.lastDelayMs() + config.tickTimeMs)
     this.lifeSigns.start()
-    if (config.quorum.leaderServes) endpoints.serve(serving.stack, 'serving')
     logger.info(`LEADING in epoch ${this.leader.epoch}, last zxid 0x${zxid.toString(16)}`)
   }
 
@@ -536,14 +570,16 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   commit(zxid: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
     this.serving?.broadcast.commit(zxid)
-    this.serving?.pipeline.commit(zxid)
+    this.serving?.commit(zxid)
   }
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
     this.keep(() => this.parts.membership.activate(config, designatedLeader, zxid), false)
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
-    this.serving?.pipeline.commit(zxid)
+    this.serving?.commit(zxid)
+    if (designatedLeader !== this.parts.serverId && !this.isOver)
+      this.serving?.handover.retire(`the new configuration makes server ${designatedLeader} the leader`, [...this.links.keys()])
   }
 
   askOracle(): boolean {
@@ -552,7 +588,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   answerSync(link: QuorumLink | null): void {
     if (link === null) {
-      this.serving?.syncs.release()
+      this.serving?.releaseSync()
       return
     }
     writeSyncAnswer(link.out)

@@ -1,34 +1,41 @@
-import { type Leader, LeaderReconfigAuthority, localOwner, type Preparer, type QuorumVerifier } from '@tskeeper/core'
+import {
+  type Leader,
+  LeaderReconfigAuthority,
+  localOwner,
+  type Preparer,
+  type QuorumVerifier,
+  type Session,
+} from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { ServingStack } from '../../../serving/serving-stack.ts'
+import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
+import { Scheduler } from '../../../runtime/scheduler.ts'
+import type { ServingStack } from '../../../serving/serving-stack.ts'
 import { AppliedWaiters } from '../../../writes/applied-waiters.ts'
 import { ContainerReaper } from '../../../writes/container-reaper.ts'
-import { LeaderSyncs } from '../../../writes/leader-syncs.ts'
-import { ProposingPipeline, type Replication } from '../../../writes/proposing-pipeline.ts'
+import type { ForwardedRequests, RequestSender } from '../../../writes/forwarded-requests.ts'
+import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
+import type { Replication } from '../../../writes/replication.ts'
 import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
+import type { LeaderTerm } from '../client-side.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
-import { idByteOf, localSessionsOf, outstandingLimitOf, type RoleParts, stackPartsOf } from '../role-parts.ts'
+import { idByteOf, type RoleParts } from '../role-parts.ts'
+import { Handover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
-import { codeOfCheck, LearnerRequests } from './learner-requests.ts'
+import { LearnerRequests } from './learner-requests.ts'
 import { adviceOn, type MemberLimit } from './member-limits.ts'
 import { OwnDiskCheck } from './own-disk-check.ts'
 
 /**
- * The delay before a leader resigns at the end of an epoch. Apache's learners apply commits in other threads, and need this time
- * to answer their clients.
- */
-const LAST_REPLIES_MS = 50
-
-/**
- * The parts of a leader that exist only while a quorum follows it: the stack for its own clients, the handler of learners'
- * requests, the write pipeline, and the reaper of containers and TTL nodes.
+ * The parts of a leader that exist only while a quorum follows it: the write pipeline, its entrances for learners and for the leader's own
+ * clients, and the reaper of containers and TTL nodes.
  */
 export class LeaderServing {
-  readonly stack: ServingStack<ProposingPipeline>
+  readonly stack: ServingStack<ForwardedRequests>
+  readonly pipeline: ProposingPipeline
   readonly broadcast: LearnerBroadcast
   readonly requests: LearnerRequests
-  readonly syncs: LeaderSyncs
+  readonly handover: Handover
   private readonly parts: RoleParts
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
@@ -37,6 +44,7 @@ export class LeaderServing {
   private limit: MemberLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
+  private isSendScheduled = false
   private isRoundScheduled = false
   private isStopped = false
 
@@ -59,42 +67,85 @@ export class LeaderServing {
     this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign)
     this.diskCheck.synced(zxid)
     this.limitTransactions()
-    this.syncs = new LeaderSyncs({
-      commits: () => stack.commits,
+    const { stack } = parts.clients
+    this.stack = stack
+    const pipeline = new ProposingPipeline({
+      database: replica.database,
+      preparer,
+      commits: stack.commits,
+      log: replica.log,
+      replication: this.makeReplication(zxid, propose),
       clock: runtime.clock,
       timers: runtime.timers,
-      onSubmitted: () => this.requestSync(null),
-      onAnswered: () => stack.clients.committed(),
+      metrics,
+      onAppended: () => replica.snapshots.appended(),
+      onCommitting: (nowMs) => stack.clients.committing(nowMs),
+      onCommitted: () => {
+        stack.writes.answerReleased()
+        this.sendReplies()
+      },
+      onFailure: parts.onFailure,
     })
-    const stack = this.makeStack(preparer, propose)
-    this.stack = stack
+    this.pipeline = pipeline
+    this.handover = new Handover(parts, leader, pipeline, resign)
     this.broadcast = new LearnerBroadcast(
-      { audience: leader, window: replica.window, metrics, isProposalDue: () => stack.writes.isFlushDue },
+      { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,
     )
     this.requests = new LearnerRequests({
-      pipeline: stack.writes,
+      pipeline,
       tracker: stack.tracker,
       clock: runtime.clock,
       metrics,
       onSync: (link) => this.requestSync(link),
       confirm: (link, confirmed) => this.confirm(link, confirmed),
+      onResumed: (session) => void this.logResumption(session),
       mayBeLocalElsewhere: (sessionId) =>
         config.quorum.areLocalSessionsEnabled && BigInt.asUintN(64, sessionId) >> 56n !== BigInt(idByteOf(parts.serverId)),
       onTouched: () => stack.sessions.reschedule(),
     })
-    this.reaper = new ContainerReaper({ database: replica.database, writes: stack.writes, runtime, logger: parts.logger, config })
+    this.reaper = new ContainerReaper({ database: replica.database, writes: pipeline, runtime, logger: parts.logger, config })
   }
 
-  get pipeline(): ProposingPipeline {
-    return this.stack.writes
+  /** Applies and answers all transactions up to `zxid`. */
+  commit(zxid: number): void {
+    this.parts.replica.window.commit(zxid)
+    this.pipeline.commit(zxid)
+  }
+
+  private sendReplies(): void {
+    this.stack.clients.committed()
+    this.stack.writes.tellWaiters()
+  }
+
+  /**
+   * From the record of a resumption, every member learns that the session has left its earlier connection. The record also has the
+   * longest timeout so far: the client relies on it, and the next leader would otherwise find only the first one in the log.
+   */
+  private logResumption(session: Session<ClientConnection>): boolean {
+    if (!this.pipeline.mayPrepare()) return false
+    if (!this.parts.config.quorum.keepsConnections && session.timeoutMs <= session.createdTimeoutMs) return true
+    session.createdTimeoutMs = Math.max(session.createdTimeoutMs, session.timeoutMs)
+    this.pipeline.submitResumption(session)
+    return true
   }
 
   private requestSync(link: QuorumLink | null): void {
-    const { isExhausted, lastZxid } = this.pipeline
-    // If the epoch has run out of zxids, writes are dropped, so the sync is dropped too. Otherwise a client could get the reply
-    // to its sync but none to its earlier write.
-    if (!isExhausted) this.leader.syncRequested(link, lastZxid)
+    const { isClosed, lastZxid } = this.pipeline
+    // A closed pipeline drops writes, so the sync is dropped too. Otherwise a client could get the reply to its sync but none to its
+    // earlier write.
+    if (!isClosed) this.leader.syncRequested(link, lastZxid)
+  }
+
+  /** The oldest sync of this server's clients may be answered. */
+  releaseSync(): void {
+    this.stack.writes.releaseSync()
+    if (this.isSendScheduled) return
+    this.isSendScheduled = true
+    this.parts.runtime.timers.soon(() => {
+      this.isSendScheduled = false
+      this.sendReplies()
+    })
   }
 
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. `link` is the learner that asks, null for this server. */
@@ -136,12 +187,13 @@ export class LeaderServing {
   }
 
   /** Takes over the existing sessions; none expires before `expiresFromMs`, in monotonic milliseconds. */
-  start(expiresFromMs: () => number): void {
+  start(term: LeaderTerm, expiresFromMs: () => number): void {
     const { stack } = this
-    stack.adoptSessions(this.parts.replica.database, this.parts.runtime.clock.monotonicMs())
+    const grantor = { isRemote: false, confirm: (_sessions: unknown, confirmed: () => void) => this.confirm(null, confirmed) }
+    this.parts.clients.attach({ term, sender: this.makeSender(), grantor, authority: null })
     stack.sessions.expiresFromMs = expiresFromMs
-    // A session has no owner until its client connects in this epoch. Until then, a member from the previous epoch may still be
-    // serving it.
+    // A session has no owner until a member shows in this epoch that it has the client. Until then, a member from the previous epoch may
+    // still be serving it.
     stack.tracker.isOutOfSight = ({ owner }) => (owner instanceof QuorumLink ? !this.leader.isHeard(owner) : owner === null)
     stack.sessions.start()
     this.reaper.start()
@@ -151,61 +203,51 @@ export class LeaderServing {
   /** Accepts no more requests. The caller must stop the pipeline. */
   stop(): void {
     this.isStopped = true
-    this.stack.clients.stop()
-    this.stack.sessions.stop()
+    this.pipeline.isClosed = true
+    this.handover.stop()
     this.reaper.stop()
     this.diskCheck.stop()
+    this.stack.commits.finishSteps()
   }
 
-  private makeStack(preparer: Preparer, propose: (batch: WriteBatch) => void): ServingStack<ProposingPipeline> {
-    const { parts } = this
-    const { replica, runtime, metrics } = parts
-    const { database } = replica
-    const stack: ServingStack<ProposingPipeline> = new ServingStack({
-      ...stackPartsOf(parts),
-      authority: null,
-      grantor: { isRemote: false, confirm: (_sessions, confirmed) => this.confirm(null, confirmed) },
-      syncsOf: () => this.syncs,
-      local: localSessionsOf(parts),
-      isReadOnly: false,
-      outstandingLimit: outstandingLimitOf(parts),
-      makeWrites: (commits) =>
-        new ProposingPipeline({
-          database,
-          preparer,
-          commits,
-          log: replica.log,
-          replication: this.makeReplication(propose),
-          clock: runtime.clock,
-          timers: runtime.timers,
-          metrics,
-          onAppended: () => replica.snapshots.appended(),
-          onCommitting: (nowMs) => stack.clients.committing(nowMs),
-          onCommitted: () => {
-            this.syncs.answerReleased()
-            stack.clients.committed()
-          },
-          onFailure: (error) => parts.onFailure(error),
-        }),
-    })
-    return stack
-  }
-
-  private makeReplication(propose: (batch: WriteBatch) => void): Replication {
-    const { leader, parts } = this
+  private makeSender(): RequestSender {
+    const { pipeline } = this
     return {
-      window: parts.replica.window,
+      requestBytesMax: Number.POSITIVE_INFINITY,
+      areSyncsConfirmed: true,
+      pipeline,
+      submit: (connection, request) => pipeline.submit(connection, request),
+      submitCreateSession: (...call) => pipeline.submitCreateSession(...call),
+      submitCloseSession: (...call) => pipeline.submitCloseSession(...call),
+      sessionResumed: (session) => this.logResumption(session),
+      sendSync: () => this.requestSync(null),
+      tooLong: () => {},
+    }
+  }
+
+  private makeReplication(startZxid: number, propose: (batch: WriteBatch) => void): Replication {
+    const { leader, parts, stack } = this
+    const { window } = parts.replica
+    return {
+      isAlone: false,
+      zxidMax: startZxid + Scheduler.of(parts.runtime).limits.epochLength,
+      // A closing session accepts no more writes, but those from before its closeSession may be submitted again.
       checkSession: (session) => {
         if (session === null) return ErrorCode.SESSION_EXPIRED
-        const check = this.stack.tracker.check(session, localOwner)
-        return session.isLocal ? ErrorCode.OK : codeOfCheck(check)
+        return session.owner === localOwner ? ErrorCode.OK : ErrorCode.SESSION_MOVED
       },
-      propose,
+      propose: (batch) => {
+        // The window makes a copy, because the batch's buffer is reused after the commit.
+        const { firstZxid, count, entries, starts, ends } = batch
+        for (let i = 0; i < count; i++) window.append(firstZxid + i, entries.bytes, starts[i] as number, ends[i] as number)
+        propose(batch)
+      },
       synced: (zxid) => {
         this.diskCheck.synced(zxid)
         leader.selfSynced(zxid)
       },
-      exhausted: () => void parts.runtime.timers.after(LAST_REPLIES_MS, () => leader.counterExhausted()),
+      answering: () => void stack.writes.takeOldest(),
+      exhausted: () => this.handover.begin('the counter of this epoch is used up'),
     }
   }
 

@@ -1,7 +1,7 @@
 // Handles the packets that learners send to the leader for their clients: writes, syncs, session revalidations, and reports of
 // active sessions.
 
-import { type Identity, SessionCheck, type SessionOwner, type SessionTracker } from '@tskeeper/core'
+import { type Identity, type Session, SessionCheck, type SessionOwner, type SessionTracker } from '@tskeeper/core'
 import { ByteReader, DecodeError, ErrorCode, Op, type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -10,7 +10,7 @@ import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import { LEASE_QUESTION } from '../link/learner-packets.ts'
 import { answerValidity } from '../link/master-packets.ts'
-import type { QuorumLink } from '../link/quorum-link.ts'
+import { QuorumLink } from '../link/quorum-link.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
 const TOUCH_SIZE = 12
@@ -24,6 +24,8 @@ export interface LearnerRequestsParts {
   readonly onSync: (link: QuorumLink) => void
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. */
   readonly confirm: (link: QuorumLink, confirmed: () => void) => void
+  /** Called when a client has resumed its session on a learner. */
+  readonly onResumed: (session: Session<ClientConnection>) => void
   /** True if the session may be local to another server, in which case the leader cannot know it. */
   readonly mayBeLocalElsewhere: (sessionId: bigint) => boolean
   /** Called when a session is added or has moved, because the time of the next expiry may have changed. */
@@ -83,7 +85,9 @@ export class LearnerRequests {
       if (session !== null) tracker.markClosing(session)
       pipeline.submitCloseSession(null, sessionId, xid, timeMs, arrivedMs)
     } else {
-      const check = tracker.checkId(sessionId, owner)
+      const session = tracker.get(sessionId)
+      if (session !== null) claim(session, owner)
+      const check = session === null ? SessionCheck.UNKNOWN : tracker.check(session, owner)
       const isLocalElsewhere = check === SessionCheck.UNKNOWN && this.parts.mayBeLocalElsewhere(sessionId)
       pipeline.submitChecked(null, request, isLocalElsewhere ? ErrorCode.OK : codeOfCheck(check))
     }
@@ -127,7 +131,7 @@ export class LearnerRequests {
     metrics.quorum.revalidationsForLearners++
     const session = tracker.get(sessionId)
     // From now on the leader accepts requests of the session only over this link.
-    if (session !== null && tracker.resume(session, timeoutMs, link, clock.monotonicMs())) pipeline.sessionResumed(session)
+    if (session !== null && tracker.resume(session, timeoutMs, link, clock.monotonicMs())) this.parts.onResumed(session)
     this.parts.onTouched()
     pipeline.whenApplied(() => {
       if (session?.isClosing !== true) answer(session !== null)
@@ -146,15 +150,27 @@ export class LearnerRequests {
       const timeoutMs = this.reader.readInt()
       if (session === null) continue
       // The server that a session has left may still report it as active. Such a report must not change the session's timeout.
-      if (session.owner === null || session.owner === link) session.timeoutMs = timeoutMs
+      claim(session, link)
+      if (session.owner === link) session.timeoutMs = timeoutMs
       tracker.touch(session, nowMs)
     }
     if (this.reader.remaining() > 0) throw new DecodeError('a truncated list of sessions', this.reader.position)
   }
 }
 
+/**
+ * Gives the session to a learner that may have kept its connection from an earlier leader or link. No other member can have such a
+ * connection, because each one closes those whose sessions have moved before it sends anything.
+ */
+function claim(session: Session<ClientConnection>, link: SessionOwner): void {
+  const { owner } = session
+  if (owner === link) return
+  if (owner === null || (owner instanceof QuorumLink && link instanceof QuorumLink && owner.learnerId === link.learnerId))
+    session.owner = link
+}
+
 /** Converts a `SessionCheck` to an error code. A leader knows all global sessions, so an unknown session has expired. */
-export function codeOfCheck(check: number): number {
+function codeOfCheck(check: number): number {
   if (check === SessionCheck.OK) return ErrorCode.OK
   return check === SessionCheck.MOVED ? ErrorCode.SESSION_MOVED : ErrorCode.SESSION_EXPIRED
 }

@@ -21,8 +21,10 @@ export interface MemberLimit {
   readonly owner: string
   /** True if the server announced its limit. Otherwise the limit is a guess or the result of a probe. */
   readonly isTold: boolean
-  /** See `Extension`. */
+  /** See `Extension` for these three fields. */
   readonly hasLeases: boolean
+  readonly knowsHandover: boolean
+  readonly hasClients: boolean
 }
 
 type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
@@ -67,7 +69,14 @@ export class MemberLimits {
   private readonly members = new Map<number, KnownMember>()
 
   constructor(config: LimitSettings) {
-    this.own = { bytes: readableBytesMax(config), owner: 'this server', isTold: true, hasLeases: true }
+    this.own = {
+      bytes: readableBytesMax(config),
+      owner: 'this server',
+      isTold: true,
+      hasLeases: true,
+      knowsHandover: true,
+      hasClients: false,
+    }
     this.silentBytes = config.silentReadableBytes
     const probeBytes = Math.min(this.own.bytes, PROBE_BYTES_MAX)
     this.probeBytes = config.isSilentLimitSet || probeBytes <= this.silentBytes ? 0 : probeBytes
@@ -75,17 +84,11 @@ export class MemberLimits {
 
   /** Records the limit from `data`, the payload of a learner's first packet. */
   greeted(link: LearnerLink, data: Uint8Array, isObserver: boolean): void {
-    const { serverId, readableBytes, hasLeases } = readLearnerInfoData(new ByteReader(data))
+    const { serverId, readableBytes, hasLeases, knowsHandover, hasClients } = readLearnerInfoData(new ByteReader(data))
     const name = serverId === null ? `the learner ${link.name}` : `server ${serverId}`
-    const limit =
-      readableBytes === null
-        ? {
-            bytes: this.silentBytes,
-            owner: `${name} (it does not tell its limit: see jute.maxbuffer.others)`,
-            isTold: false,
-            hasLeases,
-          }
-        : { bytes: readableBytes, owner: name, isTold: true, hasLeases }
+    const isTold = readableBytes !== null
+    const owner = isTold ? name : `${name} (it does not tell its limit: see jute.maxbuffer.others)`
+    const limit = { bytes: readableBytes ?? this.silentBytes, owner, isTold, hasLeases, knowsHandover, hasClients }
     this.ofLinks.set(link, limit)
     if (serverId !== null) this.members.set(serverId, { link, isObserver, limit })
   }

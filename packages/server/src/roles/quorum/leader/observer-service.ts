@@ -47,6 +47,8 @@ export interface ObserverUpstream {
   /** The longest request that the leader accepts, in bytes of a packet's data. */
   readonly requestBytesMax: number
   readonly areSyncsConfirmed: boolean
+  /** See `Extension`. */
+  readonly unloggedEpoch: number | undefined
   /** Reports all active sessions to the leader, and calls `confirmed` when the leader has confirmed their leases. */
   askForLeases(confirmed: () => void): void
   /** Sends an observer's packet to the leader without changes. */
@@ -246,6 +248,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       readableBytes: upstream.requestBytesMax,
       lastTransaction: parts.lineage.lastMark(),
       hasLeases: upstream.areSyncsConfirmed,
+      unloggedEpoch: upstream.unloggedEpoch,
     })
     link.flushLater()
   }

@@ -32,6 +32,8 @@ import { adviceOn, type MemberLimit } from './member-limits.ts'
 
 /** Bytes of the log that are read at a time. */
 const LOG_SLICE_BYTES = 512 * 1024
+/** A learner with clients may get this many bytes of transactions even if a snapshot would be smaller. */
+const CLIENTS_WORTH_BYTES = 64 * 1024 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
 /** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
@@ -118,9 +120,10 @@ export class SyncSender implements SyncSink {
   }
 
   start(): void {
-    const { replica, snapshotSizeFactor, isSnapshotForced } = this.parts
-    const { lastZxid, lastTransactionZxid: lastProcessed } = replica.database
-    const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0 }
+    const { replica, snapshotSizeFactor, isSnapshotForced, learnerLimit } = this.parts
+    const { lastZxid, lastTransactionZxid: lastProcessed } = replica
+    const { hasClients } = learnerLimit
+    const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }
     if (this.sync.start(options) === 'planned') {
       this.finish()
       return
@@ -165,10 +168,11 @@ export class SyncSender implements SyncSink {
   }
 
   private logBytesMax(): number {
-    const { replica, disk, snapshotSizeFactor } = this.parts
+    const { replica, disk, snapshotSizeFactor, learnerLimit } = this.parts
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
     const newest = listStoredFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX).at(-1)
-    return newest === undefined ? 0 : Math.floor(disk.size(newest.path) * snapshotSizeFactor)
+    const shareBytes = newest === undefined ? 0 : Math.floor(disk.size(newest.path) * snapshotSizeFactor)
+    return Math.max(shareBytes, learnerLimit.hasClients ? CLIENTS_WORTH_BYTES : 0)
   }
 
   private *readRest(log: LogEntries): Steps {
@@ -190,7 +194,7 @@ export class SyncSender implements SyncSink {
   }
 
   private logEnded(isUsable: boolean): void {
-    this.sync.endOfLog(isUsable, this.parts.replica.database.lastTransactionZxid)
+    this.sync.endOfLog(isUsable, this.parts.replica.lastTransactionZxid)
     this.finish()
   }
 
@@ -214,7 +218,7 @@ export class SyncSender implements SyncSink {
       return
     }
     link.out.writeBytes(this.planned.written())
-    this.handOver()
+    this.followUp().proceed()
   }
 
   /**
@@ -228,33 +232,39 @@ export class SyncSender implements SyncSink {
     )
     this.discard()
     this.sync = new LearnerSync(this.window, this.learnerZxid, this)
-    this.sync.start({ lastProcessed: replica.database.lastTransactionZxid, isSnapshotForced: true, isLogAllowed: false })
+    this.sync.start({ lastProcessed: replica.lastTransactionZxid, isSnapshotForced: true, isLogAllowed: false })
   }
 
   private streamSnapshot(): void {
+    const { leader, replica, timers } = this.parts
+    const { link } = this
+    const source = this.beginSnapshot()
+    const zxid = replica.database.lastTransactionZxid
+    this.sync.snapshotBegins(zxid)
+    writeBarePacket(link.out, QuorumPacketType.snap, zxid)
+    // Deferred, because the link calls this while it flushes.
+    const onEnd = (): void => timers.soon(() => this.followUp().proceed())
+    link.stream(
+      snapshotPump(source, () => leader.progressed(link), onEnd),
+      () => source.cancel(),
+    )
+  }
+
+  private followUp(): FollowUp {
     const { leader, replica, disk, timers } = this.parts
     const { link, sync } = this
-    const source = this.beginSnapshot()
-    writeBarePacket(link.out, QuorumPacketType.snap, replica.database.lastTransactionZxid)
-    const onProgress = (): void => leader.progressed(link)
-    const followUp = new FollowUp({
-      log: {
-        disk,
-        directory: replica.directories.logDirectory,
-      },
+    return new FollowUp({
+      log: { disk, directory: replica.directories.logDirectory },
       timers,
       link,
       sync,
       writeTo: (out) => {
         this.out = out
       },
-      onProgress,
+      onProgress: () => leader.progressed(link),
       onCaughtUp: () => this.handOver(),
       onFailed: (reason) => leader.syncFailed(link, reason),
     })
-    // Deferred, because the link calls this while it flushes.
-    const pump = snapshotPump(source, onProgress, () => timers.soon(() => followUp.proceed()))
-    link.stream(pump, () => source.cancel())
   }
 
   /**
@@ -291,12 +301,14 @@ class LogEntries {
   private readonly epochGaps: EpochGaps
   private bytesLeft: number
   private reader: LogCursor | null = null
+  private readonly learnerZxid: number
   /** The zxid of the last entry read. It starts as the learner's zxid, because earlier entries do not matter. */
   private lastZxid: number
 
   constructor(parts: SyncSenderParts, zxid: number, bytesMax: number) {
     this.parts = parts
     this.bytesLeft = bytesMax
+    this.learnerZxid = zxid
     this.lastZxid = zxid
     this.epochGaps = new EpochGaps(parts.disk, parts.replica.directories.snapshotDirectory)
     this.files = selectLogFiles(listStoredFiles(parts.disk, parts.replica.directories.logDirectory, LOG_PREFIX), zxid)
@@ -318,7 +330,9 @@ class LogEntries {
         }
         const length = reader.end - reader.start
         sliceBytes += length
-        this.bytesLeft -= length
+        // A learner with clients may be told to truncate to the last entry before its own. So no gap may follow that entry.
+        if (this.parts.learnerLimit.hasClients && reader.zxid <= this.learnerZxid) this.lastZxid = reader.zxid
+        else this.bytesLeft -= length
         if (this.bytesLeft < 0) return 'unusable'
         if (reader.zxid > this.lastZxid) {
           if (this.epochGaps.between(this.lastZxid, reader.zxid) !== 'sound') return 'unusable'

@@ -2,11 +2,15 @@
 
 import type { Identity, Session } from '@tskeeper/core'
 import { ByteReader, type Extension, Op } from '@tskeeper/protocol/server'
+import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
+import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
 import type { TooLongReports } from '../../../writes/transaction-limits.ts'
+import type { SessionFacts } from '../../../writes/write-path.ts'
 import type { ObserverService, ObserverUpstream } from '../leader/observer-service.ts'
+import { sendMove } from '../link/handover-packets.ts'
 import {
   LEASE_QUESTION,
   writeIntRequest,
@@ -22,8 +26,6 @@ import type { LearnerServing } from './learner-serving.ts'
 export interface UpstreamLearner {
   readonly link: QuorumLink | null
   readonly serving: LearnerServing | null
-  /** True once UPTODATE has arrived. */
-  readonly isServing: boolean
   /** Null unless this server is an observer master. */
   readonly observers: ObserverService | null
 }
@@ -32,7 +34,13 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   /** The longest request that the leader accepts, in bytes of a packet's data. */
   requestBytesMax: number
   areSyncsConfirmed = false
+  /** See `Extension`. */
+  unloggedEpoch: number | undefined
   readonly isRemote = true
+  readonly pipeline = null
+  private knowsHandover = false
+  /** The callback for the leader's refusal of the last `moveLeader`. */
+  private refuseMove: ((reason: string) => void) | null = null
   private readonly learner: UpstreamLearner
   private readonly silentBytes: number
   private readonly reports: TooLongReports
@@ -54,6 +62,20 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   leaderGreeted(extension: Extension | null): void {
     this.requestBytesMax = extension?.readableBytes ?? this.silentBytes
     this.areSyncsConfirmed = extension?.hasLeases === true
+    this.knowsHandover = extension?.knowsHandover === true
+    this.unloggedEpoch = extension?.unloggedEpoch
+  }
+
+  /** See `Role`. */
+  moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
+    const link = this.openLink()
+    this.refuseMove = refuse
+    if (!this.knowsHandover) refuse('the leader does not run tskeeper 0.4.0 or later, or this server has an observer master')
+    else if (link !== null) sendMove(link, targetId)
+  }
+
+  moveRefused(reason: string): void {
+    this.refuseMove?.(reason)
   }
 
   private openLink(): QuorumLink | null {
@@ -63,7 +85,15 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   // --- RequestSender ---------------------------------------------------------------------------
 
-  sendRequest(
+  submit(_connection: ClientConnection, { sessionId, xid, op, record, identities }: RequestCursor): void {
+    this.sendRequest(sessionId, xid, op, record, identities)
+  }
+
+  submitCloseSession(connection: ClientConnection | null, sessionId: bigint, xid: number): void {
+    this.sendRequest(sessionId, xid, Op.closeSession, null, connection?.identities ?? null)
+  }
+
+  private sendRequest(
     sessionId: bigint,
     xid: number,
     op: number,
@@ -81,10 +111,10 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.reports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
   }
 
-  sendCreateSession(sessionId: bigint, timeoutMs: number): void {
+  submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: SessionFacts): void {
     const link = this.openLink()
     if (link === null) return
-    writeIntRequest(link.out, sessionId, Op.createSession, timeoutMs)
+    writeIntRequest(link.out, id, Op.createSession, createdTimeoutMs)
     link.queue?.add(1)
     link.flushLater()
   }
@@ -93,6 +123,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     if (link === null) return
     writeSyncRequest(link.out, sessionId)
+    link.queue?.add(1)
     link.flushLater()
   }
 
@@ -135,10 +166,6 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   // --- LeaseGrantor ----------------------------------------------------------------------------
-
-  get isJoining(): boolean {
-    return !this.learner.isServing
-  }
 
   confirm(sessions: readonly Session[], confirmed: () => void): void {
     for (const { id, timeoutMs } of sessions) this.touched(id, timeoutMs)

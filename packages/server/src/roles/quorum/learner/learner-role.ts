@@ -1,5 +1,5 @@
-// The role of a follower or observer. It owns the link to the leader, and the objects that apply the leader's transactions and
-// forward the writes of its own clients (learner-serving.ts).
+// The role of a follower or observer. It owns the link to the leader, and the objects that apply the leader's transactions
+// (learner-serving.ts).
 //
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused.
@@ -19,14 +19,16 @@ import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import type { StateObserver } from '../../../telemetry/state-observer.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
+import type { LeaderTerm } from '../client-side.ts'
 import type { LimitProbe } from '../leader/limit-probe.ts'
 import type { ObserverLink } from '../leader/observer-link.ts'
 import { ObserverService } from '../leader/observer-service.ts'
+import { dataOf, HandoverPacketType } from '../link/handover-packets.ts'
 import { writeLearnerInfo, writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
-import { orFail, type Role } from '../role-parts.ts'
+import { orFail, type Role, SERVER_STOPS } from '../role-parts.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
 import { LearnerIntroduction } from './learner-introduction.ts'
@@ -53,7 +55,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private isCutting = false
   /** Null until the synchronisation begins. */
   serving: LearnerServing | null = null
-  isServing = false
+  /** True once UPTODATE has arrived. */
+  private isServing = false
+  /** The clients wait for the answer to a sync: see `ClientSide.hasWritesAt`. */
+  private isAwaitingWrites = false
   /** When the connection was established, in monotonic milliseconds. */
   private connectedMs = 0
   /** The configuration that came with NEWLEADER. */
@@ -104,7 +109,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
         isObserver: parts.isObserver,
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
-        lastZxid: replica.database.lastTransactionZxid,
+        lastZxid: replica.lastTransactionZxid,
+        unapplied: [...replica.unapplied.zxids],
         isFirstSnapshotNeeded: !replica.hasSnapshot(),
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
@@ -154,6 +160,14 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return false
   }
 
+  moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
+    this.upstream.moveLeader(targetId, refuse)
+  }
+
+  finish(): void {
+    this.parts.clients.finishRequests(() => this.parts.runtime.timers.soon(() => this.end(SERVER_STOPS)))
+  }
+
   start(): void {
     this.liveness.awaitLeader(this.parts.joinLimitMs)
     this.search.start()
@@ -187,18 +201,22 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.parts.journal?.note({ event: 'looking', why: reason })
     this.closeAll()
     // During a truncation, `cut` finishes the role later.
-    if (!this.isCutting) this.finish()
+    if (!this.isCutting) this.settle()
   }
 
-  /** Brings database and log into the state that a restart would find, and reports the end of the role. */
-  private finish(): void {
+  /** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
+  private settle(): void {
     // While a snapshot is still arriving, the old tree is intact, unless it was unloaded to free memory.
     const isBroken =
       (this.isDatabaseBroken && this.receiver === null) || this.parts.replica.isUnloaded || this.isToVoteFromMemory()
     this.receiver = null
     const { serving } = this
     if (serving === null) this.reloadIf(isBroken)
-    else serving.pipeline.stop(isBroken, () => this.reloadIf(isBroken))
+    else
+      serving.pipeline.stop((unapplied) => {
+        this.parts.replica.keepUnapplied(unapplied)
+        this.reloadIf(isBroken)
+      })
   }
 
   /**
@@ -232,19 +250,13 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   private closeAll(): void {
-    const { endpoints } = this.parts
     this.isOver = true
     this.serving?.stack.commits.finishSteps()
     this.parts.onEnding()
     this.search.cancel()
     this.heartbeatTimer?.cancel()
     this.liveness.stop()
-    this.serving?.stack.clients.stop()
-    this.serving?.stack.sessions.stop()
-    if (this.isServing) {
-      endpoints.stopServing()
-      endpoints.closeConnections()
-    }
+    this.parts.clients.detach()
     this.observers?.stop()
     this.link?.close()
   }
@@ -260,8 +272,20 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       if (isUnheard(packet, bytes)) this.sendPingReply(zxid)
       return
     }
+    if (type > QuorumPacketType.informAndActivate && this.isServing && this.handoverPacket(type, dataOf(packet, bytes))) return
     if (type === QuorumPacketType.leaderInfo) this.leaderGreeted(bytes.subarray(dataStart, dataStart + Math.max(dataLength, 0)))
     this.learner.packet(type, zxid, bytes, dataStart, dataStart + Math.max(dataLength, 0))
+  }
+
+  /** Returns false if the packet is of another kind. */
+  private handoverPacket(type: number, data: ByteReader): boolean {
+    if (type === HandoverPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
+    else if (type === HandoverPacketType.successor) {
+      const successor = data.readNumber()
+      this.parts.onSuccessor(successor)
+      this.leave(`the leader hands over to server ${successor}`, false, null)
+    } else return false
+    return true
   }
 
   /** `data` is the protocol version. A tskeeper leader appends its extension. */
@@ -314,8 +338,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: the beginning -----------------------------------------------------------
 
   sendLearnerInfo(zxid: number): void {
-    const { isObserver, serverId, membership } = this.parts
-    writeLearnerInfo(this.out(), isObserver, zxid, serverId, membership.committed.version, readableBytesMax(this.parts.config))
+    const { isObserver, serverId, membership, config, clients } = this.parts
+    const { version } = membership.committed
+    writeLearnerInfo(this.out(), isObserver, zxid, serverId, version, readableBytesMax(config), clients.hasClients)
     this.link?.flushLater()
   }
 
@@ -338,8 +363,20 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   persistCurrentEpoch(epoch: number): void {
-    this.stateObserver?.adopted(epoch, this.parts.replica.database.lastZxid)
+    this.stateObserver?.adopted(epoch, this.historyEnd)
     this.keep(() => this.parts.epochs.adopt(epoch), undefined)
+    if (!this.isOver) this.parts.clients.adopt(this.term)
+  }
+
+  private get historyEnd(): number {
+    return this.learner.lastUnapplied ?? this.parts.replica.database.lastZxid
+  }
+
+  private get term(): LeaderTerm {
+    const { config, isObserver } = this.parts
+    const epoch = this.learner.leaderEpoch
+    const isBehindObserverMaster = isObserver && config.quorum.observerMasterPort !== null
+    return { epoch, unloggedEpoch: this.upstream.unloggedEpoch ?? epoch, isBehindObserverMaster }
   }
 
   /**
@@ -357,7 +394,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAck(zxid: number): void {
-    this.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.parts.replica.database.lastZxid)
+    this.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
     writeBarePacket(this.out(), QuorumPacketType.ack, zxid)
     this.link?.flushLater()
   }
@@ -402,9 +439,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       )
       return
     }
-    this.parts.replica.dropOrphanedEphemerals()
-    const { lastTransactionZxid } = this.parts.replica.database
-    if (this.isOver) this.finish()
+    const { lastTransactionZxid } = this.parts.replica
+    this.isDatabaseBroken = false
+    if (this.isOver) this.settle()
     else if (lastTransactionZxid < zxid && !isEpochStart(zxid)) {
       this.end(
         `the leader requested a truncation to ${hexText(zxid)}, which this server never had. Its log now ends at ${hexText(lastTransactionZxid)}, and it reconnects to get the rest`,
@@ -422,7 +459,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.parts.onForeignData({ kind: 'replaced', reason })
     if (this.isOver) {
       this.isDatabaseBroken = false
-      this.finish()
+      this.settle()
       return
     }
     this.link?.hold()
@@ -467,8 +504,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: synchronisation and broadcast -------------------------------------------
 
   beginSync(): void {
+    if (this.isOver) return
     this.parts.membership.writeConfigNode()
-    this.serving = new LearnerServing(this.parts, this.learner, this.upstream, this.openedLink())
+    this.serving = new LearnerServing(this.parts, this.learner, this.openedLink())
   }
 
   adoptLastSeen(bytes: Uint8Array, start: number, end: number): void {
@@ -526,9 +564,13 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.serving?.pipeline.skip(zxid)
   }
 
+  hasClients(): boolean {
+    return this.parts.clients.hasClients
+  }
+
   serve(): void {
-    const { endpoints, logger, replica, runtime, metrics, isObserver } = this.parts
-    if (this.serving === null) return
+    const { clients, replica, runtime, metrics, isObserver } = this.parts
+    if (this.serving === null || this.isOver) return
     metrics.stateObserver?.serving(replica, this.learner.leaderEpoch)
     this.isServing = true
     this.liveness.stop()
@@ -540,7 +582,22 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.parts.onSynchronised(this.learner.leaderEpoch, this.hasSnapshot)
     if (this.isOver) return
     if (!this.isLimitTold) this.probeLimit()
-    endpoints.serve(this.serving.stack, 'serving')
+    this.isAwaitingWrites = clients.hasWritesAt(this.term)
+    if (this.isAwaitingWrites) this.upstream.sendSync(0n)
+    else this.serveClients()
+  }
+
+  private serveClients(): void {
+    const { clients, logger, replica } = this.parts
+    const { upstream, learner, term } = this
+    this.isAwaitingWrites = false
+    clients.attach({
+      term,
+      sender: upstream,
+      grantor: upstream,
+      authority: upstream,
+      receivedZxid: () => learner.lastReceivedZxid,
+    })
     const port = this.parts.config.quorum.observerMasterPort
     if (port !== null && !this.parts.isObserver) {
       this.observers = new ObserverService(this.parts, this.upstream, this.learner.leaderEpoch, port)
@@ -564,7 +621,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   releaseSync(): void {
-    if (this.serving?.stack.writes.releaseSync() === false) this.report('the leader answered a sync that nobody waits for')
+    if (this.isAwaitingWrites) this.serveClients()
+    else if (this.serving?.stack.writes.releaseSync() === false) this.report('the leader answered a sync that nobody waits for')
   }
 
   revalidated(sessionId: bigint, isValid: boolean): void {

@@ -1,21 +1,18 @@
-// The objects of a learner that process the leader's transactions and, after the synchronisation, serve clients.
+// The objects of a learner that process the leader's transactions from the beginning of the synchronisation.
 
 import type { Learner } from '@tskeeper/core'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { Timers } from '../../../runtime/runtime.ts'
-import { ServingStack } from '../../../serving/serving-stack.ts'
-import { ForwardedRequests } from '../../../writes/forwarded-requests.ts'
+import type { ServingStack } from '../../../serving/serving-stack.ts'
+import type { ForwardedRequests } from '../../../writes/forwarded-requests.ts'
 import { LearnerPipeline, type PacketFlow } from '../../../writes/learner-pipeline.ts'
 import { LearnerTimes } from '../../../writes/learner-times.ts'
 import type { ObserverService } from '../leader/observer-service.ts'
 import { LEASE_QUESTION, TouchedSessions } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import { localSessionsOf, outstandingLimitOf, stackPartsOf } from '../role-parts.ts'
-import type { LeaderUpstream } from './leader-upstream.ts'
 import type { MasterSearchParts } from './master-search.ts'
 
 export class LearnerServing {
-  /** Forwards its clients' writes to the leader. */
   readonly stack: ServingStack<ForwardedRequests>
   readonly pipeline: LearnerPipeline
   readonly flow: LinkFlow
@@ -23,29 +20,19 @@ export class LearnerServing {
   private readonly parts: MasterSearchParts
   private readonly times: LearnerTimes
 
-  constructor(parts: MasterSearchParts, learner: Learner, upstream: LeaderUpstream, link: QuorumLink) {
+  constructor(parts: MasterSearchParts, learner: Learner, link: QuorumLink) {
     const { config, runtime, metrics, replica, isObserver } = parts
     this.parts = parts
     this.times = new LearnerTimes(metrics, runtime.clock)
     this.flow = new LinkFlow(link, runtime.timers)
-    this.stack = new ServingStack({
-      ...stackPartsOf(parts),
-      authority: upstream,
-      grantor: upstream,
-      receivedZxid: () => learner.lastReceivedZxid,
-      syncsOf: (writes) => writes,
-      local: localSessionsOf(parts),
-      isReadOnly: false,
-      isBehindObserverMaster: isObserver && config.quorum.observerMasterPort !== null,
-      outstandingLimit: outstandingLimitOf(parts),
-      makeWrites: (commits) => new ForwardedRequests(upstream, commits, runtime.clock, metrics.slowRequests),
-    })
+    this.stack = parts.clients.stack
     this.pipeline = new LearnerPipeline({
       database: replica.database,
       commits: this.stack.commits,
       requests: this.stack.writes,
       log: replica.log,
       window: replica.window,
+      unapplied: replica.takeUnapplied(),
       metrics,
       times: this.times,
       flow: this.flow,
@@ -76,7 +63,7 @@ export class LearnerServing {
     this.parts.metrics.quorum.learnerCommitsReceived++
     stack.clients.committing(nowMs)
     if (observers !== null) {
-      pipeline.peek(zxid, (bytes, _view, start, end) => observers.inform(zxid, designatedLeader, bytes, start, end))
+      pipeline.peek((bytes, start, end) => observers.inform(zxid, designatedLeader, bytes, start, end))
       times.informed()
     }
     pipeline.apply(zxid, nowMs)

@@ -24,12 +24,13 @@ export function writeLearnerInfo(
   serverId: number,
   configVersion: number,
   readableBytes: number,
+  hasClients: boolean,
 ): void {
   const start = beginDataPacket(out, isObserver ? QuorumPacketType.observerInfo : QuorumPacketType.followerInfo, zxid)
   out.writeNumber(serverId)
   out.writeInt(LEARNER_PROTOCOL_VERSION)
   out.writeNumber(configVersion)
-  writeExtension(out, { readableBytes, lastTransaction: null, hasLeases: true })
+  writeExtension(out, { readableBytes, lastTransaction: null, hasLeases: true, knowsHandover: true, hasClients })
   endDataPacket(out, start)
 }
 
@@ -72,7 +73,7 @@ export function writeIntRequest(out: ByteWriter, sessionId: bigint, op: number, 
   endDataPacket(out, start)
 }
 
-/** Writes a sync from the learner itself, under the given session id. */
+/** Writes a sync. The leader does not use its path. */
 export function writeSyncRequest(out: ByteWriter, sessionId: bigint): void {
   const start = beginRequest(out, sessionId, SYNC_XID, Op.sync)
   out.writeString('/')

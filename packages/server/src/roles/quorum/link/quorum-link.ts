@@ -59,6 +59,8 @@ export class QuorumLink implements ConnectionHandler {
   /** The host writes packets here. The next `flush` sends them. */
   out: ByteWriter = new ByteWriter(OUTPUT_BYTES_MIN)
   isOpen = true
+  /** The id of the learner at the other end, once it has introduced itself to a leader. */
+  learnerId: number | null = null
   /** Counts the packets of an observer; null for all other links. */
   traffic: LinkTraffic | null = null
   /** Null unless the waiting time of outgoing packets is measured. */

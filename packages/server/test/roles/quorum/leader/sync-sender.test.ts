@@ -44,7 +44,7 @@ async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<Sync
       logger: silentLogger,
       metrics: new ServerMetrics(),
       entryLengthMax: 1 << 20,
-      learnerLimit: { bytes: 1 << 20, owner: 'server 2', isTold: true, hasLeases: true },
+      learnerLimit: { bytes: 1 << 20, owner: 'server 2', isTold: true, hasLeases: true, knowsHandover: true, hasClients: false },
       transactionAt: () => 'unknown',
       snapshotSizeFactor: 0,
       isSnapshotForced: false,

@@ -1,0 +1,294 @@
+// The client side of an ensemble member: its connections with their sessions, watches and unanswered requests. It outlives the member's
+// roles, which supply only a `ClientLeader`. Without one, writes and syncs wait, and reads go on while their session's lease lasts.
+//
+// Keeping a connection is safe for these reasons:
+//
+// - While clients are connected, the tree gets only committed transactions. The rest of the log waits in `Replica.unapplied`.
+// - A leader logs each resumption of a session before the client gets its response. So a member that has applied the next leader's
+//   history knows which of its connections were abandoned, and closes them before it sends their writes again.
+// - Only a leader with a quorum renews leases.
+//
+// `NOT_KEPT` lists the cases in which that is not enough.
+
+import type { Logger } from '@tskeeper/protocol/basics'
+import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
+import type { LeaseGrantor } from '../../requests/session-leases.ts'
+import type { SessionAuthority } from '../../requests/session-service.ts'
+import type { TimerHandle } from '../../runtime/runtime.ts'
+import { ServingStack } from '../../serving/serving-stack.ts'
+import { CommittedTransaction } from '../../writes/commit-stage.ts'
+import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
+import { applyFailureOf } from '../../writes/learner-pipeline.ts'
+import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } from './role-parts.ts'
+
+/** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
+export const LEADERLESS_MS = 5000
+/** The longest time for which a stopping member waits for its clients to close their side, and the interval of that check. */
+const [FAREWELL_MS, FAREWELL_CHECK_MS] = [100, 5]
+
+/** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
+const NOT_KEPT = {
+  opening: 'the session was being created or resumed',
+  expiring: 'the session was expiring',
+  local: 'the session is local',
+  moved: 'the session was resumed on another connection',
+  replaced: 'the data of this server are replaced or loaded again',
+  unlogged: 'a leader runs another release, or has keepConnections=false',
+  master: 'the observer master has changed',
+  leaderless: 'this server has had no leader for 5 s',
+  readOnly: 'this server enters read-only mode',
+  notServing: 'this server leads and has leaderServes=no',
+  off: 'this server has keepConnections=false',
+} as const
+type NotKept = keyof typeof NOT_KEPT
+
+/** The facts about a leader that decide whether connections may stay. */
+export interface LeaderTerm {
+  readonly epoch: number
+  /** The latest epoch whose leader may not have logged resumptions. This is `epoch` itself if this leader does not. */
+  readonly unloggedEpoch: number
+  readonly isBehindObserverMaster: boolean
+}
+
+/** What a role supplies while it serves. */
+export interface ClientLeader {
+  readonly term: LeaderTerm
+  readonly sender: RequestSender
+  readonly grantor: LeaseGrantor
+  /** Null if this server leads. */
+  readonly authority: SessionAuthority | null
+  /** See `ServingStackParts`. */
+  readonly receivedZxid?: () => number
+}
+
+export class ClientSide {
+  private readonly parts: MemberParts
+  /** Null until a role needs it, and after the database was replaced. */
+  private current: ServingStack<ForwardedRequests> | null = null
+  private leader: ClientLeader | null = null
+  /** The leader under which the connections were last served. */
+  private servedTerm: LeaderTerm | null = null
+  /** The last leader whose history this process has adopted. */
+  private adoptedTerm: LeaderTerm | null = null
+  private isStopping = false
+  private leaderlessTimer: TimerHandle | null = null
+  /** The connections that were closed since the last line in the log. */
+  private readonly closedCounts = new Map<NotKept, number>()
+
+  constructor(parts: MemberParts) {
+    this.parts = parts
+    parts.replica.onReplacing = () => this.discard()
+  }
+
+  get stack(): ServingStack<ForwardedRequests> {
+    this.current ??= this.makeStack()
+    return this.current
+  }
+
+  /** Whether a member without a leader may still have clients. Once false, it stays so until `attach`. */
+  get hasClients(): boolean {
+    return this.current !== null && this.current.tracker.size > 0
+  }
+
+  private makeStack(): ServingStack<ForwardedRequests> {
+    const { parts } = this
+    return new ServingStack({
+      ...stackPartsOf(parts),
+      onMoved: (connection) => this.moved(connection),
+      receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
+      isBehindObserverMaster: () => this.servedTerm?.isBehindObserverMaster === true,
+      local: localSessionsOf(parts),
+      isReadOnly: false,
+      outstandingLimit: () => outstandingLimitOf(parts),
+      syncsOf: (writes) => writes,
+      makeWrites: (commits) => new ForwardedRequests(commits, parts.runtime.clock, parts.metrics.slowRequests),
+    })
+  }
+
+  // --- losing a leader -------------------------------------------------------------------------
+
+  /** Call at the end of each role, after its last transaction is applied. */
+  detach(): void {
+    const { config, endpoints, runtime } = this.parts
+    const { current, leader } = this
+    if (current === null) return
+    this.leader = null
+    if (leader !== null && !this.isStopping) {
+      endpoints.refuseNewClients()
+      current.writes.detach()
+      current.leases.detach()
+      const { epoch, unloggedEpoch } = leader.term
+      if (!config.quorum.keepsConnections) this.closeAll('off')
+      else if (unloggedEpoch === epoch) this.closeAll('unlogged')
+      else this.closeEach((connection) => this.reasonToClose(connection))
+      this.leaderlessTimer = runtime.timers.after(LEADERLESS_MS, () => this.closeAll('leaderless'))
+    }
+    // The role may have ended in the middle of a batch of commits.
+    current.clients.committed()
+  }
+
+  private reasonToClose({ session, state, otherResumptions, hasAskedToClose }: ClientConnection): NotKept | null {
+    if (session === null || state === ConnectionState.CONNECTING) return 'opening'
+    if (session.isLocal) return 'local'
+    // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
+    if (!this.parts.replica.database.sessions.has(session.id)) return 'opening'
+    if (session.isClosing && !hasAskedToClose) return 'expiring'
+    return otherResumptions > 0 ? 'moved' : null
+  }
+
+  private moved(connection: ClientConnection): void {
+    if (this.leader === null) this.close(connection, 'moved')
+    else {
+      this.parts.logger.info(`Closing ${connection.name}: ${NOT_KEPT.moved}`)
+      connection.destroy()
+    }
+  }
+
+  /** Closes all connections of a member without a leader. */
+  closeAll(reason: NotKept): void {
+    this.closeEach(() => reason)
+    this.report(0)
+  }
+
+  private closeEach(reasonOf: (connection: ClientConnection) => NotKept | null): void {
+    for (const connection of this.parts.endpoints.listener.connections) {
+      const hasSession = connection.state === ConnectionState.CONNECTING || connection.session !== null
+      const reason = connection.isOpen && hasSession ? reasonOf(connection) : null
+      if (reason !== null) this.close(connection, reason)
+    }
+    this.current?.sessions.detach()
+  }
+
+  private close(connection: ClientConnection, reason: NotKept): void {
+    const { metrics } = this.parts
+    if (connection.isOpen) {
+      metrics.connections.notKept++
+      metrics.stateObserver?.closing(connection.socket.remotePort, reason)
+      this.closedCounts.set(reason, (this.closedCounts.get(reason) ?? 0) + 1)
+    }
+    this.current?.sessions.disconnect(connection)
+  }
+
+  private discard(): void {
+    if (this.current === null) return
+    this.closeAll('replaced')
+    this.drop()
+  }
+
+  /** Closes all connections, and releases the database. */
+  drop(): void {
+    const { current } = this
+    const { endpoints } = this.parts
+    this.current = null
+    this.leader = null
+    this.leaderlessTimer?.cancel()
+    current?.clients.stop()
+    current?.sessions.stop()
+    endpoints.stopServing()
+    endpoints.closeConnections()
+  }
+
+  // --- finding a leader ------------------------------------------------------------------------
+
+  /** The `unloggedEpoch` that this server announces if it leads with the history of `currentEpoch`; undefined if it logs no resumptions. */
+  unloggedEpochAfter(currentEpoch: number): number | undefined {
+    if (!this.parts.config.quorum.keepsConnections) return undefined
+    // No leader between that epoch and the new one has had a quorum, or this server could not lead.
+    return this.adoptedTerm?.epoch === currentEpoch ? this.adoptedTerm.unloggedEpoch : currentEpoch
+  }
+
+  /** Call when this server adopts a leader's history, before any of it is applied. */
+  adopt(term: LeaderTerm): void {
+    const { servedTerm } = this
+    this.adoptedTerm = term
+    if (servedTerm === null || !this.hasClients) return
+    // The previous master may still forward requests, and the leader takes it for the owner of the sessions.
+    const isMasterInvolved = term.isBehindObserverMaster || servedTerm.isBehindObserverMaster
+    if (term.unloggedEpoch > servedTerm.epoch || term.unloggedEpoch === term.epoch) this.closeAll('unlogged')
+    else if (term.epoch === servedTerm.epoch && isMasterInvolved) this.closeAll('master')
+  }
+
+  /** Applies the end of the log, and answers the writes in it. It must be committed, unless no client is connected. */
+  applyUnapplied(): void {
+    const { replica, runtime, onFailure } = this.parts
+    const { clients, commits, writes } = this.stack
+    const batch = replica.takeUnapplied()
+    const transaction = new CommittedTransaction()
+    const nowMs = runtime.clock.monotonicMs()
+    clients.committing(nowMs)
+    for (const [index, zxid] of batch.zxids.entries()) {
+      const request = writes.takeAnswered(batch.entries.view, batch.starts[index] as number)
+      try {
+        commits.apply(batch.describe(index, request, transaction), null)
+      } catch (error) {
+        onFailure(applyFailureOf(zxid, error))
+        return
+      }
+      commits.finish(transaction, nowMs)
+    }
+    clients.committed()
+  }
+
+  /**
+   * Whether a leader may yet commit writes that this member sent before it lost the link. That is possible only in the same epoch. The
+   * member must then wait for the answer to a sync before `attach`.
+   */
+  hasWritesAt({ epoch }: LeaderTerm): boolean {
+    return epoch === this.servedTerm?.epoch && this.stack.writes.hasSentWrites
+  }
+
+  /** Serves the clients under this leader, whose history the member has applied. */
+  attach(leader: ClientLeader): void {
+    const { config, endpoints, metrics, replica, runtime } = this.parts
+    const { stack } = this
+    const { authority, grantor, sender, term } = leader
+    const isServing = authority !== null || config.quorum.leaderServes
+    if (!isServing) this.closeAll('notServing')
+    this.leaderlessTimer?.cancel()
+    this.leader = leader
+    this.servedTerm = term
+    stack.sessions.attach(authority)
+    metrics.connections.kept += stack.tracker.size
+    this.report(stack.tracker.size)
+    if (authority === null) stack.adoptSessions(replica.database, runtime.clock.monotonicMs())
+    stack.writes.attach(sender)
+    stack.leases.attach(grantor)
+    if (isServing) endpoints.serve(stack, 'serving')
+    stack.clients.committed()
+  }
+
+  private report(keptCount: number): void {
+    if (keptCount > 0 || this.closedCounts.size > 0) logCounts(this.parts.logger, keptCount, this.closedCounts)
+    this.closedCounts.clear()
+  }
+
+  // --- the end ---------------------------------------------------------------------------------
+
+  /** Accepts no more requests. Calls `done` when the accepted ones are answered, and never if the leader is lost first. */
+  finishRequests(done: () => void): void {
+    const { current } = this
+    this.isStopping = true
+    current?.clients.stop()
+    if (current === null || this.leader === null) done()
+    else current.writes.whenAnswered(done)
+  }
+
+  /** Closes the connections after their last replies. A reset could make a client discard replies that it has not read yet. */
+  endConnections(done: () => void): void {
+    const { endpoints, runtime } = this.parts
+    const connections = [...endpoints.listener.connections].filter(({ session }) => session !== null)
+    endpoints.stopServing()
+    for (const connection of connections) connection.end()
+    const check = (leftMs: number): void => {
+      if (leftMs <= 0 || connections.every(({ state }) => state === ConnectionState.CLOSED)) done()
+      else runtime.timers.after(FAREWELL_CHECK_MS, () => check(leftMs - FAREWELL_CHECK_MS))
+    }
+    check(FAREWELL_MS)
+  }
+}
+
+function logCounts(logger: Logger, keptCount: number, closedCounts: ReadonlyMap<NotKept, number>): void {
+  const closedCount = [...closedCounts.values()].reduce((sum, count) => sum + count, 0)
+  const reasons = [...closedCounts].map(([reason, count]) => `; ${count} because ${NOT_KEPT[reason]}`).join('')
+  logger.info(`Client connections at the change of leader: ${keptCount} kept, ${closedCount} closed${reasons}`)
+}

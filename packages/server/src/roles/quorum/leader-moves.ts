@@ -1,0 +1,63 @@
+// Follows an operator's request for another leader, which outlives the role that accepted it.
+
+import { type LeaderMove, LeaderMoveError } from '../../admin/leader-control.ts'
+import type { Timers } from '../../runtime/runtime.ts'
+import type { Role } from './role-parts.ts'
+
+/** The time within which the member must serve under the next leader. */
+const PATIENCE_MS = 15_000
+
+export interface MovingMember {
+  /** The current role if it serves clients, or else null. */
+  readonly servingRole: Role | null
+  readonly leaderId: number | null
+}
+
+export class LeaderMoves {
+  private readonly member: MovingMember
+  private readonly timers: Timers
+  /** Settles the request in progress, with the next leader's id or with an error. */
+  private settle: ((outcome: number | LeaderMoveError) => void) | null = null
+
+  constructor(member: MovingMember, timers: Timers) {
+    this.member = member
+    this.timers = timers
+  }
+
+  /** See `MoveLeader`. */
+  move(targetId: number | null): Promise<LeaderMove> {
+    const { servingRole, leaderId: previousLeaderId } = this.member
+    return new Promise((resolve, reject) => {
+      if (this.settle !== null) throw new LeaderMoveError(409, 'another change of leader is in progress')
+      if (servingRole === null || previousLeaderId === null)
+        throw new LeaderMoveError(503, 'this server has no leader at the moment')
+      if (targetId === previousLeaderId) {
+        resolve({ previousLeaderId, leaderId: previousLeaderId })
+        return
+      }
+      const settle = (outcome: number | LeaderMoveError): void => {
+        if (this.settle !== settle) return
+        this.settle = null
+        patience.cancel()
+        if (typeof outcome !== 'number') reject(outcome)
+        else if (outcome === (targetId ?? outcome) && outcome !== previousLeaderId)
+          resolve({ previousLeaderId, leaderId: outcome })
+        else reject(new LeaderMoveError(503, `the handover was interrupted, and server ${outcome} leads now`))
+      }
+      const patience = this.timers.after(PATIENCE_MS, () =>
+        settle(new LeaderMoveError(503, `this server has no new leader after ${PATIENCE_MS / 1000} s: see its log`)),
+      )
+      this.settle = settle
+      servingRole.moveLeader(targetId, (reason) => settle(new LeaderMoveError(409, reason)))
+    })
+  }
+
+  /** Call when the member begins to serve under a leader. */
+  synchronised(leaderId: number): void {
+    this.settle?.(leaderId)
+  }
+
+  stop(): void {
+    this.settle?.(new LeaderMoveError(503, 'this server is stopping'))
+  }
+}

@@ -1,0 +1,42 @@
+import type { Session } from '@tskeeper/core'
+import { ErrorCode } from '@tskeeper/protocol/server'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { StateObserver } from '../telemetry/state-observer.ts'
+import type { WriteBatch } from './write-batch.ts'
+
+/** Connects a `ProposingPipeline` to its quorum. The owner calls `ProposingPipeline.commit` when the quorum has a proposal. */
+export interface Replication {
+  /**
+   * True if the quorum is the server's own disk. A batch then grows until a sync can begin, which saves system calls, and a lone write
+   * may block the thread. A leader proposes at once, and must keep serving its learners.
+   */
+  readonly isAlone: boolean
+  /** The last zxid that the pipeline may assign. */
+  readonly zxidMax: number
+  /** Returns `OK` if a client of this server may write in the session, or else the error code for its request. */
+  checkSession(session: Session<ClientConnection> | null): number
+  /** Sends the batch to the learners. */
+  propose(batch: WriteBatch): void
+  /** Counts the server's own acknowledgement: its log is synced up to `zxid`. */
+  synced(zxid: number, nowMs: number): void
+  /** Called before the reply to the oldest write of this server's own clients. */
+  answering(): void
+  /** Called when a write needs a zxid above `zxidMax`. The pipeline drops it and all later ones. */
+  exhausted(): void
+}
+
+/** The replication of a standalone server: each sync commits. It has no epochs, so its counter carries into the upper half of the zxid. */
+export function aloneReplication(observer: StateObserver | null, commit: (zxid: number, nowMs: number) => void): Replication {
+  return {
+    isAlone: true,
+    zxidMax: Number.POSITIVE_INFINITY,
+    checkSession: () => ErrorCode.OK,
+    propose: (batch) => observer?.proposed(0, batch),
+    synced: (zxid, nowMs) => {
+      observer?.committed(zxid)
+      commit(zxid, nowMs)
+    },
+    answering: () => {},
+    exhausted: () => {},
+  }
+}

@@ -1,0 +1,162 @@
+// Bugs of members that keep their connections through a change of leader.
+
+import { Learner } from '@tskeeper/core'
+import {
+  ClientConnection,
+  ClientSide,
+  ForwardedRequests,
+  LeaderRole,
+  Replica,
+  SessionLeases,
+  SessionService,
+} from '@tskeeper/server/internals'
+import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { abandoningScenario, isolationScenario, shortEpochsScenario, smoothScenario } from '../scenario/make-scenario.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+interface RequestsFields {
+  readonly sender: object | null
+  releaseSync(): boolean
+}
+
+const IN_SMOOTH_CHANGES: readonly Mutant[] = [
+  mutant(
+    'closes-at-election',
+    'a member closes connections that it could keep',
+    ClientSide,
+    'reasonToClose',
+    () => () => 'opening',
+  ),
+  mutant(
+    'snapshot-for-stray',
+    'a former leader with an uncommitted proposal gets a snapshot',
+    ClientSide,
+    'hasClients',
+    () => () => false,
+  ),
+  mutant(
+    'resends-committed',
+    "a member sends a write again although it is in the new leader's history",
+    ForwardedRequests,
+    'takeAnswered',
+    (own) =>
+      function (this: object & RequestsFields, ...call: never[]): unknown {
+        return this.sender === null ? null : own.apply(this, call)
+      },
+  ),
+  mutant(
+    'resends-to-same-leader',
+    'a member that rejoins its leader sends the writes again that the leader still has',
+    ClientSide,
+    'hasWritesAt',
+    () => () => false,
+  ),
+  mutant('history-fires-nothing', "the new leader's history fires no watches", Learner, 'applyHistory', withoutEvents),
+  mutant(
+    'applies-uncommitted',
+    'a former leader applies its uncommitted proposals while its clients are connected',
+    LeaderRole,
+    'stopPipeline',
+    (own) =>
+      function (this: { readonly parts: { readonly clients: ClientSide } }, serving: unknown, done: () => void): void {
+        own.call(this, serving, () => {
+          this.parts.clients.applyUnapplied()
+          done()
+        })
+      },
+  ),
+  {
+    name: 'votes-with-tree',
+    description: 'a member votes and leads with the last zxid of its tree instead of its log',
+    plant: () => {
+      const ofTree = (name: 'lastZxid' | 'lastTransactionZxid'): (() => void) =>
+        insteadOf(
+          Replica,
+          name,
+          () =>
+            function (this: Replica): number {
+              return this.database[name]
+            },
+        )
+      const undos = [ofTree('lastZxid'), ofTree('lastTransactionZxid')]
+      return () => {
+        for (const undo of undos) undo()
+      }
+    },
+  },
+]
+
+const IN_ISOLATION: readonly Mutant[] = [
+  mutant(
+    'lease-without-leader',
+    'the leases of a member without a leader renew themselves',
+    SessionLeases,
+    'detach',
+    (own) =>
+      function (this: { grantor: unknown; readonly active: { isRenewalDue: boolean }[] }): void {
+        own.call(this)
+        this.grantor = null
+        for (const session of this.active) session.isRenewalDue = false
+      },
+  ),
+  mutant(
+    'sync-without-leader',
+    'a member without a leader answers a sync',
+    ForwardedRequests,
+    'submitSync',
+    (own) =>
+      function (this: object & RequestsFields & { readonly inProcess: number }, ...call: never[]): void {
+        own.apply(this, call)
+        if (this.sender === null && this.inProcess === 1) this.releaseSync()
+      },
+  ),
+]
+
+export const LEADER_CHANGES: readonly Mutant[] = [
+  ...IN_SMOOTH_CHANGES.map((one) => ({ ...one, scenarioOf: smoothScenario })),
+  ...IN_ISOLATION.map((one) => ({ ...one, scenarioOf: isolationScenario })),
+  {
+    ...mutant(
+      'abandoned-connection-writes',
+      'a member keeps a connection that its session has left',
+      SessionService,
+      'resumptionApplied',
+      () => () => null,
+    ),
+    scenarioOf: abandoningScenario,
+  },
+  {
+    ...mutant(
+      'keeps-half-made-sessions',
+      'a member keeps the connections of sessions that are local or not yet created',
+      ClientSide,
+      'reasonToClose',
+      () => () => null,
+    ),
+    scenarioOf: withLocalSessions,
+  },
+  {
+    ...mutant(
+      'drops-unanswered',
+      'a member does not send its unanswered writes again',
+      ForwardedRequests,
+      'sendAgain',
+      () => () => {},
+    ),
+    scenarioOf: shortEpochsScenario,
+  },
+]
+
+function withoutEvents(own: Original): () => void {
+  return function (this: object): void {
+    const undo = insteadOf(ClientConnection, 'notify', () => () => {})
+    own.call(this)
+    undo()
+  }
+}
+
+function withLocalSessions(seed: number): Scenario {
+  const scenario = shortEpochsScenario(seed)
+  return { ...scenario, traits: { ...scenario.traits, areSessionsLocal: scenario.voterCount > 1, counterMax: 8 } }
+}

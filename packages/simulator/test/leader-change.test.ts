@@ -1,0 +1,234 @@
+// Changes of leader whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
+
+import { ErrorCode } from '@tskeeper/protocol/server'
+import { Endpoints, ForwardedRequests, SessionService } from '@tskeeper/server/internals'
+import { expect, onTestFinished, test } from 'vitest'
+import { insteadOf } from '../src/probe/instead-of.ts'
+import { serverAddress } from '../src/world/server-node.ts'
+import { closeSession, create, exists, type RawClient, sync } from './raw-client.ts'
+import { ARRIVAL_MS, Trio } from './trio.ts'
+
+/** Allows sessions of 40 s. */
+const USUAL = { tickTime: '2000' }
+const LONG_TIMEOUT_MS = 30_000
+
+function plant(...call: Parameters<typeof insteadOf>): void {
+  onTestFinished(insteadOf(...call))
+}
+
+function answers({ replies }: RawClient): string[] {
+  return replies.map(({ xid, err, path }) => `${xid} ${path ?? err}`)
+}
+
+function cut(ensemble: Trio, from: number, to: number): void {
+  ensemble.network.cut(serverAddress(from), serverAddress(to))
+}
+
+async function move(ensemble: Trio, askedId: number, targetId: number | null): Promise<number | string> {
+  const outcomes: (number | string)[] = []
+  ensemble.node(askedId).moveLeader(targetId, (outcome) => outcomes.push(outcome instanceof Error ? outcome.message : outcome))
+  await ensemble.until(() => outcomes.length > 0)
+  return outcomes[0] as number | string
+}
+
+test('requests that the killed leader has logged, lost or never seen are answered once and in order', async () => {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const { old: client } = await ensemble.openSession(followerIds[0])
+  ensemble.slowDown()
+  client.send(create(1, '/a'), sync(2), exists(3, '/b'), create(4, '/b'))
+  await ensemble.pass(ARRIVAL_MS)
+  cut(ensemble, followerIds[0], leaderId)
+  client.send(create(5, '/c'), sync(6))
+  await ensemble.pass(ARRIVAL_MS)
+  ensemble.node(leaderId).killProcess()
+  ensemble.network.mendAll()
+  await ensemble.pass(ARRIVAL_MS)
+  client.send(create(7, '/a'), exists(8, '/c'), closeSession(9))
+  await ensemble.until(() => client.isClosed)
+  expect(answers(client)).toEqual([
+    '1 /a',
+    '2 0',
+    `3 ${ErrorCode.NO_NODE}`,
+    '4 /b',
+    '5 /c',
+    '6 0',
+    `7 ${ErrorCode.NODE_EXISTS}`,
+    '8 0',
+    '9 0',
+  ])
+  expect(ensemble.log).toContain('Client connections at the change of leader: 1 kept, 0 closed')
+})
+
+/** Returns the replies to a lost write whose session has moved, and has used the same xid on its new connection. */
+async function answersAfterReusedXid(): Promise<string[]> {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const { old, sessionId } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
+  cut(ensemble, followerIds[0], leaderId)
+  cut(ensemble, leaderId, followerIds[0])
+  old.send(create(1, '/old'))
+  const moved = ensemble.connect(followerIds[1], sessionId, create(1, '/new'))
+  await ensemble.until(() => moved.replies.length === 1)
+  ensemble.node(leaderId).killProcess()
+  ensemble.network.mendAll()
+  await ensemble.until(() => old.isClosed || old.replies.length > 0)
+  moved.send(exists(2, '/old'))
+  await ensemble.until(() => moved.replies.length === 2)
+  expect(answers(moved)).toEqual(['1 /new', `2 ${ErrorCode.NO_NODE}`])
+  return answers(old)
+}
+
+test("an abandoned connection neither writes nor gets the reply to its successor's write", async () => {
+  expect(await answersAfterReusedXid()).toEqual([])
+  plant(SessionService, 'resumptionApplied', () => () => null)
+  expect(await answersAfterReusedXid()).toEqual(['1 /new'])
+})
+
+/** Sends 48 MB of writes to a member without a leader. Returns how many it has accepted by the time that the leader is back. */
+async function acceptedWithoutLeader(): Promise<number> {
+  const ensemble = await Trio.start(USUAL)
+  const [serverId, otherId] = ensemble.followerIds
+  const { old: client } = await ensemble.openSession(serverId, LONG_TIMEOUT_MS)
+  for (const id of [ensemble.leaderId, otherId]) ensemble.node(id).killProcess()
+  await ensemble.pass(ARRIVAL_MS)
+  let count = 0
+  const undo = insteadOf(
+    ForwardedRequests,
+    'submit',
+    (own) =>
+      function (this: object, ...call: never[]): void {
+        count++
+        own.apply(this, call)
+      },
+  )
+  for (let xid = 1; xid <= 48; xid++) {
+    client.send({ ...create(xid, '/missing/parent'), data: new Uint8Array(1_000_000) })
+    await ensemble.pass(40)
+  }
+  undo()
+  ensemble.world.after(0, () => ensemble.node(otherId).start())
+  await ensemble.until(() => client.replies.length === 48)
+  return count
+}
+
+test('a member without a leader stops reading after 32 MiB of writes, and answers all of them later', async () => {
+  expect(await acceptedWithoutLeader()).toBe(34)
+  plant(ForwardedRequests, 'isFull', () => () => false)
+  expect(await acceptedWithoutLeader()).toBe(48)
+})
+
+async function leaderlessMember(settings: Record<string, string> = {}) {
+  const ensemble = await Trio.start({ ...USUAL, ...settings })
+  const [serverId, otherId] = ensemble.followerIds
+  const { old: client } = await ensemble.openSession(serverId, LONG_TIMEOUT_MS)
+  for (const id of [ensemble.leaderId, otherId]) ensemble.node(id).killProcess()
+  await ensemble.pass(100)
+  return { ensemble, client, serverId }
+}
+
+test('a member without a leader answers reads, refuses new clients, and closes its connections after 5 s', async () => {
+  const { ensemble, client, serverId } = await leaderlessMember()
+  const late = ensemble.connect(serverId, 0n)
+  await ensemble.pass(4800)
+  client.send(exists(1, '/'))
+  await ensemble.pass(ARRIVAL_MS)
+  expect([answers(client), late.isClosed, late.sessionId]).toEqual([['1 0'], true, null])
+  await ensemble.pass(200)
+  expect(client.isClosed).toBe(true)
+  expect(ensemble.log).toContain(
+    'Client connections at the change of leader: 0 kept, 1 closed; 1 because this server has had no leader for 5 s',
+  )
+})
+
+test('a member without a leader tells restart scripts that it does not serve', async () => {
+  const modeWithoutLeader = async (): Promise<string | null | undefined> => {
+    const { ensemble, serverId } = await leaderlessMember()
+    return ensemble.node(serverId).server?.mode
+  }
+  expect(await modeWithoutLeader()).toBeNull()
+  plant(Endpoints, 'refuseNewClients', () => () => {})
+  expect(await modeWithoutLeader()).toBe('follower')
+})
+
+test('with keepConnections=false a member closes its connections when it loses its leader', async () => {
+  const { client } = await leaderlessMember({ keepConnections: 'false' })
+  expect(client.isClosed).toBe(true)
+})
+
+test("after a change of leader, a kept session expires one timeout after its client's last request", async () => {
+  const ensemble = await Trio.start()
+  const [serverId, successorId] = ensemble.followerIds
+  const { old: client } = await ensemble.openSession(serverId, 1800)
+  expect(await move(ensemble, serverId, successorId)).toBe(successorId)
+  client.send(exists(1, '/'))
+  await ensemble.pass(1790)
+  expect(client.isClosed).toBe(false)
+  await ensemble.pass(300)
+  expect(ensemble.log.filter((line) => line.startsWith('Expiring session'))).toHaveLength(1)
+})
+
+test('any member moves the leader to the chosen voter without an election, and all connections stay', async () => {
+  const ensemble = await Trio.start(USUAL)
+  const clients: RawClient[] = []
+  for (const { id } of ensemble.nodes) clients.push((await ensemble.openSession(id)).old)
+  ensemble.log.length = 0
+  for (const [xid, [askedId, targetId]] of (
+    [
+      [1, 1],
+      [1, 2],
+      [3, 3],
+      [3, 3],
+    ] as const
+  ).entries()) {
+    for (const [index, client] of clients.entries()) client.send(create(xid, `/n-${xid}-${index}`))
+    expect(await move(ensemble, askedId, targetId)).toBe(targetId)
+    await ensemble.pass(100)
+    expect(ensemble.node(targetId).server?.mode).toBe('leader')
+  }
+  expect(clients.map(({ replies }) => replies.map(({ err }) => err))).toEqual(Array(3).fill([0, 0, 0, 0]))
+  expect(ensemble.log).not.toContain('LOOKING')
+})
+
+test('a move is refused, and nothing changes, if the target is unknown, absent or behind', async () => {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const [askedId, targetId] = followerIds
+  ensemble.log.length = 0
+  expect(await move(ensemble, askedId, 7)).toBe('server 7 is not a voter; the voters are 1, 2, 3')
+  ensemble.node(targetId).machine.pause()
+  expect(await move(ensemble, askedId, targetId)).toMatch(`server ${targetId} is behind`)
+  ensemble.node(targetId).killProcess()
+  await ensemble.pass(ARRIVAL_MS)
+  expect(await move(ensemble, leaderId, targetId)).toMatch(`server ${targetId} is not connected`)
+  ensemble.node(askedId).machine.pause()
+  expect(await move(ensemble, leaderId, null)).toMatch('no quorum would remain')
+  expect([ensemble.node(leaderId).server?.mode, ensemble.log.includes('LOOKING')]).toEqual(['leader', false])
+})
+
+test.each(['leader', 'follower'])('a stopping %s answers its accepted writes, and nobody holds an election', async (role) => {
+  const ensemble = await Trio.start(USUAL)
+  const serverId = role === 'leader' ? ensemble.leaderId : ensemble.followerIds[0]
+  const { old: client } = await ensemble.openSession(serverId)
+  ensemble.slowDown()
+  ensemble.log.length = 0
+  client.send(create(1, '/a'), sync(2), exists(3, '/a'))
+  await ensemble.pass(ARRIVAL_MS)
+  ensemble.node(serverId).stop()
+  await ensemble.pass(1000)
+  expect([answers(client), client.isClosed, ensemble.node(serverId).machine.isUp]).toEqual([['1 /a', '2 0', '3 0'], true, false])
+  expect(ensemble.node(ensemble.leaderId).server?.mode).toBe('leader')
+  expect(ensemble.log).not.toContain('LOOKING')
+})
+
+test.each(['leader', 'follower'])('a %s stops within 2.2 s although the other members hang', async (role) => {
+  const ensemble = await Trio.start(USUAL)
+  const serverId = role === 'leader' ? ensemble.leaderId : ensemble.followerIds[0]
+  const { old: client } = await ensemble.openSession(serverId)
+  for (const { id, machine } of ensemble.nodes) if (id !== serverId) machine.pause()
+  client.send(create(1, '/a'))
+  await ensemble.pass(ARRIVAL_MS)
+  ensemble.node(serverId).stop()
+  await ensemble.pass(2200)
+  expect(ensemble.node(serverId).machine.isUp).toBe(false)
+})
