@@ -211,6 +211,8 @@ const OUR_NAMES: ReadonlySet<string> = new Set([
   'memory_refused_writes',
   'memory_used',
   'sequence_counter_max',
+  'connections_kept',
+  'connections_not_kept',
   'connection_rejected_open_files',
   'disk_pending_time',
   'log_disk_free_bytes',

@@ -14,6 +14,8 @@ const OWN_KEYS = [
   'fsync_threshold_exceed_count',
   'too_long_transactions_rejected',
   'sequence_counter_max',
+  'connections_kept',
+  'connections_not_kept',
   'connection_rejected_open_files',
   'disk_pending_time',
   ...['memory_used', 'memory_limit', 'memory_refused_writes'],
