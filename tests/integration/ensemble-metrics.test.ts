@@ -154,13 +154,19 @@ test('every ensemble metric changes while members stop and start', async () => {
   for (const [name, count] of Object.entries(syncs)) expect(count, name).toBeGreaterThanOrEqual(2)
   await look()
 
+  await using kept = await connect(leader.connectString)
   for (const server of [follower, other]) server.kill()
+  // Without a quorum this session stays half made, so its connection is not kept.
+  const opening = await RawConnection.open(HOST, leader.port)
+  opening.sendFrame(connectRequest({}))
+  await opening.waitForClose()
   await vi.waitFor(() => expect(leader.mode).toBeNull(), 30_000)
   const refused = await RawConnection.open(HOST, leader.port)
   refused.sendFrame(connectRequest({}))
   await refused.waitForClose()
   for (const server of [follower, other]) await server.start()
   await ensemble.whenReady()
+  await kept.sync('/')
   expect((await monitor(leader)).get('cnxn_closed_without_zk_server_running')).toBeGreaterThanOrEqual(1)
   await look()
 

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { makeQuorumVerifier, parseMembership } from '@tskeeper/core'
 import { configFromProperties, nodeRuntime, silentLogger } from '@tskeeper/server'
+import { startEnsemble } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
 import { RawClient } from '../support/raw-client.ts'
 import { fourLetterWord, freePort } from '../support/server-process.ts'
@@ -36,17 +37,15 @@ test('A105, A131: each member reports looking, then recovery, then its role', as
 })
 
 test('A131: members return to recovery when the leader fails, and then serve again', async () => {
-  await using ensemble = await EnsembleFixture.start(3)
-  const leader = await ensemble.whenServing()
-  const others = ensemble.ids.filter((id) => id !== leader)
-  await ensemble.stopServer(leader)
-  await ensemble.whenServing(others)
-  for (const id of others) {
-    const states = ensemble.logger(id).lines.flatMap((line) => /^info (LOOKING|LEADING|FOLLOWING)\b/.exec(line)?.[1] ?? [])
-    const roles = states.filter((state, index) => state !== states[index - 1])
-    expect(roles.filter((state) => state === 'LOOKING').length, `server ${id}: ${roles.join(' ')}`).toBeGreaterThanOrEqual(2)
-    expect(roles.at(-1)).not.toBe('LOOKING')
-  }
+  await using ensemble = await startEnsemble(3)
+  const leader = await ensemble.whenReady()
+  const others = ensemble.followers()
+  const lookings = (): Promise<number[]> =>
+    Promise.all(others.map(async ({ port }) => Number(/zk_looking_count\s+(\d+)/.exec(await fourLetterWord(port, 'mntr'))?.[1])))
+  const before = await lookings()
+  leader.kill()
+  expect(others).toContain(await ensemble.whenReady(others))
+  for (const [index, count] of (await lookings()).entries()) expect(count).toBeGreaterThan(before[index] as number)
 })
 
 /** For each size of an ensemble, the number of members that may fail, and their percentage. */

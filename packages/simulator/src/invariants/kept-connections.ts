@@ -8,8 +8,6 @@ import type { World } from '../world/world.ts'
 import type { NodeHistory } from './node-history.ts'
 import { Violation } from './violation.ts'
 
-/** A request to resume a session can still reach the leader this long after its connection has closed. */
-const RESUMPTION_LAG_MS = 3000
 /** The fastest clock of a server, compared with virtual time. */
 const CLOCK_RATE_MAX = 1.02
 
@@ -99,6 +97,7 @@ export class KeptConnections {
 
   private mayHaveMoved(connection: ConnectionFacts, sessionId: bigint): boolean {
     const others = (this.resumptions.get(sessionId) ?? []).filter((other) => other !== connection)
-    return others.some(({ closedMs }) => closedMs + RESUMPTION_LAG_MS >= connection.openedMs)
+    // An unanswered request to resume the session can reach the leader at any later time.
+    return others.some((other) => other.sessionId === null || other.closedMs >= connection.openedMs)
   }
 }
