@@ -6,11 +6,88 @@ import type { Version } from './releases.ts'
 interface KnownFailure {
   readonly versions: readonly Version[]
   readonly reason: string
-  /** As the suite prints them: `FILE: NAME`, or `FILE` if it cannot be loaded. */
+  /**
+   * As the suite prints them: `FILE: NAME`, or `FILE` if it cannot be loaded. In a name, `*` stands for any text, and every test
+   * that matches must fail.
+   */
   readonly tests: readonly string[]
 }
 
+function within(prefix: string, names: readonly string[]): string[] {
+  return names.map((name) => `${prefix} ${name}`)
+}
+
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
+  {
+    versions: ['0.3.0'],
+    reason: 'They expect a refusal of calls that 0.2.0 accepted. These calls work again, with a warning.',
+    tests: [
+      ...within('tests/integration/client-arguments.test.ts: a mistake * is refused with the right form', [
+        '() => connect({ username: *',
+        '() => connect({ namespace: *',
+        '() => connect({ chroot: *',
+        '() => connect({ sessionTimeout: *',
+        '() => connect({ tls: { cert: *',
+        '() => new loose.ZooKeeper(*, noop)',
+        '() => zk.create("/x", "", noop)',
+        '() => zk.set("/v", "lost", -1, noop)',
+        '() => zk.get("/v", true)',
+        '() => zk.get("/v", { timeout: 5 })',
+        '() => zk.get("/v", { linearisable: true })',
+        '() => zk.get("/v", { retry: 3 })',
+        '() => zk.get("/v", new AbortController().signal)',
+        '() => zk.get*("/v", { watch: *',
+        '() => zk.*("/v", *{ recursive: *',
+        '() => loose.retries.bounded({ maxAttempts: 2 })',
+        '*.text("hex")',
+        '*isZooKeeperError(error, "NoNode"))',
+      ]),
+      'tests/integration/client-arguments.test.ts: every public entry refuses a value that it cannot use, *',
+      ...within('packages/recipes/test/arguments.test.ts: an invalid call changes nothing, and its error says:', [
+        'write { deadlineMs: ... }',
+        'write { permits: ... }',
+        'write { termsMax: ... }',
+        'write { attemptsMax: ... }',
+        '{ signal, deadlineMs }',
+        'use tryAcquire',
+        'is an AbortSignal',
+        'the options come last',
+        'id is an object',
+        'subscription.states()',
+        'only a *Queue has it',
+        "to the consumer's queue",
+        'above 0',
+        'a finite number',
+      ]),
+      'packages/recipes/test/arguments.test.ts: a bad value fails only its own call',
+      ...within('packages/testing/test/arguments.test.ts:', [
+        '() => kit.startServer(2181) *',
+        '() => kit.startServer({ tickTime: 50 }) *',
+        '() => kit.startServer({ properties: { ticktime: 50 } }) *',
+        '() => kit.startServer({ dataDir: *',
+        '() => kit.startEnsemble(3, *',
+        '() => ensemble.stop(1) *',
+        '() => ensemble.heal(*',
+        '() => ensemble.server(1).*',
+        'every public entry with parameters refuses a value that it cannot use',
+      ]),
+      ...within('packages/recipes/test/lock/mixed-recipes.test.ts: a semaphore of', [
+        'one permit and the holder * refuse each other',
+        'several permits works beside a lock, but not beside permits of the other layout',
+      ]),
+    ],
+  },
+  {
+    versions: ['0.3.0'],
+    reason: 'They look for the pin with `children`, which now hides it from programs (docs/using/recipes.md).',
+    tests: within('packages/recipes/test/line/persistent.test.ts:', [
+      '* pins a container that has data, but does not pin a persistent node',
+      'a container is pinned if the read before its first write is sent again and shows that write',
+      'a value written to a new container before its first child is not deleted with the container',
+      "a configuration checks its node's type once, and again only if the node was replaced",
+      'recipes guess the type if the server cannot tell it',
+    ]),
+  },
   {
     versions: ['0.1.0'],
     reason: 'Since 0.2.0, watches get what they missed instead of a gap (docs/operating/upgrade.md).',

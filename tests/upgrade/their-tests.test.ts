@@ -45,7 +45,6 @@ export default { ...theirs, test: { ...theirs.test, globalSetup: [], reporters, 
 `
 
 interface Report {
-  readonly numPassedTests: number
   readonly testResults: readonly {
     readonly name: string
     readonly status: string
@@ -83,42 +82,66 @@ function combine(release: string): string {
   return tree
 }
 
-/** Resolves with the number of passed tests, and the message of each failure by its name in `known-failures.ts`. */
-async function runTests(
-  tree: string,
-  filters: readonly string[],
-): Promise<{ passedCount: number; failures: Map<string, string> }> {
-  const words = [join(REPOSITORY, 'node_modules/vitest/vitest.mjs'), 'run', '--config', 'today.config.ts', ...filters]
+/** Tests are named as in `known-failures.ts`. */
+interface Results {
+  readonly passed: readonly string[]
+  /** The message of each failure. */
+  readonly failures: ReadonlyMap<string, string>
+}
+
+async function runTests(tree: string, filters: readonly string[], namePattern: string): Promise<Results> {
+  const options = ['--config', 'today.config.ts', '--testNamePattern', namePattern]
+  const words = [join(REPOSITORY, 'node_modules/vitest/vitest.mjs'), 'run', ...options, ...filters]
   await once(spawn(process.execPath, words, { cwd: tree, stdio: ['ignore', 'ignore', 'inherit'] }), 'exit')
   const read = (name: string): unknown => JSON.parse(readFileSync(join(tree, name), 'utf8'))
-  const { numPassedTests, testResults } = read('report.json') as Report
+  const passed: string[] = []
   const failures = new Map<string, string>()
-  for (const { name, status, message, assertionResults } of testResults) {
+  for (const { name, status, message, assertionResults } of (read('report.json') as Report).testResults) {
     const file = relative(tree, name)
-    const failed = assertionResults.filter((each) => each.status === 'failed')
-    for (const { fullName, failureMessages } of failed) failures.set(`${file}: ${fullName}`, failureMessages.join('\n'))
-    if (status === 'failed' && failed.length === 0) failures.set(file, message)
+    for (const { fullName, status, failureMessages } of assertionResults) {
+      const test = `${file}: ${fullName.replace(/\s+/g, ' ')}`
+      if (status === 'passed') passed.push(test)
+      if (status === 'failed') failures.set(test, failureMessages.join('\n'))
+    }
+    if (status === 'failed' && !assertionResults.some((each) => each.status === 'failed')) failures.set(file, message)
   }
   for (const [path, stack] of read('unhandled.json') as [string, string][])
     failures.set(`${relative(tree, resolve(tree, path))}: an unhandled error`, stack)
-  return { passedCount: numPassedTests, failures }
+  return { passed, failures }
+}
+
+/** The source of a regular expression for a text with `*`. Names that are source code may have line breaks. */
+function patternOf(text: string): string {
+  const escaped = text.replace(/[$()+.?[\\\]^{|}]/g, '\\$&')
+  return `^${escaped.replaceAll('*', '[^]*').replaceAll(' ', '\\s+')}$`
+}
+
+function matches(entry: string, name: string): boolean {
+  return new RegExp(patternOf(entry)).test(name)
 }
 
 const RUNS = RELEASES.flatMap(({ version }) => Object.entries(PARTS).map(([part, filters]) => [version, part, filters] as const))
 
 test.each(RUNS)('the tests of %s for its %s pass, except for the known failures', async (version, part, filters) => {
-  const { passedCount, failures } = await runTests(combine(checkoutOf(version)), filters)
-  console.log(`${version}, ${part}: ${passedCount} tests pass; ${failures.size} tests or files fail`)
   const known = KNOWN_FAILURES.filter(({ versions }) => versions.includes(version))
     .flatMap(({ tests }) => tests)
-    .filter((name) => filters.some((filter) => name.startsWith(filter)))
-  const unknown = [...failures.keys()].filter((name) => !known.includes(name))
+    .filter((entry) => filters.some((filter) => entry.startsWith(filter)))
+  const named = known.map((entry) => /^(.+?): (.+)$/.exec(entry)).filter((match) => match !== null)
+  const files = [...new Set(named.map(([, file = '']) => file))]
+  const listedNames = named.map(([, , name = '']) => patternOf(name)).join('|') || '(?!)'
+  // The listed tests run apart, because a failed test can spoil the nodes or servers of later tests in its file.
+  const runs = await Promise.all([
+    runTests(combine(checkoutOf(version)), filters, `^(?!${listedNames})`),
+    ...(files.length === 0 ? [] : [runTests(combine(checkoutOf(version)), files, listedNames)]),
+  ])
+  const passed = runs.flatMap((run) => run.passed)
+  const failures = new Map(runs.flatMap((run) => [...run.failures]))
+  console.log(`${version}, ${part}: ${passed.length} tests pass; ${failures.size} tests or files fail`)
+  const unknown = [...failures.keys()].filter((name) => !known.some((entry) => matches(entry, name)))
   for (const name of unknown) console.log(`${name}\n${failures.get(name)}\n`)
-  const advice = 'fix the regression, or add these names and a reason to known-failures.ts'
-  expect.soft(unknown, advice).toEqual([])
-  expect(
-    known.filter((name) => !failures.has(name)),
-    'listed, but no longer failing',
-  ).toEqual([])
-  expect(passedCount).toBeGreaterThan(10)
+  expect.soft(unknown, 'fix the regression, or add these names and a reason to known-failures.ts').toEqual([])
+  const unused = known.filter((entry) => ![...failures.keys()].some((name) => matches(entry, name)))
+  const recovered = passed.filter((name) => !failures.has(name) && known.some((entry) => matches(entry, name)))
+  expect([...unused, ...recovered], 'listed, but no longer failing').toEqual([])
+  expect(passed.length).toBeGreaterThan(10)
 })
