@@ -60,9 +60,22 @@ export async function takeOverLocks(ensemble: ProcessEnsemble, links: LinkProxie
   for (const id of minority) ensemble.process(id).thaw()
   links.healAll()
   await ensemble.eventually('the former owners are disconnected', async () => (scene.hasConnectedOwner ? null : true))
+  // A member still reports its old mode until it notices that the others have closed its links.
+  for (const id of minority) await ensemble.eventually(`server ${id} commits a new session`, () => opensSession(ensemble, id))
   await ensemble.whenServing()
   await ensemble.checkTrees()
   return { violations: scene.violations, writableMs, takenMs }
+}
+
+/** Returns null if the member does not serve. */
+async function opensSession(ensemble: ProcessEnsemble, id: number): Promise<true | null> {
+  try {
+    await (await ensemble.connect(id)).close()
+    return true
+  } catch (error) {
+    if (error instanceof ConnectionClosedError) return null
+    throw error
+  }
 }
 
 interface Lock {
