@@ -7,6 +7,8 @@ import { createInterface } from 'node:readline'
 import { killWithThisProcess } from './child-processes.ts'
 import { CheckError } from './suite.ts'
 
+const EXIT_TIMEOUT_MS = 10_000
+
 /** The commands for a recipe at a path; see `curator/CuratorPartner.java`. */
 export type PartnerVerb = 'acquire' | 'try' | 'release' | 'put' | 'get' | 'consume'
 
@@ -36,6 +38,8 @@ export class Partner implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#child.stdin.end()
-    await this.#ended
+    // After a failed case, the partner may still wait for a lock, and would never see the end of its input.
+    const timer = setTimeout(() => this.#child.kill('SIGKILL'), EXIT_TIMEOUT_MS)
+    await this.#ended.finally(() => clearTimeout(timer))
   }
 }

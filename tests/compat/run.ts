@@ -123,6 +123,8 @@ const { chosen, casePattern, targets, apacheLine, seed, steps, isListing, isVerb
 )
 
 process.exitCode = await main()
+// Clients and child processes of a failed case must not keep the run alive.
+process.exit()
 
 function suitesCalled(parts: string, option = 'only'): readonly Suite[] {
   return parts.split(',').flatMap((part) => suitesWith(part, option))
