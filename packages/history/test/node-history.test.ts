@@ -1,5 +1,5 @@
 import { SeededRandom } from '@tskeeper/core'
-import { Op, type Transaction, type TxnBody, utf8Bytes } from '@tskeeper/protocol/server'
+import { Op, RESUMPTION_CXID, type Transaction, type TxnBody, utf8Bytes } from '@tskeeper/protocol/server'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { expect, test } from 'vitest'
 import { type Change, changesOf } from '../src/change.ts'
@@ -56,6 +56,17 @@ test('a session that the servers ended is expired, and an open session has no en
   expect([...history.changes()].map(words)).toEqual(['0x4 set', '0x3 created'])
   expect(history.sessions.get(7n)).toMatchObject({ beganMs: timeOf(1), endedMs: timeOf(5), ending: 'expired' })
   expect(history.sessions.get(8n)).toMatchObject({ beganMs: timeOf(2), endedMs: null, ending: null })
+})
+
+test('the record of a resumption is not the beginning of a session', () => {
+  const resumed = (zxid: number, sessionId: bigint) => transaction(zxid, sessionId, begin, RESUMPTION_CXID)
+  const { source } = directoryWith(
+    [transaction(1, 7n, begin)],
+    [resumed(2, 7n), resumed(3, 8n), transaction(4, 7n, create('/a')), transaction(5, 8n, set('/a', 1))],
+  )
+  const history = historyOf({ source, path: '/a' })
+  expect([...history.changes()].map(words)).toEqual(['0x5 set', '0x4 created'])
+  expect([7n, 8n].map((id) => history.sessions.get(id)?.beganMs)).toEqual([timeOf(1), null])
 })
 
 test('if closeSession lists no paths, deletions are inferred from the creations of ephemeral nodes', () => {

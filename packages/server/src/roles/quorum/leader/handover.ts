@@ -71,18 +71,19 @@ export class Handover {
     this.stage = 'ending'
     this.pipeline.isClosed = true
     const isDrained = (): boolean => this.pipeline.inProcess === 0
-    const hasQuorum = (): boolean =>
-      this.leader.committed.containsQuorum(new Set([this.parts.serverId, ...this.votersAmong(this.links)]))
     const areAllKnown = (): boolean => this.links.every((link) => this.knowsHandover(link))
-    this.waitFor(
-      () => isDrained() || !hasQuorum(),
-      null,
-      () => {
-        if (isDrained() && hasQuorum()) this.waitFor(areAllKnown, LAST_REPLIES_MS, () => this.ask(reason))
-        else this.retire(reason, [])
-      },
-    )
+    const next = (): void => {
+      if (isDrained()) this.waitFor(areAllKnown, LAST_REPLIES_MS, () => this.ask(reason))
+      else this.retire(reason, [])
+    }
+    this.waitFor(() => isDrained() || !this.mayCommit(), null, next)
     this.pipeline.whenIdle(() => this.progressed())
+  }
+
+  private mayCommit(): boolean {
+    const { leader } = this
+    // With an oracle, a leader is answered although no follower is connected.
+    return leader.committed.containsQuorum(new Set([this.parts.serverId, ...this.votersAmong(this.links)])) || leader.isAnswered
   }
 
   private ask(reason: string): void {
