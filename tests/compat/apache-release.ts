@@ -22,6 +22,11 @@ export function fetchApacheRelease(line: (typeof APACHE_LINES)[number] | '3.4' |
   return 'problem' in fetched ? fetched : { version, ...fetched }
 }
 
+/** Returns Curator with Apache's client, or the reason why they cannot be fetched. */
+export function fetchCurator(): ReturnType<typeof fetchJars> {
+  return fetchJars(join(FOLDER, 'curator', 'pom.xml'), 'curator', 'curator-recipes-5.7.1.jar')
+}
+
 /** Fetches the packages listed in this folder's pom.xml, which must include `jar`. Returns the reason if that fails. */
 export function fetchJars(
   pom: string,

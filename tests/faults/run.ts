@@ -21,6 +21,7 @@ import { ensembleStormSuite } from './ensemble-storm.ts'
 import { fullDiskSuite } from './full-disk.ts'
 import { fuzzSuite } from './fuzz.ts'
 import { kill9Suite } from './kill9.ts'
+import { leaderChangesSuite } from './leader-changes.ts'
 import { limitsSuite } from './limits.ts'
 import { manySuite } from './many.ts'
 import { modelSuite } from './model.ts'
@@ -47,6 +48,7 @@ const suites: readonly FaultSuite[] = [
   ensemblePausesSuite,
   ensembleStormSuite,
   ensembleOperatorsSuite,
+  leaderChangesSuite,
   retriedWritesSuite,
   recoverySuite,
   scaleSuite,

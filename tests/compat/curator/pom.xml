@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Apache Curator with what it needs, for the suite recipes-of-others: Debian does not have it. -->
+<!-- Apache Curator with what it needs, for the suites recipes-of-others and leader-changes: Debian does not have it. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>tskeeper</groupId>

@@ -22,7 +22,7 @@ import {
   Semaphore,
 } from '@tskeeper/recipes'
 import { SHORT_LIVED_JAVA_FLAGS } from '../../support/java-flags.ts'
-import { fetchJars } from '../apache-release.ts'
+import { fetchCurator } from '../apache-release.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { Partner } from '../partner.ts'
 import { check, checkEqual, runCase, type Suite, type SuiteContext } from '../suite.ts'
@@ -207,7 +207,7 @@ const no = (): boolean => false
 
 /** The JVM flags; null if Curator is not available. */
 function buildCurator(context: SuiteContext): readonly string[] | null {
-  const fetched = fetchJars(join(FOLDER, 'curator', 'pom.xml'), 'curator', 'curator-recipes-5.7.1.jar')
+  const fetched = fetchCurator()
   if ('problem' in fetched) return leaveOut('Curator', fetched.problem)
   const source = join(FOLDER, 'curator', 'CuratorPartner.java')
   const problem = build('/usr/bin/javac', ['-proc:none', '-cp', fetched.classPath, '-d', context.directory, source])

@@ -1,0 +1,81 @@
+// The leader of three members changes again and again under load. Only the clients of a member that stops may notice more than a delay.
+
+import { ProcessEnsemble } from '../support/process-ensemble.ts'
+import { fourLetterWord } from '../support/server-process.ts'
+import { Clients } from './leader-changes/clients.ts'
+import { delay, expect, type FaultContext, type FaultSuite } from './suite.ts'
+
+const CHANGES = { quick: 8, full: 100 }
+const PAUSE_MS = 2000
+const EVENTS = ['SIGKILL', 'SIGTERM', 'pause'] as const
+type LeaderEvent = (typeof EVENTS)[number]
+
+export const leaderChangesSuite: FaultSuite = {
+  name: 'leader-changes',
+  cases: [
+    { name: 'clients of running members keep connections, results, watches and latches', run: changeLeaders, only: 'ours' },
+  ],
+}
+
+async function changeLeaders({ target, size, rounds, random, progress }: FaultContext): Promise<string> {
+  await using ensemble = await ProcessEnsemble.start([{ target }, { target }, { target }], {
+    config: { tickTime: 2000, syncLimit: 5, initLimit: 10 },
+  })
+  await using clients = new Clients(ensemble.clientPorts)
+  await clients.start()
+  let epoch = await settle(ensemble, clients, 'the start')
+  const changeCount = rounds ?? CHANGES[size]
+  // Each event is equally frequent, and can follow any other.
+  const due: LeaderEvent[] = []
+  for (let change = 1; change <= changeCount; change++) {
+    if (due.length === 0) due.push(...EVENTS)
+    const [event] = due.splice(random.below(due.length), 1) as [LeaderEvent]
+    const leader = await ensemble.whenServing()
+    const step = `change ${change} (${event}, server ${leader})`
+    await delay(random.between(0, 200))
+    await cause(event, leader, ensemble, clients)
+    const previousEpoch = epoch
+    epoch = await settle(ensemble, clients, step)
+    expect(epoch > previousEpoch, `${step} began no new epoch\n${ensemble.logTails(4000)}`)
+    if (change % 10 === 0) progress(`${change} changes, epoch ${epoch}`)
+  }
+  const { records } = clients
+  const written = records.flatMap((record) => record.written)
+  const events = records.flatMap((record) => record.events.flat())
+  const changes = [...new Set([...written, ...events])].sort((left, right) => left - right)
+  for (const record of records) record.checkEvents(changes)
+  expect(clients.violations.length === 0, clients.violations.join('\n'))
+  const unknownCount = records.reduce((sum, record) => sum + record.unknownCount, 0)
+  return `${changeCount} changes, ${written.length} writes, ${events.length} events; ${unknownCount} writes without a result on stopped members`
+}
+
+async function cause(event: LeaderEvent, leader: number, ensemble: ProcessEnsemble, clients: Clients): Promise<void> {
+  if (event === 'pause') {
+    await ensemble.process(leader).freeze()
+    await delay(PAUSE_MS)
+    ensemble.process(leader).thaw()
+    return
+  }
+  for (const record of clients.records) record.isMemberStopped = record.member === leader
+  await (event === 'SIGKILL' ? ensemble.kill(leader) : ensemble.stop(leader))
+  // The other two must manage without the stopped member.
+  await ensemble.whenServing()
+  await ensemble.launch(leader)
+}
+
+/** Waits until all members serve and all clients have made progress since. Returns the epoch. */
+async function settle(ensemble: ProcessEnsemble, clients: Clients, step: string): Promise<number> {
+  const status = await fourLetterWord(ensemble.portsOf(await ensemble.whenServing()).client, 'srvr')
+  const zxid = Number(/^Zxid: (.*)$/m.exec(status)?.[1])
+  await Promise.all(
+    clients.records.map((record) =>
+      ensemble.eventually(`${record.name} works after ${step}`, async () => {
+        const { violations } = clients
+        if (violations.length > 0) expect(false, `after ${step}:\n${violations.join('\n')}\n${ensemble.logTails(4000)}`)
+        return record.hasPassed(zxid) ? true : null
+      }),
+    ),
+  )
+  for (const record of clients.records) record.isMemberStopped = false
+  return Math.floor(zxid / 2 ** 32)
+}
