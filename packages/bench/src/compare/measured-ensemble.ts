@@ -12,6 +12,7 @@ export class MeasuredEnsemble implements LoadedServer {
   readonly name: string
   readonly members: readonly MeasuredServer[]
   private readonly config: ExtraConfig
+  private extras: readonly ExtraConfig[] = []
 
   private constructor(name: string, members: readonly MeasuredServer[], config: ExtraConfig) {
     this.name = name
@@ -39,17 +40,23 @@ export class MeasuredEnsemble implements LoadedServer {
 
   /** Starts all members on empty directories and waits until each serves. `extras` has more settings for each member. */
   async startEmpty(extras: readonly ExtraConfig[] = []): Promise<void> {
-    for (const [index, member] of this.members.entries()) {
+    this.extras = extras
+    for (const member of this.members) {
       member.clear()
-      member.launch({ ...this.config, ...extras[index] }, index + 1)
+      this.launch(member)
     }
     for (const member of this.members) await member.untilServing()
   }
 
   /** Starts a member that was killed, and waits until it serves. */
   async revive(member: MeasuredServer): Promise<void> {
-    member.launch(this.config, this.members.indexOf(member) + 1)
+    this.launch(member)
     await member.untilServing()
+  }
+
+  private launch(member: MeasuredServer): void {
+    const index = this.members.indexOf(member)
+    member.launch({ ...this.config, ...this.extras[index] }, index + 1)
   }
 
   async stop(): Promise<void> {

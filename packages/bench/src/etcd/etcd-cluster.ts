@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { join } from 'node:path'
 import { freePort, HOST, sleep } from '../compare/loopback.ts'
@@ -26,11 +27,18 @@ const KEY_COUNT = 1000
 export const VALUE_BYTES = 1024
 const START_ATTEMPTS = 100
 const START_INTERVAL_MS = 200
+export const PUT = '/etcdserverpb.KV/Put'
+
+/** Null if the program is not etcd's server. */
+export function etcdVersion(program: string): string | null {
+  return /^etcd Version: (\S+)/.exec(spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1] ?? null
+}
 
 /** An etcd cluster on the loopback, with default settings and a thousand keys. */
 export class EtcdCluster {
-  private readonly groups: ProcessGroup[] = []
-  private readonly ports: number[] = []
+  readonly groups: ProcessGroup[] = []
+  readonly ports: number[] = []
+  private readonly launchers: (() => ProcessGroup)[] = []
   private readonly entries = Array.from({ length: KEY_COUNT }, (_, index) => ({
     /** A `RangeRequest` that has only a key is a linearizable read of that key. */
     key: field(1, Buffer.from(`/load/k${index}`)),
@@ -52,12 +60,18 @@ export class EtcdCluster {
         ...[`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`],
         ...[`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`],
       ]
-      this.groups.push(new ProcessGroup(program, args, directory, join(directory, `${name}.log`)))
+      this.launchers.push(() => new ProcessGroup(program, args, directory, join(directory, `${name}.log`)))
+      this.launch(index)
     }
     for (let attempt = 1; !(await this.putAll()); attempt++) {
       if (attempt === START_ATTEMPTS) throw new Error(`etcd does not serve; its log ends with:\n${this.groups[0]?.logTail()}`)
       await sleep(START_INTERVAL_MS)
     }
+  }
+
+  /** Starts the process of a member, with the data that it has. */
+  launch(index: number): void {
+    this.groups[index] = (this.launchers[index] as () => ProcessGroup)()
   }
 
   async stop(): Promise<void> {
@@ -99,7 +113,7 @@ export class EtcdCluster {
 
   /** Returns false if the cluster is not ready yet. */
   private async putAll(): Promise<boolean> {
-    const link = await GrpcConnection.open(this.ports[0] as number, '/etcdserverpb.KV/Put').catch(() => null)
+    const link = await GrpcConnection.open(this.ports[0] as number, PUT).catch(() => null)
     if (link === null) return false
     try {
       for (const { key, value } of this.entries) {
@@ -114,7 +128,7 @@ export class EtcdCluster {
 }
 
 /** A Protocol Buffers field with fewer than 16,384 bytes. */
-function field(number: number, bytes: Buffer): Buffer {
+export function field(number: number, bytes: Buffer): Buffer {
   const length = bytes.length < 128 ? [bytes.length] : [(bytes.length & 127) | 128, bytes.length >> 7]
   return Buffer.concat([Buffer.from([(number << 3) | 2, ...length]), bytes])
 }

@@ -51,6 +51,10 @@ export class GrpcConnection {
     return new GrpcConnection(socket, method)
   }
 
+  get isOpen(): boolean {
+    return !this.socket.destroyed
+  }
+
   call(request: Buffer, onReply: OnReply): void {
     const stream = this.nextStream
     this.nextStream += 2

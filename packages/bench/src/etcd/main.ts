@@ -1,5 +1,4 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
-import { spawnSync } from 'node:child_process'
 import { numberOption, parseCommandLine, realFrom, UsageError, wholeFrom } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
 import { machineFacts, machineText } from '../compare/machine-facts.ts'
@@ -9,7 +8,7 @@ import { untilMachineRests } from '../compare/resting-machine.ts'
 import { scratchDirectory } from '../compare/scratch-directory.ts'
 import { ratioOf, short, spreadOf, spreadText } from '../compare/statistics.ts'
 import { parseTarget } from '../compare/target.ts'
-import { EtcdCluster, type ReadFigures, type ReadLoad, VALUE_BYTES } from './etcd-cluster.ts'
+import { EtcdCluster, etcdVersion, type ReadFigures, type ReadLoad, VALUE_BYTES } from './etcd-cluster.ts'
 
 const USAGE = `usage: bench:etcd [options]
 
@@ -42,8 +41,8 @@ async function main(): Promise<void> {
   const repeats = numberOption(values, 'repeat', 5, wholeFrom(1))
   const durationS = numberOption(values, 'duration', 5, realFrom(0.1))
   const program = values.etcd ?? 'etcd'
-  const version = /^etcd Version: (\S+)/.exec(spawnSync(program, ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1]
-  if (version === undefined) throw new UsageError(`--etcd ${program}: the name or path of etcd's server is expected`)
+  const version = etcdVersion(program)
+  if (version === null) throw new UsageError(`--etcd ${program}: the name or path of etcd's server is expected`)
   const directory = scratchDirectory('bench-etcd')
   const ours = await MeasuredEnsemble.create(parseTarget('ours'), directory, MEMBERS)
   const etcd = new EtcdCluster()

@@ -1,0 +1,109 @@
+import { HOST, sleep } from '../compare/loopback.ts'
+import type { ProcessGroup } from '../compare/process-group.ts'
+import { EtcdCluster, field, PUT } from '../etcd/etcd-cluster.ts'
+import { GrpcConnection } from '../etcd/grpc-connection.ts'
+import { type Cluster, MEMBERS, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
+
+const PATIENCE_MS = 60000
+const POLL_INTERVAL_MS = 20
+
+export interface EtcdOptions {
+  readonly name: string
+  readonly program: string
+  readonly directory: string
+  /** A client gives up on a write after this time. */
+  readonly deadlineMs: number
+}
+
+interface Status {
+  readonly header: { readonly member_id: string }
+  readonly leader?: string
+}
+
+/** An etcd cluster, controlled through its JSON gateway. */
+export class EtcdMembers implements Cluster {
+  readonly name: string
+  private readonly options: EtcdOptions
+  private readonly cluster = new EtcdCluster()
+
+  constructor(options: EtcdOptions) {
+    this.name = options.name
+    this.options = options
+  }
+
+  start(): Promise<void> {
+    return this.cluster.start(this.options.program, this.options.directory, MEMBERS)
+  }
+
+  async leader(): Promise<number> {
+    const statuses = await Promise.all(this.cluster.ports.map((_, member) => this.status(member)))
+    const leader = statuses.findIndex((status) => status.leader === status.header.member_id)
+    if (leader < 0) throw new Error('etcd has no leader')
+    return leader
+  }
+
+  async moveLeader(from: number, to: number): Promise<void> {
+    await this.post(from, 'maintenance/transfer-leadership', { targetID: (await this.status(to)).header.member_id })
+  }
+
+  signal(member: number, signal: NodeJS.Signals): void {
+    this.group(member).signal(signal)
+  }
+
+  end(member: number, signal: NodeJS.Signals): Promise<void> {
+    return signal === 'SIGKILL' ? this.group(member).kill() : this.group(member).stop()
+  }
+
+  async revive(member: number): Promise<void> {
+    this.cluster.launch(member)
+    const deadlineMs = performance.now() + PATIENCE_MS
+    // A linearizable read succeeds when the member has caught up.
+    while ((await this.post(member, 'kv/range', { key: btoa('/k0') }).catch(() => null)) === null) {
+      if (performance.now() > deadlineMs)
+        throw new Error(`etcd does not serve; its log ends with:\n${this.group(member).logTail()}`)
+      await sleep(POLL_INTERVAL_MS)
+    }
+  }
+
+  kill(): Promise<void> {
+    return this.cluster.stop()
+  }
+
+  client(index: number): WriteClient {
+    const request = Buffer.concat([field(1, Buffer.from(`/k${index}`)), field(2, Buffer.alloc(PAYLOAD_BYTES))])
+    let link: GrpcConnection | null = null
+    return {
+      get isConnected(): boolean {
+        return link?.isOpen === true
+      },
+      connect: async (member) => {
+        link = await GrpcConnection.open(this.cluster.ports[member] as number, PUT).catch(() => null)
+      },
+      write: () =>
+        new Promise((resolve) => {
+          const timer = setTimeout(() => resolve(false), this.options.deadlineMs)
+          link?.call(request, (reply) => {
+            clearTimeout(timer)
+            resolve(reply !== null)
+          })
+        }),
+      close: async () => link?.close(),
+    }
+  }
+
+  private async status(member: number): Promise<Status> {
+    return JSON.parse(await this.post(member, 'maintenance/status', {})) as Status
+  }
+
+  private async post(member: number, path: string, body: object): Promise<string> {
+    const url = `http://${HOST}:${this.cluster.ports[member]}/v3/${path}`
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal: AbortSignal.timeout(PATIENCE_MS) })
+    const text = await response.text()
+    if (!response.ok) throw new Error(`etcd's ${path} failed: ${text}`)
+    return text
+  }
+
+  private group(member: number): ProcessGroup {
+    return this.cluster.groups[member] as ProcessGroup
+  }
+}

@@ -1,0 +1,88 @@
+import { sleep } from '../compare/loopback.ts'
+import { CLIENTS, type Cluster, MEMBERS, type WriteClient } from './cluster.ts'
+
+export const EVENTS = ['move-leader', 'SIGTERM', 'SIGKILL', 'pause'] as const
+export type LeaderEvent = (typeof EVENTS)[number]
+
+/** What the clients of the members that keep running have noticed. */
+export interface ChangeFigures {
+  lostConnections: number
+  writesWithoutResult: number
+  /** From the first attempt of a write until its acknowledgement. The clients of a paused leader do not count. */
+  longestDelayMs: number
+}
+
+const PAUSE_MS = 2000
+/** The load before an event, and after it: a member may close its connections only when it has noticed the change. */
+const [LEAD_IN_MS, LEAD_OUT_MS] = [400, 200]
+/** Real clients wait longer. Without a wait, the attempts would take the processors from the election. */
+const RETRY_MS = 20
+const PATIENCE_MS = 60000
+
+/** Causes one event under load, and then restores the cluster. With a null event, it only warms the servers up. */
+export async function measureChange(
+  cluster: Cluster,
+  event: LeaderEvent | null,
+  leadInMs: number = LEAD_IN_MS,
+): Promise<ChangeFigures> {
+  const leader = await cluster.leader()
+  const isLeaderEnding = event === 'SIGTERM' || event === 'SIGKILL'
+  const figures: ChangeFigures = { lostConnections: 0, writesWithoutResult: 0, longestDelayMs: 0 }
+  let stage: 'before' | 'measuring' | 'ending' = 'before'
+
+  const keepWriting = async (client: WriteClient, home: number): Promise<void> => {
+    const isCounted = (): boolean => stage !== 'before' && !(isLeaderEnding && home === leader)
+    let member = home
+    for (let isLast = false; !isLast; ) {
+      isLast = stage === 'ending'
+      const beganMs = performance.now()
+      for (let isWritten = false; !isWritten; ) {
+        if (performance.now() - beganMs > PATIENCE_MS) throw new Error(`${cluster.name} accepts no write after ${event}`)
+        if (!client.isConnected) {
+          member = (member + 1) % MEMBERS
+          await client.connect(member)
+        }
+        if (client.isConnected) {
+          isWritten = await client.write()
+          if (!isWritten && isCounted()) figures.writesWithoutResult++
+          if (!isWritten) await sleep(RETRY_MS)
+          if (!client.isConnected && isCounted()) figures.lostConnections++
+        } else await sleep(RETRY_MS)
+      }
+      if (isCounted() && !(event === 'pause' && home === leader))
+        figures.longestDelayMs = Math.max(figures.longestDelayMs, performance.now() - beganMs)
+    }
+  }
+  const conduct = async (): Promise<void> => {
+    await sleep(leadInMs)
+    stage = 'measuring'
+    if (event !== null) await cause(cluster, event, leader)
+    await sleep(LEAD_OUT_MS)
+    stage = 'ending'
+  }
+
+  const clients = Array.from({ length: CLIENTS }, (_, index) => cluster.client(index))
+  await Promise.all(clients.map((client, index) => connectTo(client, index % MEMBERS)))
+  await Promise.all([conduct(), ...clients.map((client, index) => keepWriting(client, index % MEMBERS))])
+  await Promise.all(clients.map((client) => client.close()))
+  if (isLeaderEnding) await cluster.revive(leader)
+  return figures
+}
+
+/** The member may still be joining after the previous event. */
+async function connectTo(client: WriteClient, member: number): Promise<void> {
+  const deadlineMs = performance.now() + PATIENCE_MS
+  for (await client.connect(member); !client.isConnected; await client.connect(member)) {
+    if (performance.now() > deadlineMs) throw new Error(`member ${member + 1} accepts no client`)
+    await sleep(RETRY_MS)
+  }
+}
+
+async function cause(cluster: Cluster, event: LeaderEvent, leader: number): Promise<void> {
+  if (event === 'move-leader') await cluster.moveLeader?.(leader, (leader + 1) % MEMBERS)
+  else if (event === 'pause') {
+    cluster.signal(leader, 'SIGSTOP')
+    await sleep(PAUSE_MS)
+    cluster.signal(leader, 'SIGCONT')
+  } else await cluster.end(leader, event)
+}

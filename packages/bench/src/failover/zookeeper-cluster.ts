@@ -1,0 +1,139 @@
+import { freePort, HOST } from '../compare/loopback.ts'
+import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
+import type { MeasuredServer } from '../compare/measured-server.ts'
+import { ControlSession } from '../load/control-session.ts'
+import { SET_TAIL, type SessionTicket, setPrefix } from '../load/request-frames.ts'
+import { Session, type SessionHandler } from '../load/session.ts'
+import { SocketTransport } from '../load/socket-transport.ts'
+import type { Transport } from '../load/transport.ts'
+import { Violation } from '../load/violation.ts'
+import { CLIENTS, type Cluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
+
+const SESSION_TIMEOUT_MS = 30000
+/** A server that changes its role may accept a connection and never answer it. */
+const HANDSHAKE_TIMEOUT_MS = 1000
+
+/** An ensemble of tskeeper or of Apache's servers. */
+export class ZooKeeperCluster implements Cluster {
+  readonly name: string
+  readonly moveLeader: Cluster['moveLeader']
+  private readonly ensemble: MeasuredEnsemble
+  private readonly transport: Transport
+  private readonly adminPorts: number[] = []
+
+  constructor(ensemble: MeasuredEnsemble, canMoveLeader: boolean) {
+    this.name = ensemble.name
+    this.moveLeader = canMoveLeader ? (from, to) => this.move(from, to) : null
+    this.ensemble = ensemble
+    this.transport = new SocketTransport(ensemble.members.map(({ port }) => ({ host: HOST, port })))
+  }
+
+  async start(): Promise<void> {
+    if (this.moveLeader !== null) for (const _ of this.ensemble.members) this.adminPorts.push(await freePort())
+    await this.ensemble.startEmpty(
+      this.adminPorts.map((port) => ({ 'admin.enableServer': 'true', 'admin.serverAddress': HOST, 'admin.serverPort': port })),
+    )
+    await ControlSession.use(this.transport, { sessionTimeoutMs: SESSION_TIMEOUT_MS }, (control) =>
+      control.all(CLIENTS, (index) => control.create(`/k${index}`, Buffer.alloc(0))),
+    )
+  }
+
+  async leader(): Promise<number> {
+    return this.ensemble.members.indexOf(await this.ensemble.leader())
+  }
+
+  signal(member: number, signal: NodeJS.Signals): void {
+    for (const id of this.server(member).groupIds) process.kill(-id, signal)
+  }
+
+  end(member: number, signal: NodeJS.Signals): Promise<void> {
+    return signal === 'SIGKILL' ? this.server(member).kill() : this.server(member).stop()
+  }
+
+  revive(member: number): Promise<void> {
+    return this.ensemble.revive(this.server(member))
+  }
+
+  kill(): Promise<void> {
+    return this.ensemble.kill()
+  }
+
+  client(index: number): WriteClient {
+    return new SessionClient(this.transport, index)
+  }
+
+  private async move(from: number, to: number): Promise<void> {
+    const url = `http://${HOST}:${this.adminPorts[from]}/commands/move_leader?id=${to + 1}`
+    const response = await fetch(url, { method: 'POST', headers: { authorization: 'ip' } })
+    const text = await response.text()
+    if (!response.ok) throw new Error(`move_leader failed: ${text}`)
+  }
+
+  private server(member: number): MeasuredServer {
+    return this.ensemble.members[member] as MeasuredServer
+  }
+}
+
+/** Keeps its session from one connection to the next. A wrong reply or an expired session ends the run. */
+class SessionClient implements WriteClient {
+  isConnected = false
+  private readonly transport: Transport
+  private readonly index: number
+  private readonly request: Buffer
+  private session: Session | null = null
+  private ticket: SessionTicket | null = null
+  private pending: { resolve(isAnswered: boolean): void; reject(error: Error): void } | null = null
+  private readonly handler: SessionHandler = {
+    onReady: () => {
+      this.isConnected = true
+      this.pending?.resolve(true)
+    },
+    onReply: (_session, reply) => {
+      reply.expectSuccess()
+      this.pending?.resolve(true)
+    },
+    onClosed: (session, error) => {
+      if (this.isConnected) this.ticket = session.ticket
+      this.isConnected = false
+      if (error instanceof Violation) this.pending?.reject(error)
+      else this.pending?.resolve(false)
+    },
+    onEvent: () => {},
+    onBatchBegin: () => {},
+    onBatchEnd: () => {},
+  }
+
+  constructor(transport: Transport, index: number) {
+    this.transport = transport
+    this.index = index
+    this.request = Buffer.concat([setPrefix(`/k${index}`, PAYLOAD_BYTES), Buffer.alloc(PAYLOAD_BYTES), SET_TAIL])
+  }
+
+  async connect(member: number): Promise<void> {
+    const session = new Session(this.transport, this.index, SESSION_TIMEOUT_MS, this.handler, member, this.ticket)
+    this.session = session
+    const timer = setTimeout(() => {
+      session.destroy()
+      this.pending?.resolve(false)
+    }, HANDSHAKE_TIMEOUT_MS)
+    await this.answer().finally(() => clearTimeout(timer))
+  }
+
+  write(): Promise<boolean> {
+    this.session?.send(this.request, 0)
+    this.session?.flush()
+    return this.answer()
+  }
+
+  async close(): Promise<void> {
+    if (!this.isConnected) return
+    this.session?.close()
+    await this.answer()
+  }
+
+  private answer(): Promise<boolean> {
+    return new Promise((resolve, reject) => {
+      this.pending = { resolve, reject }
+    })
+  }
+}
