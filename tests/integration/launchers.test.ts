@@ -159,6 +159,17 @@ test('start, status, restart and stop work in sequence', { timeout: PATIENCE_MS 
   expect(existsSync(pidFile)).toBe(false)
 })
 
+test('stop waits for a server that needs two seconds to exit', { timeout: PATIENCE_MS }, async () => {
+  const program = "process.on('SIGTERM', () => setTimeout(process.exit, 2000)); setInterval(() => {}, 1000); console.log()"
+  const child = spawn(process.execPath, ['-e', program, config], { stdio: ['ignore', 'pipe', 'ignore'] })
+  children.push(child)
+  await new Promise((resolve) => child.stdout.once('data', resolve))
+  mkdirSync(dataDir, { recursive: true })
+  writeFileSync(join(dataDir, 'zookeeper_server.pid'), String(child.pid))
+  expect((await run('zkServer.sh', ['stop', config])).stdout).toBe('Stopping zookeeper ... STOPPED\n')
+  expect(child.exitCode).toBe(0)
+})
+
 test('start without a configuration says what to do', async () => {
   const outcome = await run('zkServer.sh', ['start', '/nowhere/zoo.cfg'])
   expect(outcome).toMatchObject({ exitCode: 1, stdout: 'Starting zookeeper ... FAILED TO START\n' })
