@@ -67,6 +67,19 @@ test('A server leaves and rejoins, and all members report the same configuration
   expect(await returned.getChildren('/')).toEqual(expect.arrayContaining(['with-two', 'with-three']))
 })
 
+test('The connections of all members outlive a reconfiguration that removes the leader', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { observers: 1, properties: RECONFIG })
+  const leader = await ensemble.whenServing()
+  const others = ensemble.ids.filter((id) => id !== leader)
+  const clients = await Promise.all(ensemble.ids.map((id) => ensemble.connect(id)))
+
+  const config = await reconfigure(await ensemble.connect(leader), { leaving: String(leader) })
+  expect(memberIds(config)).toEqual(others)
+  await ensemble.whenServing(others)
+  // A raw client never reconnects, so each answer proves that its connection has stayed.
+  for (const [index, client] of clients.entries()) await client.create(`/through-${index + 1}`, '')
+})
+
 test('A server that learns of a new membership while it opens its client port starts an election only after its startup', async () => {
   const { network } = nodeRuntime()
   let heldPort = -1
