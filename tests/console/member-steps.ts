@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { hexText } from '@tskeeper/protocol/basics'
+import type { Locator } from 'playwright-core'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { until } from '../support/waiting.ts'
 import type { Stage } from './stage.ts'
@@ -52,6 +53,36 @@ export async function clientsElsewhere(stage: Stage): Promise<void> {
   await stage.open('#/log')
   await page.getByLabel('Find').fill('Started AdminServer')
   assert.deepEqual((await page.locator('.log .tag').allTextContents()).sort(), ['server 1', 'server 2', 'server 3'])
+}
+
+export async function makeLeader(stage: Stage): Promise<void> {
+  const { page, ensemble } = stage
+  const leader = await ensemble.whenServing()
+  // Server 1 serves the page, so it must keep running.
+  const target = leader === 3 ? 2 : 3
+  const row = page.getByRole('row', { name: `Server ${target}` })
+  const dialog = page.getByRole('dialog', { name: `Make server ${target} the leader?` })
+  const buttonOf = (id: number): Locator => page.getByRole('button', { name: `Make leader: server ${id}` })
+  await stage.open('#/')
+  await buttonOf(target).click()
+  assert.equal(await buttonOf(leader).count(), 0)
+  await dialog.getByRole('button', { name: 'Cancel' }).click()
+  assert.equal(await ensemble.whenServing(), leader)
+
+  await buttonOf(target).click()
+  await ensemble.process(target).freeze()
+  await dialog.getByRole('button', { name: 'Make leader' }).click()
+  await dialog.getByRole('alert').getByText(`Could not make server ${target} the leader: server ${target} is`).waitFor()
+  await stage.checkWidths('make-leader')
+  ensemble.process(target).thaw()
+  assert.equal(await ensemble.whenServing(), leader)
+
+  await dialog.getByRole('button', { name: 'Make leader' }).click()
+  await dialog.waitFor({ state: 'detached' })
+  await row.getByText('leader', { exact: true }).waitFor()
+  await buttonOf(leader).waitFor()
+  assert.equal(await ensemble.whenServing(), target)
+  await stage.keepPicture('leader-moved')
 }
 
 export async function loss(stage: Stage): Promise<void> {

@@ -10,7 +10,7 @@ import { connect } from '@tskeeper/client'
 import { type Browser, chromium } from 'playwright-core'
 import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 import { deletedNode, versions } from './history-steps.ts'
-import { clientsElsewhere, loss, overview, sessions } from './member-steps.ts'
+import { clientsElsewhere, loss, makeLeader, overview, sessions } from './member-steps.ts'
 import { planEnsemble, Stage, WIDE } from './stage.ts'
 import { edit, fillTree, find, lockedNode, tree } from './tree-steps.ts'
 import { enter, leave, otherMember, restart, views } from './visit-steps.ts'
@@ -38,6 +38,7 @@ const STEPS: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
   ['sessions, watches and logs of other members are shown', clientsElsewhere],
   ['any two versions are compared and one is restored, by keyboard alone', versions],
   ['a deletion appears live, is explained, and can be undone', deletedNode],
+  ['a follower becomes the leader after a confirmation, and a refusal is explained', makeLeader],
   ['a hung or dead member is reported, and the timeline lists the session that expired', loss],
   ['every view is accessible, in light and dark mode, on wide and narrow screens', views],
   ['after a restart the user is still signed in, and live updates resume', restart],

@@ -177,7 +177,7 @@ function foundIn(texts: readonly string[], words: readonly string[]): string[] {
   return words.filter((word) => texts.some((text) => text.includes(word) || text.includes(btoa(word))))
 }
 
-const EDITS = ['create', 'set-data', 'set-acl', 'delete', 'restore']
+const EDITS = ['create', 'set-data', 'set-acl', 'delete', 'restore', 'move-leader']
 const BOB = 'bob:sasl-password'
 const ALL = [...CLOSED, ...OPEN]
 
@@ -224,7 +224,7 @@ describe.each([
       for (const texts of [atPort, inConsole])
         expect(foundIn(texts, [...ALL, AUTHOR, ...PASSWORDS])).toEqual(sees === ALL ? [...ALL, AUTHOR] : sees)
       if (sees === ALL) return
-      for (const command of ['restore', 'shed_connections'])
+      for (const command of ['restore', 'shed_connections', 'move_leader'])
         expect([401, 403]).toContain(
           (await get(stage, `/commands/${command}`, authorization, { method: 'POST', body: '{"percentage":0}' }))[0],
         )

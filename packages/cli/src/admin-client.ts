@@ -9,6 +9,9 @@ const CONNECT_TIMEOUT_MS = 10_000
 /** The default of `admin.commandURL`. */
 export const COMMANDS_PREFIX = '/commands'
 
+/** The body of a `POST`, which may be empty; null for a `GET`. */
+type Body = AsyncIterable<Uint8Array> | readonly Uint8Array[] | null
+
 export interface AdminAnswer {
   readonly status: number
   /** The error message, or null if the command succeeded. */
@@ -34,7 +37,7 @@ export async function askAdmin(
   server: URL,
   command: string,
   authorization: string,
-  body: AsyncIterable<Uint8Array> | null = null,
+  body: Body = null,
   signal?: AbortSignal,
 ): Promise<AdminAnswer> {
   const url = new URL(server)
@@ -52,7 +55,7 @@ export async function askAdmin(
   }
 }
 
-function exchange(request: ClientRequest, body: AsyncIterable<Uint8Array> | null): Promise<AdminAnswer> {
+function exchange(request: ClientRequest, body: Body): Promise<AdminAnswer> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => request.destroy(new Error('no connection')), CONNECT_TIMEOUT_MS)
     request.on('socket', (socket) => socket.once('connect', () => clearTimeout(timer)))
@@ -67,7 +70,7 @@ function exchange(request: ClientRequest, body: AsyncIterable<Uint8Array> | null
   })
 }
 
-async function send(request: ClientRequest, body: AsyncIterable<Uint8Array> | null): Promise<void> {
+async function send(request: ClientRequest, body: Body): Promise<void> {
   const closed = new Promise((resolve) => request.once('close', resolve))
   for await (const piece of body ?? []) {
     // The connection is closed, for example because the server has rejected the upload.

@@ -104,6 +104,14 @@ const commands: readonly Command[] = [
     load: async () => (await import('./restore/restore-command.ts')).runRestore,
   },
   {
+    name: 'move-leader',
+    help: {
+      usage: 'move-leader [id] [--admin host:adminport,...]',
+      purpose: 'make another voter the leader, while the clients stay connected',
+    },
+    load: async () => (await import('./move-leader.ts')).runMoveLeader,
+  },
+  {
     name: 'cleanup',
     help: { usage: 'cleanup -n count [config]', purpose: 'remove snapshots and logs that are no longer needed' },
     load: async () => (await import('./cleanup.ts')).runCleanup,

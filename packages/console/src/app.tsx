@@ -83,7 +83,7 @@ function Console({ visit, onVisitChanged, onSignOut }: ConsoleProps): JSX.Elemen
 function Page({ route, live, visit }: { readonly route: Route; readonly live: Live; readonly visit: VisitReply }): JSX.Element {
   switch (route.page) {
     case 'overview':
-      return <OverviewPage live={live} />
+      return <OverviewPage live={live} editing={visit.editing} />
     case 'tree':
     case 'history':
     case 'changes':

@@ -1,6 +1,7 @@
 // Reads a member's view of the ensemble, before and after a restore.
 
 import { askAdmin } from '../admin-client.ts'
+import { RIGHTS_ADVICE } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 
 export interface ForecastMember {
@@ -32,9 +33,7 @@ export async function forecastOf(server: URL, authorization: string): Promise<Fo
   const { status, error, fields } = await askAdmin(server, 'restore?forecast=true', authorization)
   if (error === null && Array.isArray(fields['members'])) return fields as unknown as Forecast
   if (status === 401 || status === 403) {
-    throw new CommandError(
-      `${server.host} refuses: ${error}. A restore requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'`,
-    )
+    throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)
   }
   if (status === 503) throw new CommandError(`${server.host} cannot restore anything: ${error}`)
   throw new CommandError(

@@ -8,19 +8,23 @@ interface DialogButtonProps {
   readonly fullLabel?: string
   readonly title: ComponentChildren
   readonly isWide?: boolean
+  /** False hides the button. An open dialog stays, so that the user can still read the result of a request. */
+  readonly isOffered?: boolean
   /** Renders the content, which starts with fresh state each time the dialog opens. */
   readonly children: (close: () => void) => ComponentChildren
 }
 
 /** A button that opens a dialog. */
-export function DialogButton({ label, fullLabel, title, isWide = false, children }: DialogButtonProps): JSX.Element {
+export function DialogButton({ label, fullLabel, title, isWide = false, isOffered = true, children }: DialogButtonProps): JSX.Element {
   const [isOpen, setOpen] = useState(false)
   const close = (): void => setOpen(false)
   return (
     <>
-      <button type="button" aria-label={fullLabel} onClick={() => setOpen(true)}>
-        {label}
-      </button>
+      {isOffered && (
+        <button type="button" aria-label={fullLabel} onClick={() => setOpen(true)}>
+          {label}
+        </button>
+      )}
       {isOpen && (
         <OpenDialog title={title} isWide={isWide} onClose={close}>
           {children(close)}

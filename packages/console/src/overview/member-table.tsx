@@ -1,11 +1,17 @@
 import type { MemberStatus, PassReply } from '@tskeeper/server/console-api'
 import type { JSX, ComponentChildren, TargetedMouseEvent } from 'preact'
 import { consoleAddress } from './console-address.ts'
+import { MakeLeader } from './make-leader.tsx'
 import { countText, latencyText, zxidText } from '../text/quantities.ts'
 import { read } from '../api/request.ts'
 
+interface MemberTableProps {
+  readonly members: readonly MemberStatus[]
+  readonly mayEdit: boolean
+}
+
 /** Shows one row for each member. On a narrow screen, the rows become cards. */
-export function MemberTable({ members }: { readonly members: readonly MemberStatus[] }): JSX.Element {
+export function MemberTable({ members, mayEdit }: MemberTableProps): JSX.Element {
   return (
     <table class="members cards">
       <thead>
@@ -26,7 +32,7 @@ export function MemberTable({ members }: { readonly members: readonly MemberStat
       </thead>
       <tbody>
         {members.map((member) => (
-          <MemberRow key={member.id} member={member} consoleAddress={consoleAddress(member, members, location.port)} />
+          <MemberRow key={member.id} member={member} mayEdit={mayEdit} consoleAddress={consoleAddress(member, members, location.port)} />
         ))}
       </tbody>
     </table>
@@ -35,12 +41,13 @@ export function MemberTable({ members }: { readonly members: readonly MemberStat
 
 interface MemberRowProps {
   readonly member: MemberStatus
+  readonly mayEdit: boolean
   /** Null for this server, and if the address is unknown. */
   readonly consoleAddress: string | null
 }
 
-function MemberRow({ member, consoleAddress: place }: MemberRowProps): JSX.Element {
-  const { id, address, isSelf, state, problem, report } = member
+function MemberRow({ member, mayEdit, consoleAddress: place }: MemberRowProps): JSX.Element {
+  const { id, address, isSelf, isVoter, state, problem, report } = member
   const name = id === null ? 'This server' : `Server ${id}`
   return (
     <tr class={isSelf ? 'is-self' : ''} data-state={state}>
@@ -54,7 +61,10 @@ function MemberRow({ member, consoleAddress: place }: MemberRowProps): JSX.Eleme
           <code>{address}</code> {report !== null && `· ${report.software}`}
         </small>
       </th>
-      <td data-label="Role">{roleText(member)}</td>
+      <td class="role" data-label="Role">
+        <span>{roleText(member)}</span>
+        {mayEdit && isVoter && id !== null && <MakeLeader id={id} isOffered={report?.mode === 'follower'} />}
+      </td>
       {report === null ? (
         <td class="problem" colSpan={4}>
           {problem}

@@ -1,3 +1,4 @@
+import type { VisitReply } from '@tskeeper/server/console-api'
 import type { JSX } from 'preact'
 import type { Live } from '../api/live.ts'
 import { SeriesCharts } from '../chart/series-charts.tsx'
@@ -9,7 +10,12 @@ import { MemberTable } from './member-table.tsx'
 
 const REFRESH_MS = 2000
 
-export function OverviewPage({ live }: { readonly live: Live }): JSX.Element {
+interface OverviewPageProps {
+  readonly live: Live
+  readonly editing: VisitReply['editing']
+}
+
+export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element {
   const { overview, samples } = live
   const { reply, servers, chosen, choice } = useMembers('samples', {}, REFRESH_MS)
   if (overview === null) return <p class="waiting">Querying the servers…</p>
@@ -28,7 +34,7 @@ export function OverviewPage({ live }: { readonly live: Live }): JSX.Element {
         <p>{consequence}</p>
       </section>
       <section class="panel">
-        <MemberTable members={members} />
+        <MemberTable members={members} mayEdit={editing === 'on'} />
       </section>
       <section aria-labelledby="lately">
         <header class="section-head">

@@ -80,7 +80,7 @@ class StandaloneServer implements RunningServer {
       handOver: () => null,
       replaceDatabase: (database, onPlaced) => this.replaceDatabase(database, onPlaced),
     }
-    this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget })
+    this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
     this.serving = this.makeServing()
   }
 

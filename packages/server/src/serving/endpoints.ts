@@ -6,6 +6,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
 import { answer, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
+import type { MoveLeader } from '../admin/leader-control.ts'
 import { RecentLog } from '../admin/recent-log.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import type { ClientTls } from '../connections/client-tls.ts'
@@ -47,6 +48,8 @@ export interface EndpointsParts {
   readonly sasl: Sasl | null
   readonly threads: IoThreads | null
   readonly restoreTarget: RestoreTarget
+  /** Null for a standalone server. */
+  readonly moveLeader: MoveLeader | null
 }
 
 export class Endpoints implements WordService {
@@ -103,6 +106,7 @@ export class Endpoints implements WordService {
         logger,
         view: this.view,
         data,
+        moveLeader: parts.moveLeader,
         console: this.console,
         scheduler: Scheduler.of(runtime),
         memory: replica.memory,

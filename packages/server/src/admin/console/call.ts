@@ -9,6 +9,7 @@ import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { AccessControl } from '../../security/auth/access.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
 import type { HistoryQueue } from '../history-queue.ts'
+import type { MoveLeader } from '../leader-control.ts'
 import type { WrongPasswords } from '../wrong-passwords.ts'
 import type { ConsoleAccess } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
@@ -23,6 +24,8 @@ export interface ConsoleParts extends ConsoleAccess {
   readonly view: ServerView
   readonly scheduler: Scheduler
   readonly historyQueue: HistoryQueue
+  /** Null for a standalone server. */
+  readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
   readonly wrongPasswords: WrongPasswords

@@ -1,5 +1,5 @@
-// The web console: serves the page and its API. Only POST requests change anything, either the sender's console session or the
-// tree.
+// The web console: serves the page and its API. Only POST requests change anything, either the sender's console session, the
+// tree or the leader.
 
 import { fileURLToPath } from 'node:url'
 import type { Disk } from '@tskeeper/storage/disk/disk'
@@ -12,6 +12,7 @@ import { EditRequests } from './edit-requests.ts'
 import { embeddedPage } from './embedded-page.ts'
 import { historyCalls } from './history/history-calls.ts'
 import { restoreCalls } from './history/restore-calls.ts'
+import { leaderCalls } from './leader-calls.ts'
 import { MemberLink } from './members/member-link.ts'
 import { Members } from './members/members.ts'
 import { Refused } from './refused.ts'
@@ -60,6 +61,7 @@ export class Console {
       ...serverCalls(parts, members),
       ...historyCalls(parts, members),
       ...restoreCalls(parts, members, edits),
+      ...leaderCalls(parts, edits),
     }
   }
 

@@ -7,6 +7,7 @@ import type { AccessControl } from '../../security/auth/access.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
 import type { ConsoleAccess } from '../console/console-access.ts'
 import type { DataControl } from '../data-control.ts'
+import type { MoveLeader } from '../leader-control.ts'
 
 /** The parts of the server that admin routes may use. The context stays the same when a member changes its role. */
 export interface AdminContext {
@@ -17,6 +18,8 @@ export interface AdminContext {
   /** Null if the console is disabled. */
   readonly console: ConsoleAccess | null
   readonly data: DataControl
+  /** Null for a standalone server. */
+  readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl
   readonly memory: RequestMemory
   /** For long answers. */

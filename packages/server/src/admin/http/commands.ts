@@ -19,6 +19,7 @@ import {
   setTraceMask,
   systemProperties,
 } from './commands/machine-commands.ts'
+import { moveLeader } from './commands/move-leader.ts'
 import { shedConnections } from './commands/shed-connections.ts'
 import { restore, snapshot } from './commands/snapshot-commands.ts'
 import { connectionStatReset, connections, monitor, serverStats, statReset, stats } from './commands/traffic-commands.ts'
@@ -41,6 +42,7 @@ export const COMMAND_RULES: ReadonlyMap<Command, Rule> = new Map([
   [lastSnapshot, 'open'],
   [leader, 'open'],
   [monitor, 'public'],
+  [moveLeader, 'administrator'],
   [observerConnectionStatReset, 'open'],
   [observers, 'open'],
   [ready, 'public'],

@@ -140,7 +140,14 @@ export class PeerParts {
     this.joinState = this.makeJoinState()
     this.replacement = this.makeReplacement()
     this.moves = new LeaderMoves(host, runtime.timers)
-    this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget: this.replacement })
+    this.endpoints = new Endpoints({
+      config,
+      ...options,
+      metrics,
+      replica,
+      restoreTarget: this.replacement,
+      moveLeader: (targetId) => this.moves.move(targetId),
+    })
     this.clients = new ClientSide(this.makeMemberParts())
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)

@@ -86,6 +86,7 @@ export class FakeAdmin {
       logger: new RecordingLogger(),
       view: this.view,
       data: this.data,
+      moveLeader: null,
       accessControl: accessControlOf(database, config),
       console: null,
       memory: unlimitedMemory(),

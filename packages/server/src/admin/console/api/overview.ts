@@ -72,6 +72,11 @@ export interface QuorumStatus {
   readonly spareCount: number
 }
 
+export interface MoveLeaderRequest {
+  /** The voter that is to lead. */
+  readonly id: number
+}
+
 /** One point of the metric series, indexed by `HistoryField`. A value is null if nothing was measured. */
 export type Sample = readonly (number | null)[]
 

@@ -17,7 +17,7 @@ const STATUS_TOO_MANY = 429
 const STATUS_FAILED = 500
 const STATUS_OFF = 503
 const STATUS_NOT_SERVING = 503
-const WITHDRAWN_TEXT = 'the caller no longer has all permissions on /'
+export const WITHDRAWN_TEXT = 'the caller no longer has all permissions on /'
 
 export const snapshot: Command = {
   name: 'snapshot',
@@ -27,7 +27,7 @@ export const snapshot: Command = {
   // `refuseAll` answers with 503 instead.
   isAlwaysReady: true,
   takesPost: false,
-  refuseAll: ({ view }) => (hasCurrentData(view) ? null : commandFailure('snapshot', NOT_SERVING_TEXT, STATUS_NOT_SERVING)),
+  refuseAll: ({ view }) => refuseOutdated('snapshot', view),
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
@@ -64,7 +64,7 @@ export const restore: Command = {
   summary: 'replaces the data of all members with the snapshot in the request body (`POST`)',
   isAlwaysReady: true,
   takesPost: true,
-  refuseAll: ({ view }) => (hasCurrentData(view) ? null : commandFailure('restore', NOT_SERVING_TEXT, STATUS_NOT_SERVING)),
+  refuseAll: ({ view }) => refuseOutdated('restore', view),
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
@@ -98,9 +98,11 @@ export const restore: Command = {
   },
 }
 
-/** A leader has current data even if it is configured not to serve clients. */
-function hasCurrentData({ servingState, ensemble }: ServerView): boolean {
-  return servingState !== 'not serving' || ensemble?.phase === 'broadcast'
+/** Refuses the command `name` while the data, and so the ACL of the root, may be outdated. */
+export function refuseOutdated(name: string, { servingState, ensemble }: ServerView): HttpResponse | null {
+  // A leader has current data even if it is configured not to serve clients.
+  const isCurrent = servingState !== 'not serving' || ensemble?.phase === 'broadcast'
+  return isCurrent ? null : commandFailure(name, NOT_SERVING_TEXT, STATUS_NOT_SERVING)
 }
 
 /** The upload has no size limit. */

@@ -1,0 +1,36 @@
+import type { MoveLeaderRequest } from '@tskeeper/server/console-api'
+import type { JSX } from 'preact'
+import { useChange } from '../api/use-change.ts'
+import { DialogButton } from '../layout/dialog-button.tsx'
+
+/** The button that makes a follower the leader, after a confirmation. */
+export function MakeLeader({ id, isOffered }: { readonly id: number; readonly isOffered: boolean }): JSX.Element {
+  return (
+    <DialogButton label="Make leader" fullLabel={`Make leader: server ${id}`} title={`Make server ${id} the leader?`} isOffered={isOffered}>
+      {(close) => <Confirmation id={id} onClose={close} />}
+    </DialogButton>
+  )
+}
+
+function Confirmation({ id, onClose }: { readonly id: number; readonly onClose: () => void }): JSX.Element {
+  const { isSending, problem, send } = useChange<unknown>()
+  const request: MoveLeaderRequest = { id }
+  return (
+    <>
+      <p>The leader finishes the writes in progress, and then hands over. New writes wait until server {id} leads.</p>
+      {problem !== null && (
+        <p class="problem-box" role="alert">
+          {problem}
+        </p>
+      )}
+      <footer>
+        <button type="button" autofocus onClick={onClose}>
+          Cancel
+        </button>
+        <button type="button" class="main" disabled={isSending} onClick={() => send('move-leader', request, onClose)}>
+          Make leader
+        </button>
+      </footer>
+    </>
+  )
+}

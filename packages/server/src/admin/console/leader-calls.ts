@@ -1,0 +1,30 @@
+// The API call that makes another member the leader.
+
+import { type LeaderMove, LeaderMoveError, STANDALONE_TEXT } from '../leader-control.ts'
+import type { Calls, ConsoleParts } from './call.ts'
+import type { EditRequests } from './edit-requests.ts'
+import { Refused } from './refused.ts'
+import { numberOf } from './request-body.ts'
+
+export function leaderCalls({ moveLeader, logger }: ConsoleParts, edits: EditRequests): Calls {
+  return {
+    'POST move-leader': edits.edit(async ({ name, remoteAddress }, { body }, { access }): Promise<LeaderMove> => {
+      // The console must not allow more than the admin command does.
+      if (!access.mayAdminister())
+        throw new Refused('not allowed', 'To move the leader, add a user with all permissions on / under "Reading as".')
+      const id = numberOf(body, 'id')
+      if (id < 0 || !Number.isSafeInteger(id))
+        throw new Refused('bad request', `id must be the number of a server, such as 2, not ${id}.`)
+      try {
+        if (moveLeader === null) throw new LeaderMoveError(409, STANDALONE_TEXT)
+        logger.info(`${name} at ${remoteAddress} asks in the console to make server ${id} the leader`)
+        return await moveLeader(id)
+      } catch (error) {
+        if (!(error instanceof LeaderMoveError)) throw error
+        const message = `Could not make server ${id} the leader: ${error.message}`
+        logger.warn(message)
+        throw new Refused(error.status === 409 ? 'conflict' : 'not serving', `${message}.`)
+      }
+    }),
+  }
+}

@@ -1,0 +1,60 @@
+// `POST /commands/move_leader?id=2` makes server 2 the leader. Without `id`, the leader chooses a follower that is up to date.
+
+import type { HttpResponse } from '../../../runtime/http.ts'
+import { LeaderMoveError, STANDALONE_TEXT } from '../../leader-control.ts'
+import { clientAddress } from '../admission.ts'
+import { type Command, commandFailure, commandResponse } from '../command.ts'
+import { refuse } from '../router.ts'
+import { refuseOutdated, WITHDRAWN_TEXT } from './snapshot-commands.ts'
+
+const NAME = 'move_leader'
+const STATUS_BAD_REQUEST = 400
+const STATUS_FORBIDDEN = 403
+const STATUS_REFUSED = 409
+const FORM = `${NAME}?id=2`
+
+export const moveLeader: Command = {
+  name: NAME,
+  aliases: [],
+  summary: 'hands the leadership to another voter: `POST`, with `?id=2` to choose it',
+  // The usual reply of a server that is not serving has the status 200, which a script would take for success.
+  isAlwaysReady: true,
+  takesPost: true,
+  refuseAll: ({ view }) => refuseOutdated(NAME, view),
+  async answer(context, request, access): Promise<HttpResponse> {
+    if (request.method !== 'POST') return refuse(405, 'Method Not Allowed')
+    const { query } = request
+    const mistake = mistakeIn(query)
+    if (mistake !== null) return commandFailure(NAME, mistake, STATUS_BAD_REQUEST)
+    if (await hasBody(request.body(Number.POSITIVE_INFINITY)))
+      return commandFailure(NAME, `the request must have no body: name the server in the URL, as in ${FORM}`, STATUS_BAD_REQUEST)
+    // The caller can delay the end of its request for any time.
+    if (!access.mayAdminister()) return commandFailure(NAME, WITHDRAWN_TEXT, STATUS_FORBIDDEN)
+    if (context.moveLeader === null) return commandFailure(NAME, STANDALONE_TEXT, STATUS_REFUSED)
+    const targetId = query.has('id') ? Number(query.get('id')) : null
+    const target = targetId === null ? 'any follower' : `server ${targetId}`
+    context.logger.info(`${clientAddress(request, context)} asks to make ${target} the leader (${NAME})`)
+    try {
+      const { previousLeaderId, leaderId } = await context.moveLeader(targetId)
+      return commandResponse(NAME, { previous_leader_id: previousLeaderId, leader_id: leaderId })
+    } catch (error) {
+      if (!(error instanceof LeaderMoveError)) throw error
+      context.logger.warn(`Could not make ${target} the leader: ${error.message}`)
+      return commandFailure(NAME, error.message, error.status)
+    }
+  },
+}
+
+/** Nothing is ignored, because a target in the wrong place would otherwise make some other server the leader. */
+function mistakeIn(query: URLSearchParams): string | null {
+  const unknown = [...query.keys()].find((name) => name !== 'id')
+  if (unknown !== undefined) return `there is no parameter "${unknown}": name the server as in ${FORM}`
+  const text = query.getAll('id').join(',')
+  if (!query.has('id') || (/^\d+$/.test(text) && Number.isSafeInteger(Number(text)))) return null
+  return `id must be the number of one server, as in ${FORM}, not "${text}"`
+}
+
+async function hasBody(pieces: AsyncIterable<Uint8Array>): Promise<boolean> {
+  for await (const piece of pieces) if (piece.length > 0) return true
+  return false
+}
