@@ -3,6 +3,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
+import type { Readable } from 'node:stream'
+import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 export interface ShellOptions {
@@ -18,21 +20,25 @@ export type Outcome = 'passed' | 'failed' | 'timed out'
 /** The time between SIGTERM and SIGKILL, in which a suite can unmount its disks and remove its files. */
 const GRACE_MS = 3_000
 
+/**
+ * Starts `$1` in a new process group, and prints the group's id to descriptor 3. Node's `detached` would also start a new session.
+ * Linux shares the processor equally among sessions, so `nice` in a suite's command would have no effect on other suites.
+ */
+const IN_NEW_GROUP = 'set -m; bash -c "$1" 3>&- & set +m; echo $! >&3; exec 3>&-; wait $!'
+
 /** The process groups of the running commands. */
 const groups = new Set<number>()
 
 /** The command gets a process group of its own, which ends with it. So the servers of a hung suite cannot disturb the next one. */
 export async function runShell(command: string, { cwd, env, output, limitMs }: ShellOptions): Promise<Outcome> {
-  const child = spawn('bash', ['-c', command], { cwd, env, stdio: ['ignore', output, output], detached: true })
-  await once(child, 'spawn')
-  const group = child.pid as number
+  const child = spawn('bash', ['-c', IN_NEW_GROUP, 'bash', command], { cwd, env, stdio: ['ignore', output, output, 'pipe'] })
+  const exit = once(child, 'exit')
+  const group = Number.parseInt(await text(child.stdio[3] as Readable), 10)
   groups.add(group)
-  let timer: NodeJS.Timeout | undefined
-  const outcome = await new Promise<Outcome>((resolve) => {
-    child.once('exit', (code) => resolve(code === 0 ? 'passed' : 'failed'))
-    timer = setTimeout(resolve, limitMs, 'timed out')
-  })
-  clearTimeout(timer)
+  const outcome = await Promise.race([
+    exit.then(([code]): Outcome => (code === 0 ? 'passed' : 'failed')),
+    sleep<Outcome>(limitMs, 'timed out', { ref: false }),
+  ])
   if (outcome === 'timed out') {
     signalGroup(group, 'SIGTERM')
     await sleep(GRACE_MS)
