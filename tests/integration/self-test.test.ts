@@ -278,13 +278,18 @@ test('a TTL node is deleted some time after its TTL, and never before', async ()
   await using server = await ServerFixture.start({ extendedTypesEnabled: true, 'znode.container.checkIntervalMs': 50 })
   const client = await server.connect()
   const ttlMs = 200
-  await client.createTtl('/t', ttlMs)
+  // The child keeps the node until the watch is set, however slow the machine is.
+  await client.multi([
+    { op: 'createTtl', path: '/t', ttlMs },
+    { op: 'create', path: '/t/child' },
+  ])
   await client.exists('/t', true)
   const beforeMs = performance.now()
   const { mtime } = await client.setData('/t', 'again')
   const event = await client.nextEvent()
   expect(event.type).toBe(3)
   await client.exists('/t', true)
+  await client.delete('/t/child')
   expect((await client.nextEvent()).type).toBe(2)
   expect(Date.now() - mtime).toBeGreaterThan(ttlMs)
   expect(performance.now() - beforeMs).toBeGreaterThan(ttlMs)
