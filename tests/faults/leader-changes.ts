@@ -1,13 +1,16 @@
 // The leader of three members changes again and again under load. Only the clients of a member that stops may notice more than a delay.
 
-import { ProcessEnsemble } from '../support/process-ensemble.ts'
-import { fourLetterWord } from '../support/server-process.ts'
+import { fileURLToPath } from 'node:url'
+import { runProgram } from '../compat/external-program.ts'
+import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
+import { fourLetterWord, freePort, type ServerProcess } from '../support/server-process.ts'
 import { Clients } from './leader-changes/clients.ts'
 import { delay, expect, type FaultContext, type FaultSuite } from './suite.ts'
 
 const CHANGES = { quick: 8, full: 100 }
 const PAUSE_MS = 2000
-const EVENTS = ['SIGKILL', 'SIGTERM', 'pause'] as const
+const TSKEEPER = fileURLToPath(new URL('../../bin/tskeeper', import.meta.url))
+const EVENTS = ['SIGKILL', 'SIGTERM', 'pause', 'move-leader'] as const
 type LeaderEvent = (typeof EVENTS)[number]
 
 export const leaderChangesSuite: FaultSuite = {
@@ -18,8 +21,10 @@ export const leaderChangesSuite: FaultSuite = {
 }
 
 async function changeLeaders({ target, size, rounds, random, progress }: FaultContext): Promise<string> {
+  const adminPorts = [await freePort(), await freePort(), await freePort()]
   await using ensemble = await ProcessEnsemble.start([{ target }, { target }, { target }], {
-    config: { tickTime: 2000, syncLimit: 5, initLimit: 10 },
+    config: { tickTime: 2000, syncLimit: 5, initLimit: 10, 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1' },
+    memberConfig: (id) => ({ 'admin.serverPort': adminPorts[id - 1] ?? null }),
   })
   await using clients = new Clients(ensemble.clientPorts)
   await clients.start()
@@ -33,7 +38,15 @@ async function changeLeaders({ target, size, rounds, random, progress }: FaultCo
     const leader = await ensemble.whenServing()
     const step = `change ${change} (${event}, server ${leader})`
     await delay(random.between(0, 200))
-    await cause(event, leader, ensemble, clients)
+    if (event === 'pause') await pause(ensemble.process(leader))
+    else if (event === 'move-leader') await moveLeader(random.pick(adminPorts))
+    else {
+      for (const record of clients.records) record.isMemberStopped = record.member === leader
+      await (event === 'SIGKILL' ? ensemble.kill(leader) : ensemble.stop(leader))
+      // The other two must manage without the stopped member.
+      await ensemble.whenServing()
+      await ensemble.launch(leader)
+    }
     const previousEpoch = epoch
     epoch = await settle(ensemble, clients, step)
     expect(epoch > previousEpoch, `${step} began no new epoch\n${ensemble.logTails(4000)}`)
@@ -49,18 +62,16 @@ async function changeLeaders({ target, size, rounds, random, progress }: FaultCo
   return `${changeCount} changes, ${written.length} writes, ${events.length} events; ${unknownCount} writes without a result on stopped members`
 }
 
-async function cause(event: LeaderEvent, leader: number, ensemble: ProcessEnsemble, clients: Clients): Promise<void> {
-  if (event === 'pause') {
-    await ensemble.process(leader).freeze()
-    await delay(PAUSE_MS)
-    ensemble.process(leader).thaw()
-    return
-  }
-  for (const record of clients.records) record.isMemberStopped = record.member === leader
-  await (event === 'SIGKILL' ? ensemble.kill(leader) : ensemble.stop(leader))
-  // The other two must manage without the stopped member.
-  await ensemble.whenServing()
-  await ensemble.launch(leader)
+async function pause(server: ServerProcess): Promise<void> {
+  await server.freeze()
+  await delay(PAUSE_MS)
+  server.thaw()
+}
+
+async function moveLeader(adminPort: number): Promise<void> {
+  const options = ['--admin', `127.0.0.1:${adminPort}`, '--auth', `digest ${SUPER_IDENTITY}`]
+  const { code, stderr } = await runProgram({ command: TSKEEPER, arguments: ['move-leader', ...options], timeoutMs: 60_000 })
+  expect(code === 0, `tskeeper move-leader failed: ${stderr}`)
 }
 
 /** Waits until all members serve and all clients have made progress since. Returns the epoch. */
