@@ -250,9 +250,9 @@ export function readExtension(input: ByteReader): Extension | null {
     readableBytes,
     lastTransaction,
     hasLeases: (flags & HAS_LEASES) !== 0,
-    knowsHandover: (flags & KNOWS_HANDOVER) !== 0,
-    hasClients: (flags & HAS_CLIENTS) !== 0,
-    unloggedEpoch: length >= flagsEnd + 4 && input.remaining() >= 4 ? input.readInt() : undefined,
+    ...((flags & KNOWS_HANDOVER) !== 0 && { knowsHandover: true }),
+    ...((flags & HAS_CLIENTS) !== 0 && { hasClients: true }),
+    ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
   }
 }
 
@@ -263,8 +263,8 @@ export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'> {
   readonly readableBytes: number | null
   /** See `Extension` for these three fields. */
   readonly hasLeases: boolean
-  readonly knowsHandover: boolean
-  readonly hasClients: boolean
+  readonly knowsHandover?: boolean
+  readonly hasClients?: boolean
 }
 
 /**
@@ -275,6 +275,7 @@ export function readLearnerInfoData(input: ByteReader): LearnerIntroduction {
   const serverId = input.remaining() === 0 ? null : input.readNumber()
   const protocolVersion = input.remaining() >= 4 ? input.readInt() : 1
   const configVersion = input.remaining() >= 8 ? input.readNumber() : 0
-  const { readableBytes = null, hasLeases = false, knowsHandover = false, hasClients = false } = readExtension(input) ?? {}
-  return { serverId, protocolVersion, configVersion, readableBytes, hasLeases, knowsHandover, hasClients }
+  const { readableBytes = null, hasLeases = false, knowsHandover, hasClients } = readExtension(input) ?? {}
+  const flags = { hasLeases, ...(knowsHandover && { knowsHandover }), ...(hasClients && { hasClients }) }
+  return { serverId, protocolVersion, configVersion, readableBytes, ...flags }
 }

@@ -159,8 +159,6 @@ test('a learner sends its id, protocol version and configuration version', () =>
     configVersion: 0x200000003,
     readableBytes: null,
     hasLeases: false,
-    knowsHandover: false,
-    hasClients: false,
   })
 })
 
@@ -174,8 +172,6 @@ test.each([
     ...expected,
     readableBytes: null,
     hasLeases: false,
-    knowsHandover: false,
-    hasClients: false,
   })
 })
 
@@ -198,19 +194,12 @@ test('a leader also appends its last transaction', () => {
   const extension = { readableBytes: 4096, lastTransaction: { zxid: 0x200000003, fingerprint: -7 }, hasLeases: true }
   writeExtension(out, extension)
   expect(Buffer.from(out.toBytes()).toString('hex')).toBe('74736b700000001800000000000010000000000200000003fffffff900000001')
-  expect(readExtension(new ByteReader(out.toBytes()))).toEqual({ ...extension, knowsHandover: false, hasClients: false })
+  expect(readExtension(new ByteReader(out.toBytes()))).toEqual(extension)
 })
 
 test.each([null, { zxid: 0x200000003, fingerprint: -7 }])('the unlogged epoch follows the flags: %j', (lastTransaction) => {
   const out = new ByteWriter()
-  const extension = {
-    readableBytes: 4096,
-    lastTransaction,
-    hasLeases: true,
-    knowsHandover: true,
-    hasClients: false,
-    unloggedEpoch: 9,
-  }
+  const extension = { readableBytes: 4096, lastTransaction, hasLeases: true, knowsHandover: true, unloggedEpoch: 9 }
   writeExtension(out, extension)
   expect(Buffer.from(out.toBytes()).toString('hex')).toMatch(/0000000300000009$/)
   expect(readExtension(new ByteReader(out.toBytes()))).toEqual(extension)
@@ -221,7 +210,7 @@ test.each([
   ['74736b700000001400000000000010000000000200000003fffffff9', { zxid: 0x200000003, fingerprint: -7 }],
 ])('a release that sends no flags has no leases: %s', (hex, lastTransaction) => {
   const extension = readExtension(new ByteReader(Buffer.from(hex, 'hex')))
-  expect(extension).toEqual({ readableBytes: 4096, lastTransaction, hasLeases: false, knowsHandover: false, hasClients: false })
+  expect(extension).toEqual({ readableBytes: 4096, lastTransaction, hasLeases: false })
 })
 
 test.each([

@@ -28,7 +28,7 @@ async function move(ensemble: Trio, askedId: number, targetId: number | null): P
   const outcomes: (number | string)[] = []
   ensemble.node(askedId).moveLeader(targetId, (outcome) => outcomes.push(outcome instanceof Error ? outcome.message : outcome))
   await ensemble.until(() => outcomes.length > 0)
-  return outcomes[0]
+  return outcomes.at(0) as number | string
 }
 
 test('requests that the killed leader has logged, lost or never seen are answered once and in order', async () => {

@@ -54,7 +54,7 @@ export class Trio {
   }
 
   node(id: number): ServerNode {
-    return this.nodes[id - 1]
+    return this.nodes.at(id - 1) as ServerNode
   }
 
   /** Makes all disks slow, except that of server `fastId`. */

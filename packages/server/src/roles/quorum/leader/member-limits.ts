@@ -84,7 +84,8 @@ export class MemberLimits {
 
   /** Records the limit from `data`, the payload of a learner's first packet. */
   greeted(link: LearnerLink, data: Uint8Array, isObserver: boolean): void {
-    const { serverId, readableBytes, hasLeases, knowsHandover, hasClients } = readLearnerInfoData(new ByteReader(data))
+    const introduction = readLearnerInfoData(new ByteReader(data))
+    const { serverId, readableBytes, hasLeases, knowsHandover = false, hasClients = false } = introduction
     const name = serverId === null ? `the learner ${link.name}` : `server ${serverId}`
     const isTold = readableBytes !== null
     const owner = isTold ? name : `${name} (it does not tell its limit: see jute.maxbuffer.others)`
