@@ -44,10 +44,10 @@ export interface LearnerEffects {
   flushLog(): void
 
   /**
-   * The learner is ready for the transactions of the synchronisation: create `/zookeeper/config` from the committed configuration, and the
-   * session tracker.
+   * The learner is ready for the transactions of the synchronisation: create `/zookeeper/config` from the committed configuration.
+   * Returns the zxids at the end of the log that the tree lacks. They count as received and logged.
    */
-  beginSync(): void
+  beginSync(): readonly number[]
   /**
    * Stores the configuration text from NEWLEADER as the last seen configuration, durable on return if it is newer.
    * `activateLastSeen` may activate it later.
@@ -104,8 +104,6 @@ export interface LearnerOptions {
   readonly currentEpoch: number
   /** Zxid of the last transaction in the log. */
   readonly lastZxid: number
-  /** The transactions at the end of the log that the tree does not have yet. They count as received and logged. */
-  readonly unapplied: readonly number[]
   /**
    * There is no snapshot on disk yet, because the data directory comes from an old version that wrote none. The learner then
    * writes a snapshot after any kind of synchronisation.

@@ -245,8 +245,7 @@ export class Learner {
     this.state = 'syncing'
     this.lastAcknowledged = this.operationZxid
     this.lastCommitted = this.operationZxid
-    if (!this.isFromSnapshot) for (const zxid of this.options.unapplied) if (zxid <= this.operationZxid) this.history.push(zxid)
-    this.effects.beginSync()
+    for (const zxid of this.effects.beginSync()) this.history.push(zxid)
   }
 
   private syncPacket(type: number, zxid: number, bytes: Uint8Array, start: number, end: number): void {

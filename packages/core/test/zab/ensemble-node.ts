@@ -122,7 +122,6 @@ export class EnsembleNode {
         acceptedEpoch: this.disk.acceptedEpoch,
         currentEpoch: this.disk.currentEpoch,
         lastZxid: this.treeZxid,
-        unapplied: [],
         isFirstSnapshotNeeded: false,
         tickTimeMs: TICK_MS,
         initLimitTicks: INIT_LIMIT,

@@ -21,14 +21,13 @@ class Bench {
   readonly effects = new LearnerRecorder()
   readonly learner: Learner
 
-  constructor(start: Start = {}, unapplied: readonly number[] = []) {
+  constructor(start: Start = {}) {
     this.learner = new Learner(
       {
         isObserver: start.isObserver ?? false,
         acceptedEpoch: start.acceptedEpoch ?? 1,
         currentEpoch: start.currentEpoch ?? 1,
         lastZxid: start.lastZxid ?? zxidOf(1, 3),
-        unapplied,
         isFirstSnapshotNeeded: start.isFirstSnapshotNeeded ?? false,
         tickTimeMs: 2000,
         initLimitTicks: 10,
@@ -591,7 +590,8 @@ test('after the role has ended nothing happens any more', () => {
 })
 
 test("a learner with clients applies the end of its log and the leader's history only at UPTODATE", () => {
-  const bench = new Bench({}, [zxidOf(1, 2), zxidOf(1, 3)])
+  const bench = new Bench()
+  bench.effects.unapplied = [zxidOf(1, 2)]
   bench.effects.areClientsKept = true
   const applied = (): string[] => bench.take().filter((line) => line.startsWith('apply') || line === 'serve')
   bench.discover()

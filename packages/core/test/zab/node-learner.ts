@@ -62,7 +62,7 @@ export function learnerEffectsOf(node: EnsembleNode, link: EnsembleLink): Learne
         node.disk.syncedCount = node.disk.log.length
         node.learner?.logFlushed()
       }),
-    beginSync() {},
+    beginSync: () => [],
     adoptLastSeen() {
       const config = node.incomingConfig
       assert(config !== null, 'a NEWLEADER with data must have a configuration')

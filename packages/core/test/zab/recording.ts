@@ -20,6 +20,7 @@ export function zxidText(zxid: number): string {
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
   areClientsKept = false
+  unapplied: readonly number[] = []
   lines: string[] = []
   isMajor = false
 
@@ -66,8 +67,9 @@ export class LearnerRecorder implements LearnerEffects {
   flushLog(): void {
     this.lines.push('flush log')
   }
-  beginSync(): void {
+  beginSync(): readonly number[] {
     this.lines.push('begin sync')
+    return this.unapplied
   }
   adoptLastSeen(bytes: Uint8Array, start: number, end: number): void {
     this.lines.push(`adopt last seen of ${bytes.subarray(start, end).length} bytes`)

@@ -110,7 +110,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
         lastZxid: replica.lastTransactionZxid,
-        unapplied: [...replica.unapplied.zxids],
         isFirstSnapshotNeeded: !replica.hasSnapshot(),
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
@@ -503,10 +502,12 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   // --- LearnerEffects: synchronisation and broadcast -------------------------------------------
 
-  beginSync(): void {
-    if (this.isOver) return
+  beginSync(): readonly number[] {
+    if (this.isOver) return []
+    const { zxids } = this.parts.replica.unapplied
     this.parts.membership.writeConfigNode()
     this.serving = new LearnerServing(this.parts, this.learner, this.openedLink())
+    return zxids
   }
 
   adoptLastSeen(bytes: Uint8Array, start: number, end: number): void {
