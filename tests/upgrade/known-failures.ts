@@ -89,6 +89,35 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     ]),
   },
   {
+    versions: ['0.1.0', '0.2.0'],
+    reason: 'They expect the wording of an error message or of the help.',
+    tests: [
+      'tests/integration/container-entrypoint.test.ts: a directory that cannot be written ends the start, *',
+      'tests/integration/shell-process.test.ts: --help explains the options without a server',
+    ],
+  },
+  {
+    versions: ['0.2.0'],
+    reason: 'They expect the wording of the advice that `status` prints after "Error contacting service".',
+    tests: within('tests/integration/launcher-status.test.ts:', [
+      'a TLS server that trusts only other certificates is asked with that of CLIENT_JVMFLAGS',
+      'a server that may not say its mode, and a program that is none, are no servers that do not run',
+    ]),
+  },
+  {
+    versions: ['0.1.0'],
+    reason: 'Since 0.2.0, `--quickstart --port N` keeps new data in `./data-N` (docs/operating/upgrade.md).',
+    tests: ['tests/integration/launchers.test.ts: a quick start needs no file and tells in four lines where things are'],
+  },
+  {
+    versions: ['0.1.0'],
+    reason: "They expect advice that `status` no longer needs, and a command that overwrites the server's output file.",
+    tests: within('tests/integration/launchers.test.ts:', [
+      'status of a TLS port that nobody serves explains what it needs',
+      'print-cmd prints a command line that a shell can run',
+    ]),
+  },
+  {
     versions: ['0.1.0'],
     reason: 'Since 0.2.0, watches get what they missed instead of a gap (docs/operating/upgrade.md).',
     tests: [
