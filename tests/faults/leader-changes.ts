@@ -20,7 +20,8 @@ export const leaderChangesSuite: FaultSuite = {
   ],
 }
 
-async function changeLeaders({ target, size, rounds, random, progress }: FaultContext): Promise<string> {
+async function changeLeaders(context: FaultContext): Promise<string> {
+  const { target, size, rounds, random } = context
   const adminPorts = [await freePort(), await freePort(), await freePort()]
   await using ensemble = await ProcessEnsemble.start([{ target }, { target }, { target }], {
     config: { tickTime: 2000, syncLimit: 5, initLimit: 10, 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1' },
@@ -50,7 +51,7 @@ async function changeLeaders({ target, size, rounds, random, progress }: FaultCo
     const previousEpoch = epoch
     epoch = await settle(ensemble, clients, step)
     expect(epoch > previousEpoch, `${step} began no new epoch\n${ensemble.logTails(4000)}`)
-    if (change % 10 === 0) progress(`${change} changes, epoch ${epoch}`)
+    if (change % 10 === 0) context.progress(`${change} changes, epoch ${epoch}`)
   }
   const { records } = clients
   const written = records.flatMap((record) => record.written)
