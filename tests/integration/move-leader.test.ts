@@ -144,6 +144,12 @@ test('tskeeper move-leader skips a member that is down', async () => {
   ])
 })
 
+test('admin.restore.enabled=false turns the admin command off', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: { ...ADMIN, 'admin.restore.enabled': 'false' } })
+  const leader = await ensemble.whenServing()
+  expect(await post(ensemble.adminUrl(leader), '')).toEqual(failure(503, 'admin.restore.enabled=false'))
+})
+
 test('a standalone server and an invalid id are explained', async () => {
   await using server = await ServerFixture.start(ADMIN)
   const admin = ['--admin', server.adminUrl]

@@ -85,6 +85,26 @@ test("an abandoned connection neither writes nor gets the reply to its successor
   expect(await answersAfterReusedXid()).toEqual(['1 /new'])
 })
 
+test("a connection that an observer has kept does not write after its session has moved to the observer's master", async () => {
+  const ensemble = await Trio.start({ ...USUAL, observerMasterPort: '2191' }, 1)
+  const isObserving = (): boolean => ensemble.node(4).server?.mode === 'observer'
+  await ensemble.until(isObserving)
+  const { old, sessionId } = await ensemble.openSession(4, LONG_TIMEOUT_MS)
+  await move(ensemble, 1, null)
+  await ensemble.pass(ARRIVAL_MS)
+  await ensemble.until(isObserving)
+  expect(old.isClosed).toBe(false)
+  const masterId = Number(ensemble.log.findLast((line) => line.startsWith('OBSERVING: connecting'))?.at(-1))
+  const moved = ensemble.connect(masterId, sessionId)
+  await ensemble.until(() => moved.sessionId !== null)
+  await ensemble.pass(ARRIVAL_MS)
+  old.send(create(1, '/old'))
+  await ensemble.until(() => old.isClosed || old.replies.length > 0)
+  moved.send(sync(1), exists(2, '/old'))
+  await ensemble.until(() => moved.replies.length === 2)
+  expect([answers(old), answers(moved)]).toEqual([[], ['1 0', `2 ${ErrorCode.NO_NODE}`]])
+})
+
 /** Sends 48 MB of writes to a member without a leader. Returns how many it has accepted by the time that the leader is back. */
 async function acceptedWithoutLeader(): Promise<number> {
   const ensemble = await Trio.start(USUAL)

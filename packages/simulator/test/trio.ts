@@ -12,7 +12,7 @@ export const ARRIVAL_MS = 5
 /** The shortest time of a write while the disks are slow. */
 const SYNC_MS = 50
 
-/** Three servers, one of which leads. */
+/** Three voters, one of which leads, and perhaps observers. */
 export class Trio {
   readonly world: World = new World(1)
   readonly nodes: readonly ServerNode[]
@@ -24,16 +24,20 @@ export class Trio {
   readonly log: string[] = []
   private readonly machine: Machine
 
-  private constructor(properties: Readonly<Record<string, string>>) {
-    const placed = placeServers(this.world, SERVER_IDS.length, { properties, loggerOf: (id) => this.loggerOf(id) })
+  private constructor(properties: Readonly<Record<string, string>>, observerCount: number) {
+    const placed = placeServers(this.world, SERVER_IDS.length + observerCount, {
+      properties,
+      observerCount,
+      loggerOf: (id) => this.loggerOf(id),
+    })
     this.network = placed.network
     this.nodes = placed.nodes
     this.machine = placed.clientMachine
     Object.assign(this.network.weather, { latencyMinMs: 0.5, latencyMaxMs: 0.5, splitRate: 0 })
   }
 
-  static async start(settings: Readonly<Record<string, string>> = {}): Promise<Trio> {
-    const ensemble = new Trio(settings)
+  static async start(settings: Readonly<Record<string, string>> = {}, observerCount = 0): Promise<Trio> {
+    const ensemble = new Trio(settings, observerCount)
     for (const node of ensemble.nodes) ensemble.world.after(0, () => node.start())
     await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
     return ensemble

@@ -6,6 +6,9 @@ const CAPACITY_MIN = 1024
 /** The window keeps at least this many committed transactions, unless they exceed its size limit. */
 export const COMMITTED_ENTRIES_MIN = 500
 
+/** While the window is extended, it keeps this many committed transactions. */
+const EXTENDED_ENTRIES_MAX = 250_000
+
 /** Above this size the window drops the oldest committed transactions, even if it has only a few. */
 export const WINDOW_BYTES_MAX: number = 64 * 1024 * 1024
 
@@ -36,6 +39,8 @@ export class CommittedWindow {
   private byteCount = 0
   /** The newest transaction that has left the window; 0 if none has since it was cleared. */
   lastEvicted = 0
+  /** Members with clients are away, and should find all that they miss in memory. The size limit still applies. */
+  isExtended = false
 
   constructor(entriesMax: number = COMMITTED_ENTRIES_MIN, bytesMax: number = WINDOW_BYTES_MAX) {
     assert(entriesMax >= 1, 'the transaction window must have room for at least one entry')
@@ -56,6 +61,11 @@ export class CommittedWindow {
   /** How many of the entries, from the oldest on, are committed. */
   get committedCount(): number {
     return this.committed
+  }
+
+  /** How many of the entries, from the oldest on, are there only because the window is extended. */
+  get extraCount(): number {
+    return Math.max(0, this.committed - this.entriesMax)
   }
 
   /** Bytes of all entries. */
@@ -98,7 +108,8 @@ export class CommittedWindow {
   /** From now on all transactions up to `zxid` are committed. */
   commit(zxid: number): void {
     while (this.committed < this.count && this.zxidAt(this.committed) <= zxid) this.committed++
-    while (this.committed > this.entriesMax || (this.byteCount > this.bytesMax && this.committed > 1)) this.evictOldest()
+    const entriesMax = this.isExtended ? Math.max(this.entriesMax, EXTENDED_ENTRIES_MAX) : this.entriesMax
+    while (this.committed > entriesMax || (this.byteCount > this.bytesMax && this.committed > 1)) this.evictOldest()
   }
 
   /** Drops all transactions after `zxid`, because the log was truncated there or they never reached it. */

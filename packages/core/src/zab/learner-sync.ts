@@ -36,7 +36,7 @@ export interface SyncOptions {
  *     start            -> 'planned' | 'log'
  *     offerLogEntry *  -> reads from disk until it returns false     } only after 'log'
  *     endOfLog         -> then everything is planned                 }
- *     offerFollowing *    while `isBehindWindow`: transactions that have left the window meanwhile
+ *     offerFollowing *    after a snapshot, while `isBehindWindow`: transactions that have left the window since the snapshot began
  *     handOver            later committed ones      }
  *     (NEWLEADER)                                   } in one turn, with `leader.handedOver`
  *     forwardProposed     uncommitted proposals     }
@@ -85,7 +85,7 @@ export class LearnerSync {
     const { learnerZxid, window } = this
     this.lastProcessed = options.lastProcessed
     this.hasClients = options.hasClients === true
-    const minCommitted = window.minCommitted ?? options.lastProcessed
+    const minCommitted = this.logEnd()
     const maxCommitted = window.maxCommitted ?? options.lastProcessed
     if (options.isSnapshotForced) return this.sendSnapshot()
     if (learnerZxid === options.lastProcessed || learnerZxid === options.epochStart) return this.sendNothing()
@@ -116,10 +116,8 @@ export class LearnerSync {
   endOfLog(isReadable: boolean, lastProcessed: number): void {
     this.lastProcessed = lastProcessed
     const hasGap = this.queued < this.logEnd()
-    // Under load the window moves on while the log is read. The caller then sends the rest with `offerFollowing`.
-    const mayFollow = this.hasClients && this.window.lastEvicted > 0
-    if (!isReadable || this.isHopeless || this.begun === null || (hasGap && !mayFollow)) this.startOver()
-    else if (!hasGap) this.streamWindow()
+    if (!isReadable || this.isHopeless || this.begun === null || hasGap) this.startOver()
+    else this.streamWindow()
   }
 
   /** The snapshot begins now, with the tree at `zxid`. All later transactions must follow it. */
@@ -172,12 +170,17 @@ export class LearnerSync {
 
   /** The last zxid to read from the log. The window has all later transactions. */
   private logEnd(): number {
-    return this.window.minCommitted ?? this.lastProcessed
+    return this.window.committedCount === 0 ? this.lastProcessed : this.window.zxidAt(this.firstIndex())
+  }
+
+  /** For a learner without clients, `snapshotSizeFactor` decides whether a long DIFF is better than a snapshot. */
+  private firstIndex(): number {
+    return this.hasClients ? 0 : this.window.extraCount
   }
 
   private streamWindow(): 'planned' {
     const { window } = this
-    for (let index = 0; index < window.committedCount && !this.isHopeless; index++) {
+    for (let index = this.firstIndex(); index < window.committedCount && !this.isHopeless; index++) {
       this.offer(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
     }
     if (this.begun === null && isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())

@@ -206,3 +206,14 @@ test('a learner with clients and an uncommitted proposal is truncated to the las
   ])
   expect(packetsOf(given)).toEqual(['snap 2.1'])
 })
+
+test('only a learner with clients is served from the extended part of the window', () => {
+  const window = new CommittedWindow(2)
+  window.isExtended = true
+  for (const counter of [3, 4, 5, 6]) window.append(zxidOf(1, counter), BYTES, 0, 4)
+  window.commit(zxidOf(1, 6))
+  const given = { window, learnerZxid: zxidOf(1, 3), isLogAllowed: false }
+
+  expect(packetsOf({ ...given, hasClients: true })).toEqual(packetsOf({ ...given, window: windowOf([3, 4, 5, 6]) }))
+  expect(packetsOf(given)).toEqual(['snap 1.6'])
+})

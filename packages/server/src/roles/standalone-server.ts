@@ -246,7 +246,7 @@ class StandaloneServer implements RunningServer {
     this.options.logger.info('Shutting down')
     endpoints.stop()
     await this.endServing()
-    replica.snapshots.stop()
+    replica.stop()
     endpoints.closeConnections()
     // The log may have failed during the last writes.
     const { failure } = replica.log
@@ -266,7 +266,7 @@ class StandaloneServer implements RunningServer {
     endpoints.stop()
     reaper.stop()
     stack.sessions.stop()
-    this.replica.snapshots.stop()
+    this.replica.stop()
     endpoints.closeConnections()
     this.settleClosed(error)
   }

@@ -31,6 +31,7 @@ import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { listStoredFiles, SNAPSHOT_PREFIX, stagedName } from '@tskeeper/storage/disk/file-names'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
+import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
@@ -39,6 +40,8 @@ import { type DatabaseParts, newDatabase, recoverDatabase } from './database-loa
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
+/** A member that stays away for longer than this has lost its clients. */
+const EXTENDED_WINDOW_MS = 15_000
 
 export interface ReplicaParts extends DatabaseParts {
   /** Null if the journal is disabled. */
@@ -78,6 +81,7 @@ export class Replica {
   private readonly parts: ReplicaParts
   /** Set while the disk still holds the old lineage although the database already has a new one. */
   private replaced: ReplacedHistory | null = null
+  private extensionTimer: TimerHandle | null = null
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
 
@@ -164,8 +168,23 @@ export class Replica {
   /** Call at the end of a role, when the log is synced. From now on the window holds the history that this server would lead with. */
   keepUnapplied(unapplied: ReceivedBatch): void {
     this.unapplied = unapplied
+    this.extendWindow()
     this.window.truncate(this.lastZxid)
     this.window.commit(Number.POSITIVE_INFINITY)
+  }
+
+  /**
+   * Keeps more transactions in memory for a while, because a member with clients may soon need them. A busy leader cannot read its log
+   * before those clients give up.
+   */
+  extendWindow(): void {
+    const { config, runtime } = this.parts
+    if (!config.quorum.keepsConnections) return
+    this.window.isExtended = true
+    this.extensionTimer?.cancel()
+    this.extensionTimer = runtime.timers.after(EXTENDED_WINDOW_MS, () => {
+      this.window.isExtended = false
+    })
   }
 
   /** The caller must apply these transactions, or give them back with `keepUnapplied`. */
@@ -390,6 +409,12 @@ export class Replica {
   private closeQuietLog(): void {
     assert(!this.log.isSyncing, 'the log must be idle before it is reopened')
     this.log.close()
+  }
+
+  /** Ends all background work. */
+  stop(): void {
+    this.extensionTimer?.cancel()
+    this.snapshots.stop()
   }
 
   /** Syncs and closes the log at the end of the process. Returns the error if that failed, or null. */

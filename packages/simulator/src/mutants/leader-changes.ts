@@ -11,8 +11,8 @@ import {
   SessionService,
 } from '@tskeeper/server/internals'
 import { insteadOf, type Original } from '../probe/instead-of.ts'
-import { abandoningScenario, isolationScenario, shortEpochsScenario, smoothScenario } from '../scenario/make-scenario.ts'
-import type { Scenario } from '../scenario/scenario.ts'
+import { abandoningScenario, countingScenario, shortEpochsScenario, smoothScenario } from '../scenario/make-scenario.ts'
+import type { Fault, Operation, Scenario } from '../scenario/scenario.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface RequestsFields {
@@ -87,16 +87,17 @@ const IN_SMOOTH_CHANGES: readonly Mutant[] = [
   },
 ]
 
-const IN_ISOLATION: readonly Mutant[] = [
+const WITHOUT_LEADER: readonly Mutant[] = [
   mutant(
     'lease-without-leader',
     'the leases of a member without a leader renew themselves',
     SessionLeases,
     'detach',
     (own) =>
-      function (this: { grantor: unknown; readonly active: { isRenewalDue: boolean }[] }): void {
+      function (this: { grantor: unknown; unconfirmed: unknown[]; readonly active: { isRenewalDue: boolean }[] }): void {
         own.call(this)
         this.grantor = null
+        this.unconfirmed = []
         for (const session of this.active) session.isRenewalDue = false
       },
   ),
@@ -115,7 +116,7 @@ const IN_ISOLATION: readonly Mutant[] = [
 
 export const LEADER_CHANGES: readonly Mutant[] = [
   ...IN_SMOOTH_CHANGES.map((one) => ({ ...one, scenarioOf: smoothScenario })),
-  ...IN_ISOLATION.map((one) => ({ ...one, scenarioOf: isolationScenario })),
+  ...WITHOUT_LEADER.map((one) => ({ ...one, scenarioOf: withLeaderlessFollower })),
   {
     ...mutant(
       'abandoned-connection-writes',
@@ -153,6 +154,22 @@ function withoutEvents(own: Original): () => void {
     const undo = insteadOf(ClientConnection, 'notify', () => () => {})
     own.call(this)
     undo()
+  }
+}
+
+/** Server 1 loses its links at once, and stays cut off for longer than a session, while clients write, read and sync. */
+function withLeaderlessFollower(seed: number): Scenario {
+  const when = { atMs: 1000, durationMs: 3500 }
+  const plan = (kind: 'set' | 'get' | 'sync-get'): Operation[] =>
+    Array.from({ length: 100 }, () => ({ kind, key: 0, waitMs: 20 }))
+  return {
+    ...countingScenario(seed),
+    faults: [
+      { ...when, kind: 'partition', servers: [1], isOneWay: false },
+      ...[2, 3].map((to): Fault => ({ ...when, kind: 'reset', from: 1, to })),
+    ],
+    clients: [plan('set'), plan('sync-get'), plan('sync-get'), plan('get'), plan('get')],
+    calmMs: when.atMs + when.durationMs,
   }
 }
 

@@ -32,7 +32,8 @@ export function withAbandonedConnections(random: SeededRandom, scenario: Scenari
     })
     return [...late, smoothChange(random, base, atMs + 30 + random.below(600))]
   })
-  return { ...base, faults }
+  const traits = { ...base.traits, hasObserverMasters: base.observerCount > 0 && random.next() < 0.5 }
+  return { ...base, traits, faults }
 }
 
 /** Adds an operator's requests for another leader to the faults of any ensemble. */

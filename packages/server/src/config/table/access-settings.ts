@@ -390,7 +390,7 @@ function admin(): ConfigEntry[] {
       unit: 'ms',
     }),
     setting('admin.snapshot.enabled', 'boolean', 'Allow snapshots over HTTP.', { ...common, default: 'true' }),
-    setting('admin.restore.enabled', 'boolean', 'Allow a restore over HTTP.', { ...common, default: 'true' }),
+    setting('admin.restore.enabled', 'boolean', 'Allow `restore` and `move_leader` over HTTP.', { ...common, default: 'true' }),
     setting(
       'admin.history.enabled',
       'boolean',

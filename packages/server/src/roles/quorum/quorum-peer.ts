@@ -436,7 +436,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     clients.drop()
     moves.stop()
     replacement.stop()
-    this.replica.snapshots.stop()
+    this.replica.stop()
   }
 
   /** Stops the server after a fatal error, because its data may now differ from what it has acknowledged. */

@@ -5,7 +5,7 @@ import { LeaderMoveError, STANDALONE_TEXT } from '../../leader-control.ts'
 import { clientAddress } from '../admission.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
 import { refuse } from '../router.ts'
-import { refuseOutdated, WITHDRAWN_TEXT } from './snapshot-commands.ts'
+import { refuseOutdated, STATUS_OFF, WITHDRAWN_TEXT } from './snapshot-commands.ts'
 
 const NAME = 'move_leader'
 const STATUS_BAD_REQUEST = 400
@@ -23,6 +23,8 @@ export const moveLeader: Command = {
   refuseAll: ({ view }) => refuseOutdated(NAME, view),
   async answer(context, request, access): Promise<HttpResponse> {
     if (request.method !== 'POST') return refuse(405, 'Method Not Allowed')
+    // An operator who has turned restores off must not get another way to disturb the ensemble with an upgrade.
+    if (!context.config.admin.isRestoreAllowed) return commandFailure(NAME, 'admin.restore.enabled=false', STATUS_OFF)
     const { query } = request
     const mistake = mistakeIn(query)
     if (mistake !== null) return commandFailure(NAME, mistake, STATUS_BAD_REQUEST)

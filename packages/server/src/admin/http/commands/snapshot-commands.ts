@@ -15,7 +15,7 @@ import { refuse } from '../router.ts'
 
 const STATUS_TOO_MANY = 429
 const STATUS_FAILED = 500
-const STATUS_OFF = 503
+export const STATUS_OFF = 503
 const STATUS_NOT_SERVING = 503
 export const WITHDRAWN_TEXT = 'the caller no longer has all permissions on /'
 

@@ -1,5 +1,5 @@
-// Sends a learner the transactions that were committed while it received a snapshot or the log, until it reaches those that are
-// still in memory.
+// Sends a learner the transactions that were committed while it received a snapshot, until it reaches those that are still in
+// memory.
 //
 // The leader does not buffer these transactions, because a large tree takes long over a slow link. It streams them from the log
 // on disk, as fast as the learner reads. A learner that reads more slowly than clients write stays in this phase. That costs the

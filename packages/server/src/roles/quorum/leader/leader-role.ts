@@ -397,6 +397,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
       return
     }
     this.parts.logger.warn(`The link to server ${this.leader.sidOf(link) ?? link.name} is gone: ${reason}`)
+    if (this.leader.isInBroadcast(link)) this.parts.replica.extendWindow()
     this.links.delete(link)
     this.leader.linkClosed(link)
     this.serving?.handover.progressed()

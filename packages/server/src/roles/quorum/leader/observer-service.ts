@@ -142,7 +142,8 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   /** Records that the session has moved to the follower itself. */
   takenUpHere(sessionId: bigint): void {
-    this.sessions.takenUpHere(sessionId)
+    // An observer may have kept a connection of any existing session from an earlier epoch.
+    this.sessions.takenUpHere(sessionId, this.parts.replica.database.sessions.has(sessionId))
   }
 
   /** True if one of the observers serves this session. */
@@ -236,7 +237,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   linkClosed(link: QuorumLink, reason: string): void {
     this.parts.logger.warn(`The link to the observer ${this.master.sidOf(link) ?? link.name} is gone: ${reason}`)
     this.links.delete(link)
-    this.sessions.linkClosed(link)
+    this.sessions.linkClosed(link, this.parts.replica.database.sessions)
     this.master.linkClosed(link)
   }
 
@@ -288,15 +289,15 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   closeLink(link: QuorumLink, reason: string): void {
     this.parts.logger.warn(`Closing the link to the observer ${link.name}: ${reason}`)
     this.links.delete(link)
-    this.sessions.linkClosed(link)
+    this.sessions.linkClosed(link, this.parts.replica.database.sessions)
     link.close()
   }
 }
 
 /**
  * Tracks which server holds a session: one of the observers, identified by its link, or the follower itself (null). The leader
- * sees them all as one learner, so only the follower can notice a move between them. Sessions that never used an observer have no
- * entry.
+ * sees them all as one learner, so only the follower can notice a move between them. A session has no entry until it is created on an
+ * observer or resumed.
  */
 class SessionHolders {
   private readonly holders = new Map<bigint, QuorumLink | null>()
@@ -307,8 +308,8 @@ class SessionHolders {
   }
 
   /** Records that the session was resumed on the follower itself. */
-  takenUpHere(sessionId: bigint): void {
-    if (this.holders.has(sessionId)) this.holders.set(sessionId, null)
+  takenUpHere(sessionId: bigint, isKnown: boolean): void {
+    if (isKnown || this.holders.has(sessionId)) this.holders.set(sessionId, null)
   }
 
   /** True if the session has moved from this observer to another server. */
@@ -326,8 +327,12 @@ class SessionHolders {
     this.holders.delete(sessionId)
   }
 
-  /** Forgets the sessions of this observer. */
-  linkClosed(link: QuorumLink): void {
-    for (const [sessionId, holder] of this.holders) if (holder === link) this.holders.delete(sessionId)
+  /** The sessions of this observer have no holder now. Other observers must still not write for those that exist. */
+  linkClosed(link: QuorumLink, existing: ReadonlyMap<bigint, number>): void {
+    for (const [sessionId, holder] of this.holders) {
+      if (holder !== link) continue
+      if (existing.has(sessionId)) this.holders.set(sessionId, null)
+      else this.holders.delete(sessionId)
+    }
   }
 }

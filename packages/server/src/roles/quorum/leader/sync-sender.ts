@@ -123,6 +123,8 @@ export class SyncSender implements SyncSink {
     const { replica, snapshotSizeFactor, isSnapshotForced, learnerLimit } = this.parts
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
+    // The window must not move on while the log is read.
+    if (hasClients) replica.extendWindow()
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }
     if (this.sync.start(options) === 'planned') {
       this.finish()
@@ -218,7 +220,7 @@ export class SyncSender implements SyncSink {
       return
     }
     link.out.writeBytes(this.planned.written())
-    this.followUp().proceed()
+    this.handOver()
   }
 
   /**
