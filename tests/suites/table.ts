@@ -114,7 +114,15 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'pauses and links',
     packages: DISKS,
-    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,retried-writes,scale,${CRASHES},${LIMITS}`,
+    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,${CRASHES},${LIMITS}`,
+  },
+  {
+    stage: 4,
+    lane: 1,
+    name: 'changes of leader',
+    node: 'threads',
+    packages: 'default-jdk-headless python3-kazoo maven',
+    command: `${QUICK_FAULTS} --only leader-changes`,
   },
   { stage: 4, lane: 1, name: 'migration', packages: APACHE, command: 'npm run --silent demo:migrate' },
 ]

@@ -1,7 +1,7 @@
 // Changes of leader whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { Endpoints, ForwardedRequests, SessionService } from '@tskeeper/server/internals'
+import { Endpoints, ForwardedRequests, Handover, SessionService } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -208,6 +208,27 @@ test('any member moves the leader to the chosen voter without an election, and a
   }
   expect(clients.map(({ replies }) => replies.map(({ err }) => err))).toEqual(Array(3).fill([0, 0, 0, 0]))
   expect(ensemble.log).not.toContain('LOOKING')
+})
+
+test('a successor that is paused during the handover follows the next leader when it wakes, and keeps its clients', async () => {
+  const ensemble = await Trio.start(USUAL)
+  const [successorId] = ensemble.followerIds
+  const { machine } = ensemble.node(successorId)
+  const { old: client } = await ensemble.openSession(successorId, LONG_TIMEOUT_MS)
+  plant(
+    Handover,
+    'retire',
+    (own) =>
+      function (this: object, ...call: never[]): void {
+        machine.pause()
+        own.apply(this, call)
+      },
+  )
+  expect(await move(ensemble, ensemble.leaderId, successorId)).toContain('the handover was interrupted')
+  machine.resume()
+  client.send(create(1, '/a'))
+  await ensemble.pass(1000)
+  expect(answers(client)).toEqual(['1 /a'])
 })
 
 test('a move is refused, and nothing changes, if the target is unknown, absent or behind', async () => {

@@ -333,12 +333,12 @@ export class FastLeaderElection {
 
   /**
    * Whether the notification announces a new leader. Three kinds of server learn of it this way: observers, which take no part
-   * in early failover, the former leader, and voters that are still waiting for a different winner.
+   * in early failover, the former leader, and voters that still wait for a different winner, or for their own followers.
    */
   private isReplacing(from: number, { state, leader, peerEpoch }: ElectionNotification): boolean {
     if (state !== PeerState.leading || leader !== from || peerEpoch <= this.outcome.peerEpoch) return false
     if (this.servingEpoch !== null) return this.peerState !== PeerState.following
-    return this.peerState !== PeerState.leading && from !== this.outcome.leader
+    return from !== this.outcome.leader
   }
 
   /** Records the zxid and epoch of a voter's disk, which the voter reveals when it proposes itself. */

@@ -127,10 +127,11 @@ export class LearnerSync {
 
   /**
    * Whether the learner's next transactions have already left the window. They can then be read from the log on disk, because the
-   * window drops only transactions that are committed and logged.
+   * window drops only transactions that are committed and logged. Its extension does not count: that is too much to send at once.
    */
   get isBehindWindow(): boolean {
-    return this.queued < this.window.lastEvicted
+    const { queued, window } = this
+    return queued < window.lastEvicted || window.indexAfter(queued) < window.extraCount
   }
 
   /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */

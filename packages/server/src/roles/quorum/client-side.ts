@@ -70,6 +70,7 @@ export class ClientSide {
   private servedTerm: LeaderTerm | null = null
   /** The last leader whose history this process has adopted. */
   private adoptedTerm: LeaderTerm | null = null
+  private postponedChange: (() => void) | null = null
   private isStopping = false
   private leaderlessTimer: TimerHandle | null = null
   /** The connections that were closed since the last line in the log. */
@@ -208,6 +209,12 @@ export class ClientSide {
     else if (term.epoch === servedTerm.epoch && isMasterInvolved) this.closeAll('master')
   }
 
+  /** Runs a change that is no transaction. Kept clients must not see it before the history that has caused it. The last change counts. */
+  changeTree(change: () => void): void {
+    if (this.leader === null && this.hasClients) this.postponedChange = change
+    else change()
+  }
+
   /** Applies the end of the log, and answers the writes in it. It must be committed, unless no client is connected. */
   applyUnapplied(): void {
     const { replica, runtime, onFailure } = this.parts
@@ -247,6 +254,9 @@ export class ClientSide {
     this.leaderlessTimer?.cancel()
     this.leader = leader
     this.servedTerm = term
+    stack.clients.committing(runtime.clock.monotonicMs())
+    this.postponedChange?.()
+    this.postponedChange = null
     stack.sessions.attach(authority)
     metrics.connections.kept += stack.tracker.size
     this.report(stack.tracker.size)

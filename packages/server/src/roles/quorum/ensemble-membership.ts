@@ -19,6 +19,8 @@ export interface EnsembleMembershipParts {
   readonly replica: Replica
   readonly clock: Clock
   readonly currentLeader: () => number | null
+  /** See `ClientSide.changeTree`. */
+  readonly changeTree: (change: () => void) => void
   /** Called after a configuration change, to apply its effects other than updating the files and the tree. */
   readonly onChanged: (outcome: ReconfigOutcome) => void
   /**
@@ -99,8 +101,10 @@ export class EnsembleMembership implements RoleMembership {
   }
 
   writeConfigNode(): void {
-    const { replica, clock } = this.parts
-    const { committed } = this
-    replica.database.setConfig(formatMembership(committed.membership), committed.version, clock.nowMs())
+    const { replica, clock, changeTree } = this.parts
+    changeTree(() => {
+      const { membership, version } = this.committed
+      replica.database.setConfig(formatMembership(membership), version, clock.nowMs())
+    })
   }
 }

@@ -234,6 +234,7 @@ export class PeerParts {
       replica,
       clock: options.runtime.clock,
       currentLeader: () => host.leaderId,
+      changeTree: (change) => this.clients.changeTree(change),
       onChanged: (outcome) => {
         this.followMembers()
         host.configurationChanged(outcome)

@@ -70,8 +70,8 @@ class QuorumPeer implements RunningServer, PeerHost {
   /** True during an election. False during startup, in a role, and between a role and the next election. */
   private isLooking = false
   leaderId: number | null = null
-  /** The leader under which this server has last served. */
-  private servedLeaderId: number | null = null
+  /** The leader under which this server has last served, and those that it has tried to follow since. */
+  private readonly formerLeaderIds = new Set<number>()
   /** The leader that a quorum has just abandoned because it was silent. */
   private givenUpLeaderId: number | null = null
   private readonly searchPause: SearchPause
@@ -210,6 +210,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.parts.joinState.unwatch()
     this.metrics.quorum.electionTimeMs.record(this.sinceLookingMs())
     this.leaderId = vote.leader
+    this.formerLeaderIds.add(vote.leader)
     this.roleState = state
     this.skipsElection = false
     const parts = this.parts.makeRoleParts()
@@ -294,8 +295,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (this.isSnapshotDue && !hasSnapshot) this.replica.snapshots.begin()
     this.isSnapshotDue = false
     election.synchronised(epoch)
-    if (this.roleState === PeerState.leading) election.announceLeadership(this.servedLeaderId)
-    this.servedLeaderId = this.leaderId
+    if (this.roleState === PeerState.leading) election.announceLeadership(this.formerLeaderIds)
+    for (const id of this.formerLeaderIds) if (id !== this.leaderId) this.formerLeaderIds.delete(id)
     replacement.synchronised(epoch)
     this.parts.moves.synchronised(this.leaderId ?? this.parts.serverId)
   }

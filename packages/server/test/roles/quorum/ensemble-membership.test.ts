@@ -20,6 +20,7 @@ function membershipWith(lastSeen: QuorumVerifier, isReconfigEnabled = true): { m
     replica: { database: { setConfig: () => {} } } as unknown as Replica,
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
     currentLeader: () => null,
+    changeTree: (change) => change(),
     onChanged: () => done.push('changed'),
     onProposed: () => done.push('the election knows'),
     files: {

@@ -196,13 +196,12 @@ export class ElectionService {
     this.election.passOver(serverId)
   }
 
-  /** Tells the observers, which may still follow a silent former leader, and that leader itself, which may only have been paused. */
-  announceLeadership(formerLeaderId: number | null): void {
+  /** Tells the observers, which may still follow a silent former leader, and former leaders themselves, which may only be paused. */
+  announceLeadership(formerLeaderIds: Iterable<number>): void {
     const frame = frameOf(this.election.outcomeNotification)
     const { observers, voters } = this.configuration.committed
     for (const observer of observers) this.links.send(observer, frame)
-    if (formerLeaderId !== null && formerLeaderId !== this.serverId && voters.has(formerLeaderId))
-      this.links.send(formerLeaderId, frame)
+    for (const id of formerLeaderIds) if (id !== this.serverId && voters.has(id)) this.links.send(id, frame)
   }
 
   /**

@@ -107,8 +107,7 @@ export class Handover {
       const told = reached().filter((link) => this.knowsHandover(link))
       this.retire(`${reason}, and server ${successor} takes over`, told)
     }
-    const limitMs = Math.max(this.parts.config.tickTimeMs - STRAGGLERS_MS, 0)
-    this.waitFor(isComplete, STRAGGLERS_MS, () => this.waitFor(() => isComplete() || isEnough(), limitMs, name))
+    this.waitFor(isComplete, STRAGGLERS_MS, () => this.waitFor(() => isComplete() || isEnough(), CHECK_MS, name))
   }
 
   /** Ends the role when these learners have left. They must know the next leader. */
