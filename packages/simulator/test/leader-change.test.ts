@@ -210,6 +210,15 @@ test('any member moves the leader to the chosen voter without an election, and a
   expect(ensemble.log).not.toContain('LOOKING')
 })
 
+test.each([1, 2])('the first leader of an ensemble whose members started one by one can hand over to server %i', async (id) => {
+  const ensemble = await Trio.start(USUAL, 0, 3000)
+  const { old: client } = await ensemble.openSession(3)
+  expect(await move(ensemble, 3, id)).toBe(id)
+  client.send(create(1, '/a'))
+  await ensemble.pass(100)
+  expect(answers(client)).toEqual(['1 /a'])
+})
+
 test('a successor that is paused during the handover follows the next leader when it wakes, and keeps its clients', async () => {
   const ensemble = await Trio.start(USUAL)
   const [successorId] = ensemble.followerIds

@@ -36,9 +36,10 @@ export class Trio {
     Object.assign(this.network.weather, { latencyMinMs: 0.5, latencyMaxMs: 0.5, splitRate: 0 })
   }
 
-  static async start(settings: Readonly<Record<string, string>> = {}, observerCount = 0): Promise<Trio> {
+  /** Server 1 starts `firstLateMs` after the others. */
+  static async start(settings: Readonly<Record<string, string>> = {}, observerCount = 0, firstLateMs = 0): Promise<Trio> {
     const ensemble = new Trio(settings, observerCount)
-    for (const node of ensemble.nodes) ensemble.world.after(0, () => node.start())
+    for (const node of ensemble.nodes) ensemble.world.after(node.id === 1 ? firstLateMs : 0, () => node.start())
     await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
     return ensemble
   }

@@ -294,6 +294,8 @@ export class FastLeaderElection {
     this.servingEpoch = epoch
     this.passedOver.served()
     this.isYielding = false
+    // The disk has the leader's history now, and the next role may begin without an election.
+    this.newDisk = null
     this.outcome = { ...this.outcome, peerEpoch: epoch }
   }
 
