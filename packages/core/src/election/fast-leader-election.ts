@@ -117,6 +117,8 @@ export class FastLeaderElection {
   private readonly outsiders: Outsiders
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
+  /** The last notification of a leader about itself since this server began to serve. */
+  private announced: Vote | null = null
   /**
    * This server was elected but failed to lead, perhaps because its quorum port is unreachable. Until another voter supports it
    * again, it prefers any candidate with the same history, because the others may need its vote for a quorum.
@@ -149,6 +151,12 @@ export class FastLeaderElection {
   /** The outcome of the last election, with the leader's epoch once this server serves in it. */
   get currentVote(): CurrentVote {
     return this.outcome
+  }
+
+  /** Whether another server than the designated one already leads in a later epoch, as after a pause of this server. */
+  get isOutcomeOvertaken(): boolean {
+    const { announced, outcome } = this
+    return announced !== null && announced.peerEpoch > outcome.peerEpoch && announced.leader !== outcome.leader
   }
 
   get round(): number {
@@ -292,6 +300,7 @@ export class FastLeaderElection {
    */
   synchronised(epoch: number): void {
     this.servingEpoch = epoch
+    this.announced = null
     this.passedOver.served()
     this.isYielding = false
     // The disk has the leader's history now, and the next role may begin without an election.
@@ -319,6 +328,7 @@ export class FastLeaderElection {
     if (!isPeerState(notification.state)) return
     this.peers.hear(from)
     if (notification.state === PeerState.looking && notification.leader === from) this.noteOwnVote(notification, nowMs)
+    if (notification.state === PeerState.leading && notification.leader === from) this.announced = notification
     if (from === this.partner()) this.partnerAbsence.reset()
     if (this.peerState !== PeerState.looking) {
       if (notification.state === PeerState.looking) this.answerLooking(from)

@@ -772,6 +772,16 @@ test('a server with a new disk supports a leader of an empty epoch that has rest
   expect([election.state, election.currentVote.zxid]).toEqual([FOLLOWING, 0x20000001b])
 })
 
+test('a designated leader knows that it is too late, if another leader has announced a later epoch first', () => {
+  const { election } = leadingServer()
+  election.synchronised(2)
+  election.designate({ leader: 1, zxid: 0, round: 1, peerEpoch: 2 })
+  election.notification(1, notify(1, { state: LEADING, peerEpoch: 3 }), 0)
+  expect(election.isOutcomeOvertaken).toBe(false)
+  election.notification(3, notify(3, { state: LEADING, peerEpoch: 4 }), 0)
+  expect(election.isOutcomeOvertaken).toBe(true)
+})
+
 test('an operator can decide that a new disk counts', () => {
   const { election, effects } = lookingServer(2)
   election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 0)

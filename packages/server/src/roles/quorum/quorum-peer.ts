@@ -329,7 +329,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   /** Starts the next election, or the role that is already assigned. */
   private goOn(wasObserving: boolean): void {
     this.restartElection()
-    if (this.skipsElection) {
+    if (this.skipsElection && !this.parts.election.isOutcomeOvertaken) {
       this.assume()
       return
     }

@@ -147,6 +147,10 @@ export class ElectionService {
     return this.election.isDiskCounted
   }
 
+  get isOutcomeOvertaken(): boolean {
+    return this.election.isOutcomeOvertaken
+  }
+
   get awaitedVoters(): readonly number[] | null {
     return this.election.awaitedVoters
   }
