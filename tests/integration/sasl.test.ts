@@ -40,6 +40,15 @@ function guest(server: ServerFixture, username: string, password: string): Guest
   return new Guest(server, { sasl: digestMd5(username, password) })
 }
 
+test('clients that share one mechanism can log in at the same time', async () => {
+  await using server = await startServer()
+  const options = { sasl: digestMd5('bob', 'secret') }
+  await using one = new Guest(server, options)
+  await using other = new Guest(server, options)
+  const identities = await Promise.all([one.client.whoAmI(), other.client.whoAmI()])
+  for (const own of identities) expect(JSON.stringify(own)).toContain('bob')
+})
+
 test("a client authenticates as a user with that user's password, and ACLs match the user", async () => {
   await using server = await startServer()
   await using bob = guest(server, 'bob', 'secret')

@@ -15,7 +15,7 @@ const word = rules.secret(rules.rule('a string', (value) => typeof value === 'st
 export function digestMd5(username: string, password: string): SaslMechanism {
   checkArguments('digestMd5', { username: word, password: word }, [username, password])
   let exchange: DigestMd5Client | null = null
-  return {
+  const mechanism: SaslMechanism = {
     start(): Uint8Array {
       // The nonce must be unpredictable, so it comes from the platform's secure generator and not from the seeded
       // `runtime.random`.
@@ -27,4 +27,6 @@ export function digestMd5(username: string, password: string): SaslMechanism {
       return exchange === null ? null : exchange.step(token)
     },
   }
+  // Not enumerable, so that a program's wrapper made with `...` is not bypassed.
+  return Object.defineProperty(mechanism, 'copy', { value: () => digestMd5(username, password) })
 }

@@ -1,6 +1,6 @@
 // A pin is a persistent child that a recipe adds to a container that holds a value, so that servers do not delete the value with
 // the container's last child. The program did not create the pin, so the client leaves it out of lists and deletes it together
-// with its parent.
+// with its parent. That takes a second attempt, which must not undo a write that the program has sent to the same node meanwhile.
 
 import { childPath, ErrorCode, Op, PIN_NAME } from '@tskeeper/protocol'
 import { errorFromWire, isZooKeeperError, TransactionError } from '../errors.ts'
@@ -22,46 +22,63 @@ export async function deleteWithPin(
   options: OperationOptions,
 ): Promise<void> {
   const { path, serverPath, version } = node
-  const limits = new Limits(context, options)
+  const first = (): Promise<unknown> => session.request(deleteNode, path, serverPath, version, null, options)
   try {
-    await session.request(deleteNode, path, serverPath, version, null, options)
-  } catch (refusal) {
-    if (!isZooKeeperError(refusal, 'NOT_EMPTY')) throw refusal
-    try {
-      if ((await retryWithPins(session, [{ ...node, op: Op.delete }], 0, limits)) === null) throw refusal
-    } catch (error) {
-      throw error instanceof TransactionError && error.wireCode !== null ? errorFromWire(error.wireCode, 'delete', path) : error
-    }
+    await withPins(session, [{ ...node, op: Op.delete }], new Limits(context, options), first)
+  } catch (error) {
+    throw error instanceof TransactionError && error.wireCode !== null ? errorFromWire(error.wireCode, 'delete', path) : error
   }
 }
 
 /** Commits a transaction whose deleted nodes may have pins. Results and errors refer to `parts` only. */
-export async function commitWithPins(
+export function commitWithPins(
   session: Session,
   context: AttemptContext,
   parts: readonly TransactionPart[],
   options: OperationOptions,
 ): Promise<TransactionResult[]> {
-  const limits = new Limits(context, options)
-  try {
-    return await session.request(multi, null, '', parts, null, options)
-  } catch (refusal) {
-    if (!(refusal instanceof TransactionError) || refusal.code !== 'NOT_EMPTY') throw refusal
-    const results = await retryWithPins(session, parts, refusal.failedIndex, limits)
-    if (results === null) throw refusal
-    return results
-  }
+  const first = (): Promise<TransactionResult[]> => session.request(multi, null, '', parts, null, options)
+  return parts.some(({ op }) => op === Op.delete) ? withPins(session, parts, new Limits(context, options), first) : first()
+}
+
+/** Calls `first`, which sends `parts`, and repeats them if only pins were in the way. */
+function withPins<T>(
+  session: Session,
+  parts: readonly TransactionPart[],
+  limits: Limits,
+  first: () => Promise<T>,
+): Promise<T | TransactionResult[]> {
+  const serverPaths = parts.map(({ serverPath }) => serverPath)
+  return session.pathWrites.track(serverPaths, async (writeCount) => {
+    let ownCount = 0
+    const own = <Result>(request: Promise<Result>): Promise<Result> => {
+      ownCount = writeCount()
+      return request
+    }
+    try {
+      return await own(first())
+    } catch (refusal) {
+      if (!isZooKeeperError(refusal, 'NOT_EMPTY')) throw refusal
+      const commit = (body: readonly TransactionPart[]): Promise<TransactionResult[]> | null =>
+        writeCount() === ownCount ? own(session.request(multi, null, '', body, null, limits.remaining())) : null
+      const failedIndex = refusal instanceof TransactionError ? refusal.failedIndex : 0
+      const results = await retryWithPins(session, parts, failedIndex, limits, commit)
+      if (results === null) throw refusal
+      return results
+    }
+  })
 }
 
 /**
  * Repeats a transaction that failed with `NOT_EMPTY`, and deletes each pin directly before its parent. Returns null if the node of
- * the failed part has no pin.
+ * the failed part has no pin, or if `commit` returns null.
  */
 async function retryWithPins(
   session: Session,
   parts: readonly TransactionPart[],
   failedIndex: number,
   limits: Limits,
+  commit: (body: readonly TransactionPart[]) => Promise<TransactionResult[]> | null,
 ): Promise<TransactionResult[] | null> {
   const pins = pinDeletions(parts)
   const isThere = async (pin: Deletion | null | undefined): Promise<boolean> => {
@@ -82,10 +99,9 @@ async function retryWithPins(
     return [...(pin ? [{ part: pin, index, isPin: true }] : []), { part, index, isPin: false }]
   })
   for (;;) {
-    const body = steps.map(({ part }) => part)
     try {
-      const results = await session.request(multi, null, '', body, null, limits.remaining())
-      return results.filter((_, index) => steps[index]?.isPin === false)
+      const results = await commit(steps.map(({ part }) => part))
+      return results?.filter((_, index) => steps[index]?.isPin === false) ?? null
     } catch (error) {
       if (!(error instanceof TransactionError) || error.wireCode === null) throw error
       const failed = steps[error.failedIndex]

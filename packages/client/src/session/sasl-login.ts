@@ -50,7 +50,7 @@ export class SaslLogin {
     const attempt: Attempt = { connection, tokenTimeoutMs: sessionTimeoutMs * TOKEN_SHARE, done, exchange: null, timer: null }
     this.#attempt = attempt
     this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
-    const mechanism = this.#mechanism
+    const mechanism = this.#mechanism.copy?.() ?? this.#mechanism
     const { host, port } = connection.server
     const send = (token: Token): void => connection.send(ownRequest(sasl, token, answered, refused))
     const answered = (reply: Token): void =>

@@ -28,6 +28,7 @@ import { Connection, type ConnectionContext, type ConnectionOwner, keptXids, pla
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { LostRequests } from './lost-requests.ts'
+import { PathWrites } from './path-writes.ts'
 import { ReadFence } from './read-fence.ts'
 import { type AnyRequest, limitRequest, type Operation, ownRequest, Request, RequestStatus } from './request.ts'
 import { RollbackProbe } from './rollback-probe.ts'
@@ -52,6 +53,7 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly feed: StateFeed
   readonly watches: WatchDispatcher
   readonly settings: SessionSettings
+  readonly pathWrites: PathWrites = new PathWrites()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly #runtime: ClientRuntime
@@ -195,6 +197,7 @@ export class Session implements ConnectionOwner, ServerUser {
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
+      if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
       const tracing = this.#runtime.tracing

@@ -164,6 +164,25 @@ test('delete removes the pin with its node, and leaves it if the node stays', as
   expect(await zk.exists('/tree')).toBe(null)
 })
 
+test('the deletion of a pinned node does not undo a later write to it', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  for (const path of ['/a', '/b', '/c', '/d', '/e']) await pinned(zk, path)
+  const outcomes = await Promise.allSettled([
+    zk.delete('/a'),
+    zk.put('/a', 'new'),
+    zk.transaction().delete('/b').commit(),
+    zk.set('/b', 'new'),
+    zk.delete('/c'),
+    zk.transaction().set('/c', 'new').commit(),
+    zk.delete('/d'),
+    zk.delete('/e'),
+  ])
+  const codes = outcomes.map((outcome) => (outcome.status === 'rejected' ? outcome.reason.code : 'done'))
+  expect(codes).toEqual(['NOT_EMPTY', 'done', 'NOT_EMPTY', 'done', 'NOT_EMPTY', 'done', 'done', 'done'])
+  for (const path of ['/a', '/b', '/c']) expect((await zk.get(path)).text()).toBe('new')
+})
+
 test('a transaction deletes pins with their nodes, and reports only its own steps', async () => {
   await using world = await World.start()
   const zk = await world.client()

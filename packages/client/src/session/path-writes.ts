@@ -1,0 +1,32 @@
+import { Op } from '@tskeeper/protocol'
+
+interface Count {
+  writes: number
+  users: number
+}
+
+/** Tells a call that takes several requests whether the session has meanwhile submitted another write to one of its nodes. */
+export class PathWrites {
+  /** Has only the server paths that are being tracked. */
+  readonly #counts = new Map<string, Count>()
+
+  /** Call for each write that the session submits. */
+  submitted(op: number, serverPath: string, body: unknown): void {
+    if (this.#counts.size === 0) return
+    for (const part of op === Op.multi ? (body as readonly { readonly serverPath: string }[]) : [{ serverPath }]) {
+      const count = this.#counts.get(part.serverPath)
+      if (count !== undefined) count.writes++
+    }
+  }
+
+  /** Runs `work`, whose argument returns a number that grows with each write to one of these paths. */
+  async track<T>(serverPaths: readonly string[], work: (writeCount: () => number) => Promise<T>): Promise<T> {
+    const counts = new Map(serverPaths.map((path) => [path, this.#counts.get(path) ?? { writes: 0, users: 0 }]))
+    for (const [path, count] of counts) if (count.users++ === 0) this.#counts.set(path, count)
+    try {
+      return await work(() => [...counts.values()].reduce((sum, { writes }) => sum + writes, 0))
+    } finally {
+      for (const [path, count] of counts) if (--count.users === 0) this.#counts.delete(path)
+    }
+  }
+}
