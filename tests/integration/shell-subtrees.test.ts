@@ -151,6 +151,18 @@ test('import warns once of each unknown field that holds nothing of the node', a
   expect(await stage.ask('get /app/a')).toBe('5\n')
 })
 
+test('import -f does not erase data for a line that may have its value in an unknown field', async () => {
+  await using server = await ServerFixture.start()
+  await using stage = await shellOf(server)
+  await stage.enter('create /n kept')
+  writeLines('other.jsonl', [{ path: '/', json: { a: 1 } }])
+  expect(await stage.enter('import -f other.jsonl /n')).toMatchObject({
+    exitCode: 1,
+    err: expect.stringContaining('would erase'),
+  })
+  expect(await stage.ask('get /n')).toBe('kept\n')
+})
+
 test('the shell lists no pin and deletes it with its node, but copies it', async () => {
   await using server = await ServerFixture.start()
   await using stage = await shellOf(server)
@@ -176,6 +188,9 @@ test.each([
   [{ path: '/', acls: ['world:anyone:r'] }, 'there is no field "acls". Did you mean acl?'],
   [{ path: '/', value: '5' }, 'there is no field "value". Did you mean data? The fields are path, data, '],
   [{ path: '/', data: 'YQ==', encodng: 'base64' }, 'there is no field "encodng". Did you mean encoding?'],
+  [{ path: '/', data: null, value: '5' }, 'there is no field "value". Did you mean data?'],
+  [{ path: '/', data: 'YQ==', base64: true }, 'there is no field "base64". Did you mean encoding?'],
+  [{ path: '/', ephemeralOwner: '0x12' }, 'there is no field "ephemeralOwner". Did you mean kind?'],
   [{ path: '/', ephemeral: true }, 'there is no field "ephemeral". Did you mean kind?'],
   [{ path: '/', children: [{ path: '/a' }] }, 'there is no field "children". Write each node in a line of its own.'],
   [{ path: '/', data: 5 }, 'data must be text or null, not 5'],

@@ -10,7 +10,7 @@ import { isSameDirectory } from '@tskeeper/server/tools'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { HISTORY_SHARE, type PurgeOptions, purge, RETAINED_SNAPSHOTS_MIN } from '@tskeeper/storage/directory/purge'
 import { removeExpiredHistory, SET_ASIDE_RETAIN_DAYS } from '@tskeeper/storage/directory/set-aside-removal'
-import { SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
+import { LOG_PREFIX, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
@@ -59,7 +59,8 @@ interface Target {
  * Returns the target, or the reason for a refusal. Apache's script pairs a named directory with the configured one. If they belong
  * to two servers, that deletes logs which no snapshot covers, so this function never mixes them.
  */
-function findTarget(names: readonly string[], settings: LaunchSettings, { workingDirectory }: Environment): Target | string {
+function findTarget(names: readonly string[], settings: LaunchSettings, environment: Environment): Target | string {
+  const { workingDirectory } = environment
   const missing = names.find((name) => name === '' || !existsSync(resolve(workingDirectory, name)))
   if (missing !== undefined) return `Path '${missing}' does not exist. `
   const named = names.map((name) => resolve(workingDirectory, name))
@@ -73,10 +74,12 @@ function findTarget(names: readonly string[], settings: LaunchSettings, { workin
   if (logs === undefined || snapshots === undefined) return own ?? `There is no dataDir in ${settings.configPath}`
   if (own !== null && named.every(isOwn)) return own
   if (named.some(isOwn)) return `Only one of ${logs} and ${snapshots} is a directory of the server in ${settings.configPath}.`
-  const hasSnapshots = (path: string): boolean =>
-    existsSync(join(path, 'version-2')) && readdirSync(join(path, 'version-2')).some((name) => name.startsWith(SNAPSHOT_PREFIX))
-  if (!hasSnapshots(snapshots))
+  const has = (path: string, prefix: string): boolean =>
+    existsSync(join(path, 'version-2')) && readdirSync(join(path, 'version-2')).some((name) => name.startsWith(prefix))
+  if (!has(snapshots, SNAPSHOT_PREFIX))
     return `There is no snapshot in ${join(snapshots, 'version-2')}. Name the dataDir of a server, after its dataLogDir if it has one.`
+  if (!has(logs, LOG_PREFIX))
+    environment.error(`There is no log in ${join(logs, 'version-2')}. If the server has a dataLogDir, name that one first.\n`)
   return { dataDir: snapshots, dataLogDir: logs, settings: null }
 }
 

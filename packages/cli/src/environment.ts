@@ -76,3 +76,9 @@ function write(descriptor: number, text: string): void {
 
 const FULL_PIPE_PAUSE_MS = 5
 const PAUSE = new Int32Array(new SharedArrayBuffer(4))
+
+/** Whether one of the variables of Apache's shell says if clients use TLS. */
+export function mentionsSecureFlag({ variables }: Environment): boolean {
+  const names = ['CLIENT_JVMFLAGS', 'JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
+  return names.some((name) => variables[name]?.includes('-Dzookeeper.client.secure='))
+}

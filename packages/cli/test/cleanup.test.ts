@@ -46,13 +46,20 @@ test.each([
     ['data', 'logs'],
   ],
   [['single', '-n', '3'], ['single']],
-  [['other', '-n', '3'], ['other']],
   [
     ['other-logs', 'other', '-n', '3'],
     ['other', 'other-logs'],
   ],
 ])('%j purges %j', async (args, purged) => {
   expect(await cleanUp(args)).toEqual({ exitCode: 0, purged, stderr: '' })
+})
+
+test('a directory without logs gets a warning', async () => {
+  expect(await cleanUp(['other', '-n', '3'])).toEqual({
+    exitCode: 0,
+    purged: ['other'],
+    stderr: expect.stringContaining('no log in'),
+  })
 })
 
 test('a named directory needs no configuration', async () => {

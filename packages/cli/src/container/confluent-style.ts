@@ -57,7 +57,10 @@ export function listsMembers(variables: Variables): boolean {
 
 /** Whether KAFKA_OPTS is the only sign of this style, and names a login file of another container, which shares the environment. */
 export function hasOnlyKafkasFlags(variables: Variables): boolean {
-  const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(variables.peek('KAFKA_OPTS') ?? '')?.[1]
+  const flags = variables.peek('KAFKA_OPTS') ?? ''
+  // Only a ZooKeeper server demands logins with these flags.
+  if (/-D(quorum\.auth\.\w+Sasl=true|zookeeper\.requireClientAuthScheme=)/.test(flags)) return false
+  const path = /-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)/.exec(flags)?.[1]
   return path !== undefined && variables.names(confluentStyle.signs).length === 1 && variables.isMissingFile(path)
 }
 

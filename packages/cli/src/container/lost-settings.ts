@@ -39,7 +39,7 @@ export function lostSettings(asked: ReadonlyMap<string, string>, file: ReadonlyM
 const SECURITY_NAMES = /SASL|KERBEROS|TRUST_?STORE|(^|_)(SSL|M?TLS|HTTPS|X509|SECURE|AUTH(ENTICATION)?|JAAS)(_|$)/
 /** Those that restrict nothing: details of stores, permissions, settings of Java clients, and names from widespread guides. */
 const HARMLESS_NAMES =
-  /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
+  /PASSWORD|KEY_?STORE|_TYPE$|(^|_)(ALLOW|SKIP|DISABLED?$)|AUTH_?PROVIDER|KERBEROS_REMOVE|^(SASL_(ENABLED|CLIENT\w*)|SSL_CLIENT_ENABLE|CLIENT_SECURE)$/
 
 export function restrictsNothing(name: string): boolean {
   return HARMLESS_NAMES.test(name.replace(/^ZOO(?:KEEPER)?_/, ''))

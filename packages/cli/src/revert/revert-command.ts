@@ -5,7 +5,7 @@ import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
-import type { Environment } from '../environment.ts'
+import { type Environment, mentionsSecureFlag } from '../environment.ts'
 import { onlyPath, PLACE_OPTIONS } from '../history/history-place.ts'
 import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../history/moment-text.ts'
 import { isAgreedTo } from '../question.ts'
@@ -90,9 +90,9 @@ async function clientOptions(values: Values<typeof SYNTAX.options>, environment:
   const logins = readCredentials(values.auth ?? [], environment.variables)
   const file = values['client-configuration']
   const base: ClientOptions = { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...logins }
-  if (file === undefined) return base
+  if (file === undefined && !mentionsSecureFlag(environment)) return base
   const { readClientConfiguration } = await import('../shell/client-configuration.ts')
-  return { ...(await readClientConfiguration(file, environment)), ...base }
+  return { ...(await readClientConfiguration(file ?? null, environment)), ...base }
 }
 
 async function revert(request: RevertRequest, source: RevertSource, counters: CounterPolicy, isAgreed: boolean): Promise<number> {

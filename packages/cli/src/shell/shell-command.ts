@@ -3,7 +3,7 @@
 import { isatty } from 'node:tty'
 import type { ClientOptions } from '@tskeeper/client'
 import { TextError } from '@tskeeper/storage/disk/text-file'
-import type { Environment } from '../environment.ts'
+import { type Environment, mentionsSecureFlag } from '../environment.ts'
 import { commandNames, isExtraCommand } from './builtins.ts'
 import { Shell } from './shell.ts'
 import { readShellArguments, type ShellArguments } from './shell-arguments.ts'
@@ -63,10 +63,8 @@ async function clientOptions(parsed: ShellArguments, environment: Environment): 
   }
   const { CLIENT_JVMFLAGS: clientFlags, JVMFLAGS: flags } = environment.variables
   // Java's own variables are shared with other programs, so they count alone only if they turn TLS on.
-  const isSecuredByJava = ['JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].some((name) =>
-    environment.variables[name]?.includes('-Dzookeeper.client.secure='),
-  )
-  const hasSettings = parsed.configurationFile !== null || `${clientFlags} ${flags}`.includes('-D') || isSecuredByJava
+  const hasSettings =
+    parsed.configurationFile !== null || `${clientFlags} ${flags}`.includes('-D') || mentionsSecureFlag(environment)
   if (!hasSettings) return base
   const { readClientConfiguration } = await import('./client-configuration.ts')
   return { ...(await readClientConfiguration(parsed.configurationFile, environment)), ...base }

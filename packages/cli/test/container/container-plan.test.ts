@@ -298,6 +298,10 @@ test("Kafka's variables in a shared environment are logged, and do not stop the 
   const store = { ZOOKEEPER_SSL_CLIENT_ENABLE: 'true', ZOOKEEPER_SSL_KEYSTORE_PASSWORD: 'x' }
   for (const given of [login, { ...login, ZOO_MY_ID: '1' }, { ...login, ...store, ZOO_MY_ID: '1' }])
     expect(plan(given).log).toContain('no effect (style official): KAFKA_OPTS')
+  const ofClient = `${login.KAFKA_OPTS} -Dzookeeper.sasl.client.canonicalize.hostname=true`
+  expect(plan({ KAFKA_OPTS: ofClient }).log).toContain('no effect (style official): KAFKA_OPTS')
+  const ofServer = `${login.KAFKA_OPTS} -Dzookeeper.requireClientAuthScheme=sasl`
+  expect(plan({ KAFKA_OPTS: ofServer }).exported.get('SERVER_JVMFLAGS')).toBe(ofServer)
   expect(plan(login, { files: { '/j': '' } }).exported.get('SERVER_JVMFLAGS')).toBe(login.KAFKA_OPTS)
   expect(plan({ ...login, ZOOKEEPER_CLIENT_PORT: '2181' }).exported.get('SERVER_JVMFLAGS')).toBe(login.KAFKA_OPTS)
 })

@@ -36,6 +36,8 @@ export interface NodeRecord {
   readonly acl: readonly Acl[] | null
   /** The number of the next sequential child. Null if the names of the children imply it, or if it is unknown. */
   readonly counter: number | null
+  /** An unknown field of a line without data. It may hold the data, so the line must not erase any. */
+  readonly doubtfulField?: string
 }
 
 /** A node read from a source, with its versions at that time. */
@@ -184,26 +186,32 @@ export function recordFromJson(line: string, onIgnored: (field: string) => void 
   const counter: unknown = fields.get('counter') ?? null
   if (counter !== null && !(typeof counter === 'number' && Number.isInteger(counter) && counter >= 0 && counter <= SEQUENCE_MAX))
     throw badField('counter', `a whole number from 0 to ${SEQUENCE_MAX}`, counter)
-  return { path, data: dataFromField(data, encoding), kind, acl: readAclField(fields.get('acl')), counter }
+  const record = { path, data: dataFromField(data, encoding), kind, acl: readAclField(fields.get('acl')), counter } as const
+  const doubtfulField = data === null ? [...fields.keys()].find((name) => !isKnown(name)) : undefined
+  return doubtfulField === undefined ? record : { ...record, doubtfulField }
 }
 
 const FIELDS = ['path', 'data', 'encoding', 'kind', 'acl', 'counter']
 
+/** The lines of `get --json` can be imported, too. */
+function isKnown(name: string): boolean {
+  return FIELDS.includes(name) || name === 'stat'
+}
+
 /** Other tools' names for the fields that must not be dropped. */
 const OTHER_NAMES: Readonly<Record<string, readonly string[]>> = {
   data: ['value', 'val', 'content', 'text', 'body', 'payload', 'bytes', 'base64', 'b64', 'dataBase64', 'dataB64'],
-  encoding: [],
+  encoding: ['dataEncoding', 'isBase64'],
   acl: ['permissions', 'perms', 'access', 'aclList'],
 }
 
 /** Throws if ignoring an unknown field would drop a node's data, its ACL or its children, or make an ephemeral node persistent. */
 function checkUnknownFields(fields: ReadonlyMap<string, unknown>, onIgnored: (field: string) => void): void {
   for (const [name, value] of fields) {
-    // The lines of `get --json` can be imported, too.
-    if (FIELDS.includes(name) || name === 'stat') continue
+    if (isKnown(name)) continue
     const meant = meantField(name, value)
     const hasNodes = Array.isArray(value) && /^(?:children|nodes)$/i.test(name) && value.some((item) => item instanceof Object)
-    if (hasNodes || (meant !== null && !fields.has(meant))) {
+    if (hasNodes || (meant !== null && (fields.get(meant) ?? null) === null)) {
       const advice = hasNodes ? 'Write each node in a line of its own.' : `Did you mean ${meant}?`
       const message = `there is no field ${JSON.stringify(name.slice(0, 40))}. ${advice} The fields are ${FIELDS.join(', ')}`
       throw new ShellError(message, { code: 'BAD_EXPORT' })
@@ -222,6 +230,8 @@ function meantField(name: string, value: unknown): string | null {
       : ['kind', 'mode', 'type', 'createMode'].some(isLike) && typeof value === 'string' && /ephemeral/i.test(value)
   )
     return 'kind'
+  if (isLike('ephemeralOwner') && !/^(0x)?0$/.test(JSON.stringify(value).replaceAll('"', ''))) return 'kind'
+  if (value === true && isLike('base64')) return 'encoding'
   return Object.entries(OTHER_NAMES).find(([field, others]) => [field, ...others].some(isLike))?.[0] ?? null
 }
 

@@ -85,6 +85,11 @@ export async function planWrite(target: SubtreeTarget, records: Iterable<NodeRec
   for (const path of paths) {
     const record = wanted.get(path)
     const isWritten = path !== '/' || target.mayOverwrite || (isTopUntouched && hasContent(record))
+    if (record?.doubtfulField !== undefined && target.mayOverwrite && (present.get(path)?.dataLength ?? 0) > 0) {
+      const field = JSON.stringify(record.doubtfulField.slice(0, 40))
+      const message = `The line for ${record.path} would erase the node's data: it has no data, but the unknown field ${field}. Rename that field to data, or remove it`
+      throw new ShellError(message, { code: 'BAD_EXPORT', path })
+    }
     if (record !== undefined && isWritten) steps.push({ path, record, isThere: present.has(path) })
   }
   const isTopKept = top !== undefined && hasContent(top) && !isTopUntouched && !target.mayOverwrite

@@ -55,6 +55,9 @@ export class CertificateWatch {
     if (versionMax === 'TLSv1.3' && excludesTls13(ciphers)) {
       const problem = `No suite in ${settingPrefix}ciphersuites fits both the certificate for ${AUDIENCES[use]} and the enabled versions`
       logger.warn(`${problem}, so all suites of TLS 1.3 are accepted: add one, such as TLS_AES_256_GCM_SHA384`)
+    } else if (excludesTls13(ciphers)) {
+      const advice = 'Clients that offer only that version, as recent Java clients do by default, cannot connect'
+      logger.warn(`${settingPrefix}ciphersuites has no suite of TLS 1.3, so that version is off. ${advice}`)
     }
     // Register a function, so that each scrape sees the current number of days.
     metrics.certificateDaysLeft.set(use, () => Math.min(...this.own.map((certificate) => this.daysLeft(certificate))))

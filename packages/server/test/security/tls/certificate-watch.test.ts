@@ -77,10 +77,10 @@ test('a new certificate ends the warnings', () => {
   expect([daysLeft(), logger.lines.length]).toEqual([400, 1])
 })
 
-test('a list of suites that cannot restrict the connections causes a warning', () => {
+test('a list without a suite of TLS 1.3 causes a warning', () => {
   const options = { ...OPTIONS, authorities: null, ciphers: ['ECDHE-RSA-AES128-GCM-SHA256'] }
   expect(watchAt(0, options).logger.lines).toEqual([
     expect.stringMatching(/No suite in ssl\.ciphersuites fits.*all suites of TLS 1\.3/),
   ])
-  expect(watchAt(0, { ...options, versionMax: 'TLSv1.2' }).logger.lines).toEqual([])
+  expect(watchAt(0, { ...options, versionMax: 'TLSv1.2' }).logger.lines).toEqual([expect.stringContaining('that version is off')])
 })
