@@ -24,7 +24,7 @@ const GRACE_MS = 3_000
  * Starts `$1` in a new process group, and prints the group's id to descriptor 3. Node's `detached` would also start a new session.
  * Linux shares the processor equally among sessions, so `nice` in a suite's command would have no effect on other suites.
  */
-const IN_NEW_GROUP = 'set -m; bash -c "$1" 3>&- & set +m; echo $! >&3; exec 3>&-; wait $!'
+const IN_NEW_GROUP = 'set -m; bash -c "$1" 3>&- & set +m; echo $! >&3; exec 3>&- 2>/dev/null; wait $!'
 
 /** The process groups of the running commands. */
 const groups = new Set<number>()

@@ -161,6 +161,20 @@ test('a member without a leader answers reads, refuses new clients, and closes i
   )
 })
 
+test('a member that needs more than 5 s to catch up keeps its connections', async () => {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const [slowId] = followerIds
+  const [{ old: client }, { old: writer }] = [await ensemble.openSession(slowId, 40_000), await ensemble.openSession(leaderId)]
+  ensemble.network.narrow(serverAddress(leaderId), serverAddress(slowId), 100)
+  for (let xid = 1; xid <= 70; xid++) writer.send({ ...create(xid, `/n${xid}`), data: new Uint8Array(10_000) })
+  await ensemble.until(() => writer.replies.length === 70)
+  const sinceMs = ensemble.world.nowMs
+  await ensemble.followAgain(slowId)
+  expect(ensemble.world.nowMs - sinceMs).toBeGreaterThan(6000)
+  expect(client.isClosed).toBe(false)
+})
+
 test('a member without a leader tells restart scripts that it does not serve', async () => {
   const modeWithoutLeader = async (): Promise<string | null | undefined> => {
     const { ensemble, serverId } = await leaderlessMember()

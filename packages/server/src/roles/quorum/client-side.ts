@@ -23,6 +23,8 @@ import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } f
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_MS = 5000
+/** A member that is receiving its leader's history waits up to this many times as long. */
+const CATCHING_UP_FACTOR = 3
 /** The longest time for which a stopping member waits for its clients to close their side, and the interval of that check. */
 const [FAREWELL_MS, FAREWELL_CHECK_MS] = [100, 5]
 
@@ -72,6 +74,8 @@ export class ClientSide {
   private adoptedTerm: LeaderTerm | null = null
   private postponedChange: (() => void) | null = null
   private isStopping = false
+  /** A leader is sending this member its history. */
+  isCatchingUp = false
   private leaderlessTimer: TimerHandle | null = null
   /** The connections that were closed since the last line in the log. */
   private readonly closedCounts = new Map<NotKept, number>()
@@ -110,8 +114,9 @@ export class ClientSide {
 
   /** Call at the end of each role, after its last transaction is applied. */
   detach(): void {
-    const { config, endpoints, runtime } = this.parts
+    const { config, endpoints } = this.parts
     const { current, leader } = this
+    this.isCatchingUp = false
     if (current === null) return
     this.leader = null
     if (leader !== null && !this.isStopping) {
@@ -122,10 +127,17 @@ export class ClientSide {
       if (!config.quorum.keepsConnections) this.closeAll('off')
       else if (unloggedEpoch === epoch) this.closeAll('unlogged')
       else this.closeEach((connection) => this.reasonToClose(connection))
-      this.leaderlessTimer = runtime.timers.after(LEADERLESS_MS, () => this.closeAll('leaderless'))
+      this.awaitLeader(1)
     }
     // The role may have ended in the middle of a batch of commits.
     current.clients.committed()
+  }
+
+  private awaitLeader(round: number): void {
+    this.leaderlessTimer = this.parts.runtime.timers.after(LEADERLESS_MS, () => {
+      if (this.isCatchingUp && round < CATCHING_UP_FACTOR) this.awaitLeader(round + 1)
+      else this.closeAll('leaderless')
+    })
   }
 
   private reasonToClose({ session, state, otherResumptions, hasAskedToClose }: ClientConnection): NotKept | null {

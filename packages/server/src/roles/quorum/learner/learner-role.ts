@@ -387,6 +387,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
+    this.parts.clients.isCatchingUp = !this.isOver
     this.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.writeAckEpoch(this.out(), lastZxid, epoch)
     this.link?.flushLater()
