@@ -28,7 +28,7 @@ const FULL_ROUNDS = 40
 export const ensembleSuite: FaultSuite = {
   name: 'ensemble',
   cases: [
-    { name: 'A128 A140: a paused leader is replaced, and a write that only it received is not acknowledged', run: frozenLeader },
+    { name: 'A128 A140: a paused leader is replaced, and a write that only it received is acknowledged only if the new leader has it', run: frozenLeader },
     {
       name: 'a silent leader is replaced long before syncLimit, and short pauses cause no election',
       run: silentLeader,
@@ -81,9 +81,13 @@ async function frozenLeader(context: FaultContext): Promise<string> {
   const writer = await ensemble.connect(next)
   await writer.setData('/x', 'after')
   server.thaw()
-  expect((await outcome) === 'unknown', 'the old leader acknowledged a write that no quorum has')
+  // A member that keeps its connections sends the write to the new leader, so it comes second.
+  const expected = (await outcome) === 'acknowledged' ? 'alone' : 'after'
   await comeIntoStep(ensemble)
-  expect((await writer.getText('/x')) === 'after', 'the write of the new leader is not there')
+  const { stat } = await writer.getData('/x')
+  const text = await writer.getText('/x')
+  expect(text === expected, `the old leader's write was ${await outcome}, but the new leader has the value ${text}`)
+  expect(stat.version === (expected === 'alone' ? 2 : 1), `a write was lost or repeated: the version is ${stat.version}`)
   writer.destroy()
   return `replaced after ${replacedMs.toFixed(0)} ms`
 }
