@@ -49,7 +49,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   { stage: 1, lane: 1, name: 'runtimes', command: 'npx vitest run --config tests/runtimes/vitest.config.ts' },
   {
     stage: 1,
-    lane: 2,
+    lane: 1,
     name: 'previous release',
     command: `npx vitest run --config tests/upgrade/vitest.config.ts -t ${RELEASES[0].version}`,
   },
