@@ -28,7 +28,10 @@ const FULL_ROUNDS = 40
 export const ensembleSuite: FaultSuite = {
   name: 'ensemble',
   cases: [
-    { name: 'A128 A140: a paused leader is replaced, and a write that only it received is acknowledged only if the new leader has it', run: frozenLeader },
+    {
+      name: 'A128 A140: a paused leader is replaced, and a write that only it received is acknowledged only if the new leader has it',
+      run: frozenLeader,
+    },
     {
       name: 'a silent leader is replaced long before syncLimit, and short pauses cause no election',
       run: silentLeader,

@@ -132,7 +132,8 @@ test('complete, abandoned and failed logins leave no native memory behind, and f
     for (let round = 0; round < rounds; round++) await Promise.all(Array.from({ length: 40 }, visit))
     return Number(/\[heap\]\nSize: +(\d+)/.exec(readFileSync(`/proc/${helperOf(server)}/smaps`, 'utf8'))?.[1])
   }
-  const before = await heapKiBAfter(40)
+  // The heap first grows by some 25 MiB, and only then levels off.
+  const before = await heapKiBAfter(200)
   const after = await heapKiBAfter(80)
   expect(after - before).toBeLessThan(8 * 1024)
   expect(server.log().match(/Authentication failed/g)?.length).toBeLessThan(20)

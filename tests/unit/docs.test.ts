@@ -43,12 +43,16 @@ test('the figures on the benchmarks page match the recorded results', () => {
   const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
   // The later chapters have figures of other programs than the comparison.
   const [compared = ''] = read('docs/internals/benchmarks.md').split('\n## At size\n')
-  const [single = '', ensemble = '', etcd = ''] = compared.split(/\n(?:An ensemble of three:|## Linearizable reads)\n/)
+  const [single = '', ensemble = '', failover = '', etcd = ''] = compared
+    .replaceAll('`', '')
+    .replaceAll('| pause of 2 s |', '| pause |')
+    .split(/\n(?:An ensemble of three:|## Changes of leader|## Linearizable reads)\n/)
   const rows = (text: string): string[][] =>
     [...text.matchAll(/^\| (.+) \| ([\d.,]+) \| ([\d.,]+) \| ([\d.]+) \|$/gm)].map((row) => row.slice(1))
   for (const [text, results] of [
     [single, 'standalone'],
     [ensemble, 'ensemble'],
+    [failover, 'failover'],
     [etcd, 'etcd'],
   ] as const) {
     const lines = read(`packages/bench/results/${results}.md`).split('\n')
@@ -56,8 +60,9 @@ test('the figures on the benchmarks page match the recorded results', () => {
     for (const [name = '', ...figures] of rows(text)) {
       const cells = lines
         .find((line) => line.startsWith(`| ${name} |`))
-        ?.split(' | ')
-        .slice(1, 4)
+        ?.slice(`| ${name} | `.length)
+        .split(' | ')
+        .slice(0, 3)
       expect(
         cells?.map((cell) => cell.split(' ')[0]),
         name,
