@@ -71,6 +71,8 @@ export async function fuzzImport(random: SeededRandom): Promise<boolean> {
     if (error instanceof ShellError || error instanceof TextError) return false
     throw error
   }
-  for (const record of records) assert.deepEqual(recordFromJson(JSON.stringify(recordToJson(record))), record)
+  // An export has no unknown fields.
+  for (const { doubtfulField: _, ...record } of records)
+    assert.deepEqual(recordFromJson(JSON.stringify(recordToJson(record))), record)
   return true
 }

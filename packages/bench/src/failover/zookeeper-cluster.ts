@@ -2,6 +2,7 @@ import { freePort, HOST } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { MeasuredServer } from '../compare/measured-server.ts'
 import { ControlSession } from '../load/control-session.ts'
+import type { ReplyFrame } from '../load/reply-frame.ts'
 import { SET_TAIL, type SessionTicket, setPrefix } from '../load/request-frames.ts'
 import { Session, type SessionHandler } from '../load/session.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
@@ -82,6 +83,8 @@ class SessionClient implements WriteClient {
   private readonly request: Buffer
   private session: Session | null = null
   private ticket: SessionTicket | null = null
+  /** The node's version after the last write; null if that write had no result. */
+  private version: number | null = null
   private pending: { resolve(isAnswered: boolean): void; reject(error: Error): void } | null = null
   private readonly handler: SessionHandler = {
     onReady: () => {
@@ -90,11 +93,13 @@ class SessionClient implements WriteClient {
     },
     onReply: (_session, reply) => {
       reply.expectSuccess()
+      if (reply.end > reply.body) this.checkVersion(reply)
       this.pending?.resolve(true)
     },
     onClosed: (session, error) => {
       if (this.isConnected) this.ticket = session.ticket
       this.isConnected = false
+      this.version = null
       if (error instanceof Violation) this.pending?.reject(error)
       else this.pending?.resolve(false)
     },
@@ -129,6 +134,14 @@ class SessionClient implements WriteClient {
     if (!this.isConnected) return
     this.session?.close()
     await this.answer()
+  }
+
+  /** A write that is lost or applied twice must not count as a short delay. */
+  private checkVersion(reply: ReplyFrame): void {
+    const version = reply.statVersion(reply.body)
+    if (this.version !== null && version !== this.version + 1)
+      throw reply.violation('stat', `the version is ${version}, expected ${this.version + 1}`)
+    this.version = version
   }
 
   private answer(): Promise<boolean> {

@@ -16,7 +16,7 @@ export const WINDOW_BYTES_MAX: number = 64 * 1024 * 1024
  * The last transactions of this server, in order, each with the same bytes as in the log and in its proposal:
  *
  *     evicted | committed ............... | proposed ........... |
- *               minCommitted  maxCommitted                lastZxid
+ *                             maxCommitted                lastZxid
  *
  * A leader synchronises learners from the window. A leader adds its proposals, a learner the transactions that it receives, and recovery
  * those that it replays. The window copies them. It drops the oldest committed transactions first. Proposed ones stay, because a new
@@ -71,11 +71,6 @@ export class CommittedWindow {
   /** Bytes of all entries. */
   get bytes(): number {
     return this.byteCount
-  }
-
-  /** The oldest committed zxid; null if there is none. */
-  get minCommitted(): number | null {
-    return this.committed === 0 ? null : this.zxidAt(0)
   }
 
   /** The newest committed zxid; null if there is none. */

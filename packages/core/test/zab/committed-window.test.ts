@@ -13,7 +13,7 @@ function fill(window: CommittedWindow, from: number, to: number, size = 10): voi
 test('an empty window has no zxids', () => {
   const window = new CommittedWindow()
 
-  expect([window.minCommitted, window.maxCommitted, window.lastZxid, window.size]).toEqual([null, null, null, 0])
+  expect([window.committedCount, window.maxCommitted, window.lastZxid, window.size]).toEqual([0, null, null, 0])
 })
 
 test('at least 500 committed transactions are kept, and older ones are evicted', () => {
@@ -22,7 +22,7 @@ test('at least 500 committed transactions are kept, and older ones are evicted',
 
   window.commit(zxidOf(1, 600))
 
-  expect(window.minCommitted).toBe(zxidOf(1, 101))
+  expect(window.zxidAt(0)).toBe(zxidOf(1, 101))
   expect(window.maxCommitted).toBe(zxidOf(1, 600))
   expect(window.lastZxid).toBe(zxidOf(1, 700))
 })
@@ -52,7 +52,7 @@ test('one transaction is kept even if it exceeds the byte limit', () => {
 
   window.commit(zxidOf(1, 2))
 
-  expect(window.minCommitted).toBe(zxidOf(1, 2))
+  expect(window.zxidAt(0)).toBe(zxidOf(1, 2))
 })
 
 test('a gap inside an epoch fails an assertion', () => {

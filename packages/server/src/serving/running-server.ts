@@ -21,7 +21,10 @@ export interface RunningServer {
   readonly adminPort: number | null
   /** The server's current role; null while it looks for a leader or prepares to serve. */
   readonly mode: ServerMode | null
-  /** Closes the listeners, answers the accepted requests, hands over if the server leads, syncs the log, and resolves when everything is closed. May be called more than once. */
+  /**
+   * Closes the listeners, answers the accepted requests, hands over if the server leads, and syncs the log. Resolves when everything
+   * is closed. May be called more than once.
+   */
   stop(): Promise<void>
   /**
    * Resolves when the server has closed: with null after a successful `stop()`, otherwise with the error that ended it. Never

@@ -230,7 +230,7 @@ function meantField(name: string, value: unknown): string | null {
       : ['kind', 'mode', 'type', 'createMode'].some(isLike) && typeof value === 'string' && /ephemeral/i.test(value)
   )
     return 'kind'
-  if (isLike('ephemeralOwner') && !/^(0x)?0$/.test(JSON.stringify(value).replaceAll('"', ''))) return 'kind'
+  if (isLike('ephemeralOwner') && value !== 0 && value !== '0' && value !== '0x0') return 'kind'
   if (value === true && isLike('base64')) return 'encoding'
   return Object.entries(OTHER_NAMES).find(([field, others]) => [field, ...others].some(isLike))?.[0] ?? null
 }

@@ -10,6 +10,7 @@ import {
   type Steps,
   type SyncKind,
   type SyncSink,
+  WINDOW_BYTES_MAX,
 } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
@@ -32,8 +33,6 @@ import { adviceOn, type MemberLimit } from './member-limits.ts'
 
 /** Bytes of the log that are read at a time. */
 const LOG_SLICE_BYTES = 512 * 1024
-/** A learner with clients may get this many bytes of transactions even if a snapshot would be smaller. */
-const CLIENTS_WORTH_BYTES = 64 * 1024 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
 /** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
@@ -174,7 +173,8 @@ export class SyncSender implements SyncSink {
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
     const newest = listStoredFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX).at(-1)
     const shareBytes = newest === undefined ? 0 : Math.floor(disk.size(newest.path) * snapshotSizeFactor)
-    return Math.max(shareBytes, learnerLimit.hasClients ? CLIENTS_WORTH_BYTES : 0)
+    // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
+    return Math.max(shareBytes, learnerLimit.hasClients ? WINDOW_BYTES_MAX : 0)
   }
 
   private *readRest(log: LogEntries): Steps {
