@@ -35,6 +35,7 @@ export default defineConfig({
     include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts'],
     exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
     globalSetup: 'tests/support/compile.ts',
+    setupFiles: ['tests/support/before-each-file.ts'],
     server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
     // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a server that
     // a test starts again finds its own port taken.
