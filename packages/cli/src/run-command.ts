@@ -41,6 +41,11 @@ const commands: readonly Command[] = [
     load: async () => (await import('./shell/shell-command.ts')).runShell,
   },
   {
+    name: 'init',
+    help: { usage: 'init directory --members zk1,zk2,zk3', purpose: 'write the configuration and the secrets of a new ensemble' },
+    load: async () => (await import('./init/init-command.ts')).runInit,
+  },
+  {
     name: 'ensemble',
     help: {
       usage: 'ensemble [--servers 3] [--observers 0] [--dir directory] [--base-port 2181]',

@@ -98,6 +98,6 @@ function memberLine({ id, quorumPort, electionPort, isObserver, clientPort }: Pl
 }
 
 /** Escapes a path for a Java properties file. */
-function escaped(path: string): string {
+export function escaped(path: string): string {
   return path.replaceAll('\\', '\\\\').replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('\t', '\\t')
 }

@@ -1,0 +1,209 @@
+// `tskeeper init`: writes the files of a new ensemble.
+//
+//   DIRECTORY/admin.env                             TSKEEPER_SERVER and TSKEEPER_AUTH, for shells and systemd
+//   DIRECTORY/console-password
+//   DIRECTORY/server-N/zoo.cfg
+//   DIRECTORY/server-N/data/myid
+//   DIRECTORY/server-N/data/version-2/snapshot.0    see first-snapshot.ts
+
+import { randomBytes } from 'node:crypto'
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, isAbsolute, join, posix, resolve } from 'node:path'
+import { generateDigest } from '@tskeeper/server/tools'
+import { CommandError } from '../command-error.ts'
+import { listItems, readCommandLine } from '../command-line.ts'
+import { escaped } from '../ensemble/ensemble-plan.ts'
+import type { Environment } from '../environment.ts'
+import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
+import { type NewMember, readMembers } from './init-members.ts'
+
+/** The directory in which the systemd units may write. */
+const DATA_DIRECTORY = '/var/lib/tskeeper'
+
+export const SYNTAX = {
+  command: 'tskeeper init',
+  operands: 'DIRECTORY',
+  description:
+    'Writes the files of a new ensemble: a folder server-N for each member, the login of the super user in admin.env, and console-password. It never overwrites a file.\nOnly the super user may back up, restore, reconfigure, and create nodes directly below /.',
+  options: {
+    members: {
+      value: 'HOST,...',
+      multiple: true,
+      isRequired: true,
+      help: 'the members, in the order of their ids. Each is HOST, HOST:CLIENTPORT or HOST:CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT (default ports: 2181, 2888, 3888, 8080). On loopback or a shared host the other ports move with the client port. Members on loopback listen only there',
+    },
+    'data-dir': {
+      value: 'DIRECTORY',
+      help: 'the dataDir on each machine (default: /var/lib/tskeeper; on loopback the folder server-N/data itself). Members that share a machine use a folder in it that is named after their id',
+    },
+    json: { help: 'print the members and the paths of the files as JSON' },
+  },
+} as const
+
+interface PlacedMember extends NewMember {
+  /** The member's `zoo.cfg`. */
+  readonly config: string
+  /** The first content of the member's data directory. It is used in place if it equals `dataDir`. */
+  readonly data: string
+  readonly dataDir: string
+}
+
+interface Plan {
+  readonly connectString: string
+  readonly loginFile: string
+  readonly consolePasswordFile: string
+  readonly members: readonly PlacedMember[]
+}
+
+export async function runInit(args: readonly string[], environment: Environment): Promise<number> {
+  const given = readCommandLine(SYNTAX, args, environment)
+  if (given === null) return 0
+  const { values, positionals } = given
+  const [name = '', ...more] = positionals
+  if (name === '' || more.length > 0) {
+    const got = more.length > 0 ? `, but got ${positionals.join(' ')}` : ''
+    throw new CommandError(`Expected one directory, as in tskeeper init ensemble --members zk1,zk2,zk3${got}`)
+  }
+  const dataDir = values['data-dir']
+  if (dataDir !== undefined && !isAbsolute(dataDir))
+    throw new CommandError(`--data-dir must be an absolute path, such as ${DATA_DIRECTORY}, not ${dataDir}`)
+  const plan = planFiles(resolve(environment.workingDirectory, name), readMembers(listItems(values.members)), dataDir)
+  refuseExisting([plan.loginFile, plan.consolePasswordFile, ...plan.members.map(({ config }) => dirname(config))])
+  writeAllOrNone(contents(plan))
+  const count = plan.members.length
+  if (count % 2 === 0) environment.error(`${count} members tolerate no more failures than ${count - 1}. Prefer an odd number.\n`)
+  const members = plan.members.map(({ isOnLoopback, sharesHost, ...shown }) => shown)
+  environment.out(values.json === true ? `${JSON.stringify({ ...plan, members }, null, 2)}\n` : nextSteps(plan))
+  return 0
+}
+
+function planFiles(directory: string, members: readonly NewMember[], chosenDataDir: string | undefined): Plan {
+  const place = (member: NewMember): PlacedMember => {
+    const folder = join(directory, `server-${member.id}`)
+    const data = join(folder, 'data')
+    const parent = chosenDataDir ?? DATA_DIRECTORY
+    const installed = member.sharesHost || member.isOnLoopback ? posix.join(parent, `${member.id}`) : parent
+    const isInPlace = member.isOnLoopback && chosenDataDir === undefined
+    return { ...member, config: join(folder, 'zoo.cfg'), data, dataDir: isInPlace ? data : installed }
+  }
+  return {
+    connectString: members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(','),
+    loginFile: join(directory, 'admin.env'),
+    consolePasswordFile: join(directory, 'console-password'),
+    members: members.map(place),
+  }
+}
+
+/** The content of each file, by its path. */
+function contents({ connectString, loginFile, consolePasswordFile, members }: Plan): ReadonlyMap<string, string | Uint8Array> {
+  const login = `super:${newPassword()}`
+  const consolePassword = newPassword()
+  const snapshot = firstSnapshot()
+  const files = new Map<string, string | Uint8Array>()
+  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH='digest ${login}'\n`)
+  files.set(consolePasswordFile, `${consolePassword}\n`)
+  for (const member of members) {
+    files.set(join(member.data, 'version-2', FIRST_SNAPSHOT_NAME), snapshot)
+    files.set(join(member.data, 'myid'), `${member.id}\n`)
+    files.set(member.config, configText(member, members, generateDigest(login), consolePassword))
+  }
+  return files
+}
+
+/** Hexadecimal digits need no quotes in any file, and never look like an option. */
+function newPassword(): string {
+  return randomBytes(20).toString('hex')
+}
+
+function configText(own: PlacedMember, members: readonly NewMember[], superDigest: string, consolePassword: string): string {
+  const lines = members.map(
+    ({ id, host, isOnLoopback, quorumPort, electionPort, clientPort }) =>
+      `server.${id}=${host}:${quorumPort}:${electionPort};${isOnLoopback ? `${host}:` : ''}${clientPort}`,
+  )
+  return `# Server ${own.id}. See docs/operating/configuration.md for all keys.
+tickTime=2000
+initLimit=10
+syncLimit=5
+dataDir=${escaped(own.dataDir)}
+
+# Purge every hour, but keep a week of history for tskeeper why and revert.
+autopurge.purgeInterval=1
+autopurge.snapRetainCount=3
+history.retain=7d
+
+maxClientCnxns=60
+maxCnxns=10000
+enforceQuota=true
+
+# Backup, restore and move-leader need all permissions on /, which only the super user has.
+admin.serverAddress=${own.isOnLoopback ? own.host.replace(/[[\]]/g, '') : '0.0.0.0'}
+admin.serverPort=${own.adminPort}
+DigestAuthenticationProvider.superDigest=${superDigest}
+console.password=${consolePassword}
+
+# The server moves the list of members to a file next to this one. Change it with reconfig.
+reconfigEnabled=true
+standaloneEnabled=false
+${lines.join('\n')}
+`
+}
+
+function refuseExisting(paths: readonly string[]): void {
+  const found = paths.find((path) => existsSync(path))
+  if (found !== undefined) throw new CommandError(`${found} exists already, so nothing was written. Name a new directory`)
+}
+
+/** Creates the files and their directories, for the owner only. After a failure it removes all that it has created. */
+function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
+  const undo: (() => void)[] = []
+  const makeDirectory = (path: string): void => {
+    if (existsSync(path) || path === dirname(path)) return
+    makeDirectory(dirname(path))
+    mkdirSync(path, 0o700)
+    undo.push(() => rmdirSync(path))
+  }
+  for (const [path, content] of files) {
+    try {
+      makeDirectory(dirname(path))
+      const descriptor = openSync(path, 'wx', 0o600)
+      undo.push(() => rmSync(path))
+      try {
+        writeFileSync(descriptor, content)
+        // Some file systems report a full disk only here.
+        fsyncSync(descriptor)
+      } finally {
+        closeSync(descriptor)
+      }
+    } catch (error) {
+      for (const step of undo.toReversed()) step()
+      throw new CommandError(`Cannot write ${path}, so nothing was written: ${error instanceof Error ? error.message : error}`)
+    }
+  }
+}
+
+function nextSteps({ loginFile, consolePasswordFile, members }: Plan): string {
+  const starts = members.map(({ id, host, isOnLoopback, sharesHost, config, data, dataDir }) => {
+    if (data === dataDir) return `  tskeeper serve ${quoted(config)}\n`
+    const [file, unit] = sharesHost || isOnLoopback ? [`${id}.cfg`, `tskeeper@${id}`] : ['zoo.cfg', 'tskeeper']
+    return `  # Copy ${dirname(config)} to ${host}. There, as root:
+  install -o tskeeper -g tskeeper -m 600 server-${id}/zoo.cfg /etc/tskeeper/${file}
+  mkdir -p ${quoted(dataDir)} && cp -rn server-${id}/data/. ${quoted(dataDir)} && chown -R tskeeper: ${quoted(dataDir)}
+  systemctl enable --now ${unit}\n`
+  })
+  return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.
+
+Start the members:
+${starts.join('')}
+Log in as the super user, who alone may create nodes directly below /, and give each application its node:
+  set -a; . ${quoted(loginFile)}; set +a
+  tskeeper doctor ${members[0]?.host}:${members[0]?.clientPort}
+  tskeeper shell -server "$TSKEEPER_SERVER" create /app
+
+The console is at http://${members[0]?.host}:${members[0]?.adminPort}/console/, and its password in ${consolePasswordFile}
+`
+}
+
+/** Quotes a word for a POSIX shell, if necessary. */
+function quoted(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+}

@@ -1,0 +1,81 @@
+// Reads the list of `tskeeper init --members`, and gives each member its id and ports.
+
+import { isIP } from 'node:net'
+import { CommandError } from '../command-error.ts'
+
+export interface NewMember {
+  readonly id: number
+  /** As in `host:port`, so an IPv6 address has brackets. */
+  readonly host: string
+  readonly isOnLoopback: boolean
+  readonly sharesHost: boolean
+  readonly clientPort: number
+  readonly quorumPort: number
+  readonly electionPort: number
+  readonly adminPort: number
+}
+
+const CLIENT_PORT = 2181
+/** The default quorum, election and admin port. */
+const OTHER_PORTS = [2888, 3888, 8080]
+const PORT_MAX = 65_535
+/** A session id has one byte for the id of its server, and TTL nodes reserve the value 255. */
+const MEMBERS_MAX = 254
+const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
+
+/** Throws a `CommandError` for a list with which no ensemble could start. */
+export function readMembers(texts: readonly string[]): readonly NewMember[] {
+  if (texts.length === 0 || texts.length > MEMBERS_MAX)
+    throw new CommandError(`--members must name from 1 to ${MEMBERS_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
+  const given = texts.map(readAddress)
+  const members = given.map(({ host, ports }, index): NewMember => {
+    const isOnLoopback = machineOf(host) === '[::1]' || /^127(\.\d+){3}$/.test(machineOf(host))
+    const neighbours = given.flatMap((other, at) => (machineOf(other.host) === machineOf(host) ? [at] : []))
+    const sharesHost = neighbours.length > 1
+    // Any other host that appears twice without a port is more likely a typing error, which `checkPorts` reports.
+    const [clientPort = CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
+    // The other commands and the console find the admin port by this rule: see `placesOf`.
+    const shift = isOnLoopback || sharesHost ? clientPort - CLIENT_PORT : 0
+    const [quorumPort = 0, electionPort = 0, adminPort = 0] = others.length > 0 ? others : OTHER_PORTS.map((port) => port + shift)
+    return { id: index + 1, host, isOnLoopback, sharesHost, clientPort, quorumPort, electionPort, adminPort }
+  })
+  const [local, remote] = [true, false].map((wanted) => members.find(({ isOnLoopback }) => isOnLoopback === wanted))
+  if (local !== undefined && remote !== undefined)
+    throw new CommandError(`--members: ${remote.host} could not reach ${local.host}. Use loopback for all members or for none`)
+  checkPorts(members)
+  return members
+}
+
+function readAddress(text: string): { readonly host: string; readonly ports: readonly number[] } {
+  const [, host = '', ports = ''] = MEMBER.exec(text.toLowerCase()) ?? []
+  const isAddress = /^(\[.*|[\d.]*)$/.test(host)
+  if (isAddress && (isIP(host.replace(/[[\]]/g, '')) === 0 || !/[1-9a-f]/.test(host))) {
+    throw new CommandError(
+      '--members: a member must be HOST, HOST:CLIENTPORT or HOST:CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT, ' +
+        `with a name or address at which the others reach it, not ${text}`,
+    )
+  }
+  return { host, ports: ports.split(':').slice(1).map(Number) }
+}
+
+function machineOf(host: string): string {
+  return host === 'localhost' ? '127.0.0.1' : host
+}
+
+function checkPorts(members: readonly NewMember[]): void {
+  const users = new Map<string, string>()
+  for (const { id, host, clientPort, quorumPort, electionPort, adminPort } of members) {
+    const ports = { client: clientPort, quorum: quorumPort, election: electionPort, admin: adminPort }
+    for (const [kind, port] of Object.entries(ports)) {
+      const user = `the ${kind} port of server ${id}`
+      if (port < 1 || port > PORT_MAX) throw new CommandError(`--members: ${user} must be from 1 to ${PORT_MAX}, not ${port}`)
+      const address = `${machineOf(host)}:${port}`
+      if (users.has(address)) {
+        throw new CommandError(
+          `--members: ${host}:${port} is both ${users.get(address)} and ${user}. Name another host or port, as in zk1:2181,zk1:2182`,
+        )
+      }
+      users.set(address, user)
+    }
+  }
+}
