@@ -176,7 +176,9 @@ function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
       }
     } catch (error) {
       for (const step of undo.toReversed()) step()
-      throw new CommandError(`Cannot write ${path}, so nothing was written: ${error instanceof Error ? error.message : error}`)
+      throw new CommandError(
+        `Cannot write ${path}, so nothing was written: ${error instanceof Error ? error.message : String(error)}`,
+      )
     }
   }
 }
