@@ -187,6 +187,8 @@ async function playBarriers(context: SuiteContext, zk: ZooKeeper, partner: Partn
   })
   await runCase(context, `a double barrier is entered and left together with ${library}, round after round`, async () => {
     const path = `/${library}-double`
+    // kazoo checks that the directory exists and then uses it. It fails if the server deletes an empty container in between.
+    if (library === 'kazoo') await zk.create(path)
     const barrier = new DoubleBarrier(zk, path, { participants: 2 })
     for (let count = 0; count < 5; count++) {
       checkEqual(await barrier.enter({ deadlineMs: TRY_MS }).then(yes, no), false, 'ours, alone')
