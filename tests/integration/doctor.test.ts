@@ -34,10 +34,12 @@ test('a healthy ensemble has no findings, however its members are specified', as
   const { report } = await examine('--admin', ensemble.ids.map((id) => ensemble.adminUrl(id)).join(','))
   expect(found(report)).toEqual([])
   expect(report.members).toMatchObject([1, 2, 3].map((id) => ({ id, isExamined: true })))
-  // One member lists the others. Their admin ports are random in this test, and the doctor does not guess them.
-  const { report: fromOne } = await examine('--admin', ensemble.adminUrl(2))
-  expect(fromOne.members).toMatchObject([1, 2, 3].map((id) => ({ id, isExamined: id === 2 })))
-  expect(found(fromOne)).toEqual(['note: admin ports', 'note: admin ports'])
+  // One member lists the others, and each announces its admin port, which is random in this test.
+  for (const named of [['--admin', ensemble.adminUrl(2)], [`127.0.0.1:${ensemble.clientPort(3)}`]]) {
+    const { report: fromOne } = await examine(...named)
+    expect(fromOne.members).toMatchObject([1, 2, 3].map((id) => ({ id, isExamined: true })))
+    expect(found(fromOne)).toEqual([])
+  }
 })
 
 test('planted faults are found: a different limit, a different member list, and data that was set aside', async () => {

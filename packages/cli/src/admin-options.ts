@@ -1,59 +1,55 @@
-// The options of the commands that an administrator sends to the admin server: where it is, and the login.
+// The options that name servers and a login. Every command that asks a running server shares them.
 
-import { adminAddress } from './admin-client.ts'
-import { listItems } from './command-line.ts'
 import type { Environment } from './environment.ts'
 
-export interface AdminTarget {
-  /** The URLs of the admin servers, including the command prefix. */
-  readonly servers: readonly URL[]
-  /** The value of the `Authorization` header. */
-  readonly authorization: string
-}
+/** Holds a connect string. */
+export const SERVER_VARIABLE = 'TSKEEPER_SERVER'
+export const DEFAULT_CLIENT_ADDRESS = 'localhost:2181'
+/** Matches a chroot after any host of a connect string, but not the slashes of `zk://`. */
+const CHROOT = /(?<![:/])\/[^,;]*/g
 
-const DEFAULT_SERVER = 'localhost:8080'
-
-export const ADMIN_OPTIONS: {
-  readonly admin: { readonly value: string; readonly multiple: true; readonly help: string }
-  readonly server: { readonly value: string; readonly multiple: true; readonly help: null }
-  readonly auth: { readonly value: string; readonly help: string }
-} = {
+export const SERVER_OPTIONS = {
+  server: {
+    value: 'HOST:PORT,...',
+    multiple: true,
+    help: "the client port of a member. One is enough (default: TSKEEPER_SERVER, or else this machine's server)",
+  },
   admin: {
     value: 'HOST:ADMINPORT,...',
     multiple: true,
-    help:
-      `the admin ports of members; https://HOST:PORT for HTTPS (default: ${DEFAULT_SERVER}). One is enough. ` +
-      '--server is another name of this option',
+    help: 'the admin ports of members, if they cannot be found from a client port; https://HOST:PORT for HTTPS',
   },
-  server: { value: 'HOST:ADMINPORT,...', multiple: true, help: null },
   auth: {
     value: 'LOGIN',
-    help:
-      "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see). " +
-      'Without a login, the ACL of / must give your IP address all permissions',
+    help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
   },
-}
+} as const
 
 /** The end of the message for a caller whom the admin server has refused. */
 export const RIGHTS_ADVICE = "requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'"
 
-/** Also accepts the shell's spelling of `--server`, with one dash. */
-export function withLongOptions(args: readonly string[]): string[] {
-  return args.map((word) => (word === '-server' ? '--server' : word))
+/** An empty variable counts as unset. */
+export function serverVariable({ variables }: Pick<Environment, 'variables'>): string | undefined {
+  return variables[SERVER_VARIABLE]?.trim() || undefined
 }
 
-interface AdminValues {
-  readonly admin?: readonly string[] | undefined
+export function withoutChroot(connectString: string): string {
+  return connectString.replace(CHROOT, '')
+}
+
+/** Without a login, the server judges the caller by its IP address. */
+export function authorizationOf({ auth }: { readonly auth?: string | undefined }, { variables }: Environment): string {
+  return auth ?? variables['TSKEEPER_AUTH'] ?? 'ip'
+}
+
+/** The values of `SERVER_OPTIONS`. A bare address counts as `server`. */
+export interface Target {
   readonly server?: readonly string[] | undefined
+  readonly admin?: readonly string[] | undefined
   readonly auth?: string | undefined
 }
 
-/** Throws a `CommandError` for an invalid address. */
-export function adminTarget({ admin, server, auth }: AdminValues, { variables }: Environment): AdminTarget {
-  const named = [...(admin ?? []), ...(server ?? [])]
-  const option = server === undefined ? '--admin' : '--server'
-  return {
-    servers: listItems(named.length > 0 ? named : [DEFAULT_SERVER]).map((text) => adminAddress(text, option)),
-    authorization: auth ?? variables['TSKEEPER_AUTH'] ?? 'ip',
-  }
+/** Adds the addresses among a command's operands to `--server`. */
+export function targetOf(values: Target, addresses: readonly string[]): Target {
+  return { ...values, server: [...(values.server ?? []), ...addresses] }
 }

@@ -62,12 +62,19 @@ function parse(syntax: Syntax, args: readonly string[]): { values: Record<string
   const options: ParseArgsConfig['options'] = { help: { type: 'boolean', ...(syntax.hasLongOptionsOnly ? {} : { short: 'h' }) } }
   for (const [name, { value, short, multiple = false }] of Object.entries(syntax.options))
     options[name] = { type: value === undefined ? 'boolean' : 'string', multiple, ...(short === undefined ? {} : { short }) }
-  const words = syntax.hasLongOptionsOnly ? longOptionsFirst(syntax, args) : [...args]
+  const spelled = 'server' in options ? withLongServer(args) : [...args]
+  const words = syntax.hasLongOptionsOnly ? longOptionsFirst(syntax, spelled) : spelled
   try {
     return parseArgs({ args: words, options, allowPositionals: syntax.operands !== undefined })
   } catch (cause) {
     throw new CommandError(cause instanceof Error ? cause.message : String(cause))
   }
+}
+
+/** Accepts the shell's spelling of `--server`, with one dash. */
+function withLongServer(args: readonly string[]): string[] {
+  const end = args.includes('--') ? args.indexOf('--') : args.length
+  return args.map((word, index) => (word === '-server' && index < end ? '--server' : word))
 }
 
 /** Moves all words except the long options behind `--`, so that `parseArgs` treats them as positional. */

@@ -1,10 +1,11 @@
 // `tskeeper move-leader`: asks the leader to hand over to another voter, with the admin command `move_leader`.
 
 import { type AdminAnswer, askAdmin } from './admin-client.ts'
-import { ADMIN_OPTIONS, type AdminTarget, adminTarget, RIGHTS_ADVICE, withLongOptions } from './admin-options.ts'
+import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
+import { type AdminTarget, adminTarget } from './find-ensemble.ts'
 
 /** A member that needs longer to say whether it leads is left out. */
 const PROBE_MS = 5000
@@ -13,35 +14,38 @@ const MOVE_MS = 30_000
 
 const SYNTAX = {
   command: 'tskeeper move-leader',
-  operands: '[ID]',
+  operands: '[ID] [HOST:PORT]',
   description:
     'Makes another voter the leader of an ensemble, while the clients stay connected.\n' +
     'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.',
-  options: ADMIN_OPTIONS,
+  options: { ...SERVER_OPTIONS, json: { help: 'print the result as JSON' } },
 } as const
 
 export async function runMoveLeader(args: readonly string[], environment: Environment): Promise<number> {
-  const given = readCommandLine(SYNTAX, withLongOptions(args), environment)
+  const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
-  const id = given.positionals.length === 0 ? null : given.positionals.join(' ')
+  const addresses = given.positionals.filter((word) => word.includes(':'))
+  const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = adminTarget(given.values, environment)
+  const target = await adminTarget(targetOf(given.values, addresses), environment)
   const server = await chooseServer(target, environment)
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
   const answer = await askAdmin(server, command, target.authorization, [], AbortSignal.timeout(MOVE_MS)).catch(
     (error: unknown) => {
       if (!(error instanceof CommandError)) throw error
-      throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper doctor`)
+      throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
     },
   )
   const { previous_leader_id: previousId, leader_id: leaderId } = answer.fields
   if (typeof previousId !== 'number' || typeof leaderId !== 'number') throw new CommandError(failureText(server, answer))
-  environment.out(
-    previousId === leaderId
-      ? `Server ${leaderId} is already the leader.\n`
-      : `Moved the leader from server ${previousId} to server ${leaderId}.\n`,
-  )
+  if (given.values.json) environment.out(`${JSON.stringify({ previousLeaderId: previousId, leaderId })}\n`)
+  else
+    environment.out(
+      previousId === leaderId
+        ? `Server ${leaderId} is already the leader.\n`
+        : `Moved the leader from server ${previousId} to server ${leaderId}.\n`,
+    )
   return 0
 }
 

@@ -34,6 +34,7 @@ export { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 export { ANY_ENTRY_LENGTH, LogCursor, LogCursor as TxnLogFileReader } from '@tskeeper/storage/log/log-cursor'
 export { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 export { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
+export { quorumStatus } from './admin/console/ensemble-survey.ts'
 export { parseSrvrAnswer, type SrvrAnswer, softwareName } from './admin/console/srvr-answer.ts'
 export type { SecurityChecklist, SecurityItem } from './admin/http/commands/security-checklist.ts'
 export { sharedLimits } from './config/shared-limits.ts'
@@ -88,4 +89,5 @@ export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPo
 }
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
+export type { AdminPlace } from './telemetry/server-view.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

@@ -1,25 +1,23 @@
 // `tskeeper doctor`: checks an ensemble and explains its problems.
 
 import { resolve } from 'node:path'
-import { isAnyAddress, serverNames } from '@tskeeper/server/tools'
-import { adminAddress } from '../admin-client.ts'
+import { serverNames } from '@tskeeper/server/tools'
+import { SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
-import { type CommandLine, listItems, readCommandLine } from '../command-line.ts'
+import { type CommandLine, readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
-import { askEnsemble } from './ask-ensemble.ts'
+import { knownFrom, namedStart, ownStart } from '../find-ensemble.ts'
+import { askEnsemble } from '../members/ask-ensemble.ts'
+import { diagnosed, type EnsembleFacts } from '../members/facts.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
-import { diagnosed, type EnsembleFacts } from './facts.ts'
 import type { Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { type HostPort, type KnownPlace, type Place, placesOf } from './member-places.ts'
-import { examineOwnName, type OwnFile, readOwnFile, usualConfigPath } from './own-file.ts'
+import { examineOwnName, readOwnFile, usualConfigPath } from './own-file.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
 const EXIT_UNKNOWN = 3
-
-const CLIENT_PORT = 2181
 
 const SYNTAX = {
   command: 'tskeeper doctor',
@@ -27,16 +25,11 @@ const SYNTAX = {
   description:
     'Checks an ensemble, and explains each problem and its remedy. It changes nothing, and contacts only the members and, to check a local keytab, the KDC.\n' +
     'HOST:PORT is the client port of a member (default port: 2181). One member is enough to find the others. ' +
-    "Without any, the members are taken from this machine's zoo.cfg.\n" +
+    "The default is TSKEEPER_SERVER, or else this machine's zoo.cfg.\n" +
     'Exit code: 0 if all checks pass, 1 for warnings, 2 for errors, 3 if the checks could not run.',
   options: {
-    admin: {
-      value: 'HOST:ADMINPORT,...',
-      multiple: true,
-      help:
-        'the admin ports of the members; https://HOST:PORT for HTTPS (default: port 8080, or the client port plus 5899 ' +
-        'if several members share a machine)',
-    },
+    server: { ...SERVER_OPTIONS.server, help: 'the same as HOST:PORT' },
+    admin: SERVER_OPTIONS.admin,
     config: { value: 'FILE', help: 'also check this local configuration file' },
     security: { help: 'also list the open items of the security checklist' },
     json: { help: 'print the findings as JSON' },
@@ -65,52 +58,20 @@ export async function runDoctor(args: readonly string[], environment: Environmen
 }
 
 async function examine({ values, positionals }: DoctorArguments, environment: Environment): Promise<Examination> {
-  const servers = listItems(positionals).map(clientAddress)
-  if (servers.length > 0 && values.admin !== undefined)
-    throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
-  const admins = values.admin === undefined ? null : listItems(values.admin).map((text) => adminAddress(text, '--admin'))
   const configPath = values.config === undefined ? null : resolve(environment.workingDirectory, values.config)
-  const isNamed = servers.length > 0 || admins !== null
-  const path = configPath ?? (isNamed ? null : usualConfigPath(environment))
+  // A file on the command line names its own server, so it wins over the environment.
+  const named = await namedStart(targetOf(values, positionals), configPath === null ? environment : { variables: {} })
+  const path = configPath ?? (named === null ? usualConfigPath(environment) : null)
   const own = path === null ? null : readOwnFile(path, environment)
-  const named = admins?.map((admin): Place => ({ id: null, client: null, admin })) ?? placesOf(servers)
-  const asked = await askEnsemble({
-    places: isNamed ? named : [ownPlace(own)],
-    membership: own?.facts.membership ?? null,
-    known: own === null ? [] : knownFrom(own),
-    areAdminsNamed: admins !== null,
-  })
+  const start = named ?? (own === null ? null : ownStart(own))
+  if (start === null)
+    throw new CommandError(
+      'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config, or set TSKEEPER_SERVER',
+    )
+  const asked = await askEnsemble(own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) })
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
   return { facts: { ...asked, file: own?.facts ?? null }, keytabs, ownName }
-}
-
-/** The addresses of the server in the local configuration file. */
-function ownPlace(own: OwnFile | null): Place {
-  if (own === null)
-    throw new CommandError(
-      'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config',
-    )
-  const { facts, config } = own
-  if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
-  const { clientPort: port, admin } = config
-  const host = config.clientPortAddress || 'localhost'
-  return {
-    id: facts.membership === null ? null : facts.myId,
-    client: port === null ? null : { host, port },
-    admin: admin.isEnabled
-      ? adminAddress(`${isAnyAddress(admin.address) ? 'localhost' : admin.address}:${admin.port}`, 'admin.serverPort')
-      : null,
-  }
-}
-
-function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
-  const { membership, myId } = facts
-  const member = myId === null ? undefined : membership?.members.get(myId)
-  const host = member?.addresses[0]?.host
-  const clientPort = config?.clientPort ?? member?.client?.port
-  if (config === null || clientPort === undefined || myId === null || host === undefined) return []
-  return [{ id: myId, host, clientPort, adminPort: config.admin.isEnabled ? config.admin.port : null }]
 }
 
 function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArguments, environment: Environment): number {
@@ -137,17 +98,6 @@ function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArgu
   environment.out(isJson ? `${JSON.stringify({ members, findings, passed }, null, 2)}\n` : reportText(facts, findings, passed))
   if (!isJson && !checksSecurity) environment.out('\nSecurity was not checked: add --security.\n')
   return Math.max(0, ...findings.map(({ severity }) => EXIT_CODES[severity]))
-}
-
-/** Parses `host`, `host:port` or `[address]:port`. */
-function clientAddress(text: string): HostPort {
-  const [, inBrackets, name, portText] = /^(?:\[([^\]]+)\]|([^[\]:/\s]+))(?::(\d+))?$/.exec(text) ?? []
-  const host = inBrackets ?? name
-  const port = portText === undefined ? CLIENT_PORT : Number(portText)
-  if (host === undefined || port < 1 || port > 65_535) {
-    throw new CommandError(`A server must be a host and its client port, as in zk1.example.org:2181, not ${text}`)
-  }
-  return { host, port }
 }
 
 /** The width of the column for the severity. */

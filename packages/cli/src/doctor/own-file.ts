@@ -8,8 +8,8 @@ import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, sharedLimits, whyOwnNa
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
+import type { FileFacts } from '../members/facts.ts'
 import { readLaunchSettings } from '../server/launch-settings.ts'
-import type { FileFacts } from './facts.ts'
 import type { Finding } from './finding.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */

@@ -1,6 +1,7 @@
-// The facts collected about an ensemble. They are the only input of the checks.
+// The facts collected about an ensemble. They are the only input of `status` and of the checks of `doctor`.
 
 import type { Membership, SecurityChecklist, SrvrAnswer } from '@tskeeper/server/tools'
+import type { Place } from './member-places.ts'
 
 export interface EnsembleFacts {
   /** The queried servers, sorted by id. */
@@ -17,6 +18,12 @@ export interface MemberFacts {
   readonly id: number | null
   /** The client address, such as `zk2:2181`. */
   readonly address: string
+  /** Where it was asked. The admin URL is only a guess unless there is a diagnosis. */
+  readonly place: Place
+  /** The user named this server. Otherwise its address comes from the membership. */
+  readonly isNamed: boolean
+  /** The user named the admin port, or it has proved to belong to the server at the client port. */
+  readonly isAdminVerified: boolean
   readonly client: ClientPortAnswer
   /** Null for Apache's servers and older releases, and if the admin port does not answer. */
   readonly diagnosis: Diagnosis | null
@@ -46,6 +53,16 @@ export interface Diagnosis {
   readonly server_state: string
   readonly reason: string | null
   readonly leader_id: number | null
+  /** This field and the next seven are missing in earlier releases. */
+  readonly instance?: string
+  readonly phase?: string | null
+  readonly last_zxid?: number
+  readonly connections?: number
+  /** `maxCnxns`; 0 for no limit. */
+  readonly connections_max?: number
+  readonly avg_latency?: number
+  readonly max_latency?: number
+  readonly purge_interval_hours?: number
   readonly client_port: number
   readonly secure_client_port: number
   readonly membership: string | null

@@ -31,7 +31,7 @@ const LOGS_LACKING =
 const LARGE_BYTES = 16 * MIB
 
 export async function runRestore(args: readonly string[], environment: Environment): Promise<number> {
-  const given = readRestoreArguments(args, environment)
+  const given = await readRestoreArguments(args, environment)
   if (given === null) return 0
   const workDirectory = mkdtempSync(join(tmpdir(), 'tskeeper-restore-'))
   try {

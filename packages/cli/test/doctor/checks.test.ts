@@ -17,8 +17,8 @@ import { checkSetAside } from '../../src/doctor/checks/set-aside.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
-import type { EnsembleFacts, FileFacts } from '../../src/doctor/facts.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
+import type { EnsembleFacts, FileFacts } from '../../src/members/facts.ts'
 import { exampleFacts, exampleMember, LINES, lostMember } from './example-facts.ts'
 
 const MIB = 1024 ** 2

@@ -14,10 +14,16 @@ async function doctor(...args: string[]): Promise<readonly [number, string]> {
 
 test.each([
   [['zk1:99999'], 'A server must be a host and its client port, as in zk1.example.org:2181, not zk1:99999'],
-  [['http://zk1:2181'], 'A server must be a host and its client port, as in zk1.example.org:2181, not http://zk1:2181'],
+  [
+    ['http://zk1:2181'],
+    'A server must be a host and its client port, as in zk1.example.org:2181, not http://zk1:2181. Pass an admin URL with --admin',
+  ],
   [['--admin', 'zk1'], '--admin must be the host and the admin port of a member, as in zk1.example.org:8080, not zk1'],
   [['zk1', '--admin', 'zk1:8080'], 'Name the members by their client ports or by their admin ports, not by both'],
-  [[], 'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config'],
+  [
+    [],
+    'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config, or set TSKEEPER_SERVER',
+  ],
 ])('%j is refused with exit code 3', async (args, message) => {
   expect(await doctor(...args)).toEqual([3, `${message}\n`])
 })
@@ -54,7 +60,7 @@ test('--help prints the usage and succeeds', async () => {
   const [exitCode, text] = await doctor('--help')
   expect([exitCode, text.split('\n', 1)[0]]).toEqual([
     0,
-    'Usage: tskeeper doctor [HOST:PORT,...] [--admin HOST:ADMINPORT,...] [--config FILE] [--security] [--json]',
+    'Usage: tskeeper doctor [HOST:PORT,...] [--server HOST:PORT,...] [--admin HOST:ADMINPORT,...] [--config FILE]',
   ])
 })
 

@@ -1,7 +1,7 @@
 // A healthy ensemble of three. Each test overrides the facts that it is about.
 
 import { parseMembershipText } from '@tskeeper/server/tools'
-import type { Diagnosis, EnsembleFacts, MemberFacts } from '../../src/doctor/facts.ts'
+import type { Diagnosis, EnsembleFacts, MemberFacts } from '../../src/members/facts.ts'
 
 export const LINES =
   'server.1=zk1:2888:3888:participant;0.0.0.0:2181\nserver.2=zk2:2888:3888:participant;0.0.0.0:2181\nserver.3=zk3:2888:3888:participant;0.0.0.0:2181\nversion=0'
@@ -39,6 +39,9 @@ export function exampleMember(id: number, changed: Partial<MemberFacts> = {}, di
     name: `server ${id}`,
     id,
     address: `zk${id}:2181`,
+    place: { id, client: { host: `zk${id}`, port: 2181 }, admin: new URL(`http://zk${id}:8080/commands`) },
+    isNamed: id === 1,
+    isAdminVerified: true,
     client: { kind: 'refused' },
     diagnosis: exampleDiagnosis(id, diagnosis),
     adminProblem: null,

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import { askEnsemble } from '../../src/doctor/ask-ensemble.ts'
+import { askEnsemble } from '../../src/members/ask-ensemble.ts'
 
 test('a member named by its TLS port is queried only on its admin port', async () => {
   const diagnosis = { error: null, server_id: 1, limits: {}, time: 0, client_port: -1, secure_client_port: 2281 }

@@ -1,6 +1,6 @@
 import { parseMembershipText } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
-import { type KnownPlace, membersElsewhere, type Place, placeOfMember, placesOf } from '../../src/doctor/member-places.ts'
+import { type KnownPlace, membersElsewhere, type Place, placeOfMember, placesOf } from '../../src/members/member-places.ts'
 
 function shown({ client, admin }: Place): string {
   return `${client === null ? 'unknown' : `${client.host}:${client.port}`} ${admin?.host ?? 'unknown'}`

@@ -9,12 +9,13 @@ import type { PathAccess } from './known-paths.ts'
 import { whyNotServing } from './why-not-serving.ts'
 import type { Word } from './word.ts'
 import { dump } from './words/dump.ts'
-import { conf, dirs, envi, gtmk, hash, isro, mntr, ruok, stmk, telnetClose } from './words/status.ts'
+import { admn, conf, dirs, envi, gtmk, hash, isro, mntr, ruok, stmk, telnetClose } from './words/status.ts'
 import { cons, crst, reqs, srst, srvr, stat } from './words/traffic.ts'
 import { wchc, wchp, wchs } from './words/watches.ts'
 
 /** All words, in alphabetical order. */
 export const WORDS: readonly Word[] = [
+  admn,
   conf,
   cons,
   crst,

@@ -81,7 +81,14 @@ export class Endpoints implements WordService {
     this.percentiles = new PercentileWindow(metrics, runtime.timers)
     this.pauses = pauseDetectorOf(config, runtime, logger, metrics)
     this.diskWatch = new DiskWatch(runtime, logger)
-    this.view = new LiveView({ config, runtime, metrics, replica, listener: () => this.listener })
+    this.view = new LiveView({
+      config,
+      runtime,
+      metrics,
+      replica,
+      listener: () => this.listener,
+      adminPort: () => this.ports.adminPort,
+    })
     const accessControl = new AccessControl(config, this.authentication, () => replica.database)
     this.accessControl = accessControl
     const data = new LiveDataControl({

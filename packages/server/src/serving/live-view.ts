@@ -4,6 +4,7 @@
 import { bracketedHost, type DataTree, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { listPlausibleSnapshots } from '@tskeeper/storage/snapshot/snapshot-format'
+import { makeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Whitelist } from '../config/whitelist.ts'
@@ -21,6 +22,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import type { LeaderReadings, MetricReadings, NamespaceQuota } from '../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type {
+  AdminPlace,
   ConnectionView,
   DigestRecord,
   EnsembleView,
@@ -45,6 +47,7 @@ export interface LiveViewParts {
   readonly metrics: ServerMetrics
   readonly replica: Replica
   readonly listener: () => ClientListener
+  readonly adminPort: () => number | null
 }
 
 /** The server's current role in its ensemble. */
@@ -93,6 +96,7 @@ export class LiveView implements ServerView, MetricReadings {
   private stack: ServingStack | null = null
   /** The monotonic time at which the server began to serve. */
   private servingSinceMs = 0
+  private madeInstanceId: string | null = null
 
   constructor(parts: LiveViewParts) {
     this.parts = parts
@@ -144,6 +148,18 @@ export class LiveView implements ServerView, MetricReadings {
 
   get clientPort(): number {
     return this.parts.config.clientPort === null ? -1 : this.parts.listener().port
+  }
+
+  get instanceId(): string {
+    this.madeInstanceId ??= makeSecret(this.parts.runtime.random)
+    return this.madeInstanceId
+  }
+
+  get adminPlace(): AdminPlace | null {
+    const port = this.parts.adminPort()
+    const { tls, commandUrl: path } = this.parts.config.admin
+    if (port === null) return null
+    return { port, schemes: tls === null ? ['http'] : tls.isPlainAccepted ? ['https', 'http'] : ['https'], path }
   }
 
   get secureClientPort(): number {

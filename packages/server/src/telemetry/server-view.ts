@@ -31,6 +31,14 @@ export interface OpenSystemNodes {
   readonly changeable: readonly string[]
 }
 
+/** How to reach the admin server's commands. */
+export interface AdminPlace {
+  readonly port: number
+  /** `https` comes first if the port accepts both. */
+  readonly schemes: readonly ('https' | 'http')[]
+  readonly path: string
+}
+
 /** Cheap values are properties. Expensive ones are methods, which are called only when their result is shown. */
 export interface ServerView {
   readonly whitelist: Whitelist
@@ -51,6 +59,10 @@ export interface ServerView {
   readonly secureClientPort: number
   /** Every client port accepts connections. The admin port opens before them, and a reconfiguration can move them. */
   readonly areClientPortsOpen: boolean
+  /** A random name that differs for each start of each server. It shows that two ports belong to the same server. */
+  readonly instanceId: string
+  /** Null while the admin server is not listening. */
+  readonly adminPlace: AdminPlace | null
   /** Null for a standalone server. */
   readonly ensemble: EnsembleView | null
   /** The signed 64-bit mask that `stmk` sets and `gtmk` returns. */

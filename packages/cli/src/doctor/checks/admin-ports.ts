@@ -1,4 +1,4 @@
-import type { EnsembleFacts } from '../facts.ts'
+import type { EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { capital } from './quorum.ts'
 import { softwareOf } from './versions.ts'

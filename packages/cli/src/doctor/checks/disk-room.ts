@@ -1,4 +1,4 @@
-import { type DiskFacts, diagnosed, type EnsembleFacts } from '../facts.ts'
+import { type DiskFacts, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { capital } from './quorum.ts'
 

@@ -1,4 +1,4 @@
-import { diagnosed, type EnsembleFacts } from '../facts.ts'
+import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { capital } from './quorum.ts'
 

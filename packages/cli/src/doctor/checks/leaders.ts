@@ -1,5 +1,5 @@
 import { serverNames } from '@tskeeper/server/tools'
-import { diagnosed, type EnsembleFacts } from '../facts.ts'
+import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that follow different leaders. */

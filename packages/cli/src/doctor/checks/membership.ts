@@ -1,5 +1,5 @@
 import { parseMembershipText } from '@tskeeper/server/tools'
-import { diagnosed, type EnsembleFacts } from '../facts.ts'
+import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
 import { capital } from './quorum.ts'

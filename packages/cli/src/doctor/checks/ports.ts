@@ -1,4 +1,4 @@
-import type { EnsembleFacts } from '../facts.ts'
+import type { EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports election ports that this machine cannot reach. */

@@ -1,5 +1,5 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/tools'
-import { type EnsembleFacts, isServing, type MemberFacts, whyNot } from '../facts.ts'
+import { type EnsembleFacts, isServing, type MemberFacts, whyNot } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */

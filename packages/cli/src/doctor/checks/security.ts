@@ -1,7 +1,7 @@
 // The checks of `doctor --security`: one for each item of docs/operating/security.md that a server can check itself.
 
 import type { SecurityItem } from '@tskeeper/server/tools'
-import type { EnsembleFacts } from '../facts.ts'
+import type { EnsembleFacts } from '../../members/facts.ts'
 import type { Check, Finding } from '../finding.ts'
 import { capital } from './quorum.ts'
 

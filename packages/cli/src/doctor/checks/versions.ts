@@ -1,5 +1,5 @@
 import { softwareName } from '@tskeeper/server/tools'
-import type { EnsembleFacts, MemberFacts } from '../facts.ts'
+import type { EnsembleFacts, MemberFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that run different releases. */

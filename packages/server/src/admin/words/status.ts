@@ -81,6 +81,23 @@ export const dirs: Word = defineWord(
   (view) => `datadir_size: ${view.dataDirectorySizeBytes()}\nlogdir_size: ${view.logDirectorySizeBytes()}\n`,
 )
 
+/**
+ * Leads commands from the client port to the admin port, whose `diagnosis` must report the same instance. Like `srvr`, it cannot
+ * be disabled. It reveals no more than a port scan.
+ * ```
+ * {"instance":"kP3x...","admin":{"port":8080,"schemes":["http"],"path":"/commands"}}
+ * ```
+ */
+export const admn: Word = {
+  ...defineWord(
+    'admn',
+    'the admin port as JSON, for `tskeeper status` and other commands; specific to tskeeper, and always allowed',
+    (view) => `${JSON.stringify({ instance: view.instanceId, admin: view.adminPlace })}\n`,
+    { notServingText: null },
+  ),
+  isGuarded: false,
+}
+
 /** `imok`, without a newline. It means that the process is running, not that it is serving. */
 export const ruok: Word = defineWord('ruok', '`imok` if the process is alive', () => 'imok', { notServingText: null })
 

@@ -1,0 +1,187 @@
+// Finds the members of an ensemble and their admin ports from one address. The address is the first of: the command line,
+// TSKEEPER_SERVER, this machine's zoo.cfg, localhost:2181.
+
+import { isAnyAddress, type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { adminAddress } from './admin-client.ts'
+import {
+  authorizationOf,
+  DEFAULT_CLIENT_ADDRESS,
+  SERVER_VARIABLE,
+  serverVariable,
+  type Target,
+  withoutChroot,
+} from './admin-options.ts'
+import { CommandError } from './command-error.ts'
+import { listItems } from './command-line.ts'
+import { type OwnFile, readOwnFile, usualConfigPath } from './doctor/own-file.ts'
+import type { Environment } from './environment.ts'
+import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
+import { type MemberFacts, whyNot } from './members/facts.ts'
+import { type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
+
+const CLIENT_PORT = 2181
+const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
+const SERVICE_PREFIX = 'dns-srv://'
+const MEMBERSHIP_TIMEOUT_MS = 4000
+/** The top byte of a session id is the id of the server that created it. */
+const SERVER_ID_SHIFT = 56n
+
+export interface AdminTarget {
+  /** The admin URLs of the named members. */
+  readonly servers: readonly URL[]
+  /** The value of the `Authorization` header. */
+  readonly authorization: string
+}
+
+/** Asks all members. Those that do not answer are part of the result. */
+export async function findEnsemble(target: Target, environment: Environment): Promise<Ensemble> {
+  return askEnsemble(await startOf(target, environment))
+}
+
+/** Where to begin. Throws a `CommandError` for an invalid address. */
+export async function startOf(target: Target, environment: Environment): Promise<Start> {
+  const named = await namedStart(target, environment)
+  const ownPath = named === null ? usualConfigPath(environment) : null
+  const start =
+    named ??
+    (ownPath === null ? await clientStart([DEFAULT_CLIENT_ADDRESS], 'A server') : ownStart(readOwnFile(ownPath, environment)))
+  return { ...start, readMembership: (address) => readMembership(address, target, environment) }
+}
+
+/** Null if neither the command line nor the environment names a server. */
+export async function namedStart(
+  { server = [], admin }: Target,
+  environment: Pick<Environment, 'variables'>,
+): Promise<Start | null> {
+  if (server.length > 0 && admin !== undefined)
+    throw new CommandError('Name the members by their client ports or by their admin ports, not by both')
+  if (server.length > 0) return clientStart(server, 'A server')
+  if (admin === undefined) {
+    const text = serverVariable(environment)
+    return text === undefined ? null : clientStart([text], SERVER_VARIABLE)
+  }
+  const places = listItems(admin).map((text): Place => ({ id: null, client: null, admin: adminAddress(text, '--admin') }))
+  if (places.length === 0) throw new CommandError('--admin must be the host and the admin port of a member, but is empty')
+  return { places, membership: null, known: [], areAdminsNamed: true }
+}
+
+async function clientStart(connectStrings: readonly string[], source: string): Promise<Start> {
+  const addresses = (await Promise.all(connectStrings.map((text) => clientAddresses(text.trim(), source)))).flat()
+  const distinct = new Map(addresses.map((address) => [`${address.host} ${address.port}`, address]))
+  return { places: placesOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
+}
+
+/** The servers of a connect string. */
+async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
+  if (/^https?:/.test(text))
+    throw new CommandError(
+      `${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}. Pass an admin URL with --admin`,
+    )
+  if (!text.startsWith(SERVICE_PREFIX)) {
+    const items = withoutChroot(text)
+      .replaceAll('zk://', '')
+      .split(/[,;\s]+/)
+      .filter((item) => item !== '')
+    return (items.length === 0 ? [text] : items).map((item) => clientAddress(item, source))
+  }
+  const { resolveSrv } = await import('node:dns/promises')
+  const records = await resolveSrv(withoutChroot(text).slice(SERVICE_PREFIX.length)).catch((error: Error) => {
+    throw new CommandError(`Cannot look up ${text}: ${error.message}`)
+  })
+  return records.map(({ name, port }) => ({ host: name, port }))
+}
+
+/** Parses `host`, `host:port` or `[address]:port`. */
+function clientAddress(text: string, source: string): HostPort {
+  const [, inBrackets, name, portText] = /^(?:\[([^\]]+)\]|([^[\]:/\s]+))(?::(\d+))?$/.exec(text) ?? []
+  const host = inBrackets ?? name
+  const port = portText === undefined ? CLIENT_PORT : Number(portText)
+  if (host === undefined || port < 1 || port > 65_535)
+    throw new CommandError(`${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}`)
+  return { host, port }
+}
+
+/** Begins with the server of a local configuration file. */
+export function ownStart(own: OwnFile): Start {
+  const { facts, config } = own
+  if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
+  const { clientPort: port, admin } = config
+  const place = {
+    id: facts.membership === null ? null : facts.myId,
+    client: port === null ? null : { host: config.clientPortAddress || 'localhost', port },
+    admin: admin.isEnabled
+      ? adminAddress(`${isAnyAddress(admin.address) ? 'localhost' : admin.address}:${admin.port}`, 'admin.serverPort')
+      : null,
+  }
+  return { places: [place], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }
+}
+
+export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
+  const { membership, myId } = facts
+  const member = myId === null ? undefined : membership?.members.get(myId)
+  const host = member?.addresses[0]?.host
+  const clientPort = config?.clientPort ?? member?.client?.port
+  if (config === null || clientPort === undefined || myId === null || host === undefined) return []
+  return [{ id: myId, host, clientPort, adminPort: config.admin.isEnabled ? config.admin.port : null }]
+}
+
+/** Reads `/zookeeper/config`. Null if the server refuses the session or the read. */
+async function readMembership(
+  address: string,
+  target: Target,
+  environment: Environment,
+): Promise<{ id: number | null; membership: Membership } | null> {
+  const [{ clientOptions, openSession }, { isZooKeeperError }] = await Promise.all([
+    import('./client-session.ts'),
+    import('@tskeeper/client'),
+  ])
+  try {
+    await using client = await openSession(
+      address,
+      await clientOptions(target.auth === 'ip' ? {} : target, environment),
+      MEMBERSHIP_TIMEOUT_MS,
+    )
+    const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
+    if (text === '') return null
+    const membership = parseMembershipText(text, true)
+    const topByte = Number(BigInt.asUintN(8, client.sessionId >> SERVER_ID_SHIFT))
+    const [id = null, other] = [...membership.members.keys()].filter((each) => each % 256 === topByte)
+    return { id: other === undefined ? id : null, membership }
+  } catch (error) {
+    if (isZooKeeperError(error)) return null
+    throw error
+  }
+}
+
+/** The URL of a member's admin commands; null if the member cannot be asked there. A guess must at least have the right ports. */
+export function adminOf({ place, diagnosis, isAdminVerified }: MemberFacts): URL | null {
+  return diagnosis !== null || isAdminVerified ? place.admin : null
+}
+
+/** One line that says why a member cannot be asked at its admin port, or why that port is not verified. */
+export function whyNoAdmin(member: MemberFacts): string {
+  const { name, id, address, place, diagnosis, client, adminProblem } = member
+  const who = id === null ? `The server at ${address}` : `S${name.slice(1)} (${address})`
+  if (diagnosis !== null)
+    return `${who} cannot prove that ${place.admin?.host} is its admin port. If it is, pass --admin ${place.admin?.host}`
+  if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is not reachable. ${whyNot(member)}`
+  return `${who} has no usable admin port: ${adminProblem ?? 'it is unknown'}. Name it with --admin HOST:PORT`
+}
+
+/**
+ * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
+ * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
+ */
+export async function adminTarget(target: Target, environment: Environment, option = '--admin'): Promise<AdminTarget> {
+  const { server = [], admin } = target
+  const authorization = authorizationOf(target, environment)
+  const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
+  if (start === null) {
+    const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
+    return { servers: (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option)), authorization }
+  }
+  const named = (await askEnsemble(start)).members.filter(({ isNamed }) => isNamed)
+  const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
+  if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
+  return { servers, authorization }
+}

@@ -1,0 +1,170 @@
+// Queries one server at its client port and its admin port, of which at least one is known.
+
+import { connect } from 'node:net'
+import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/tools'
+import { askAdmin } from '../admin-client.ts'
+import { CommandError } from '../command-error.ts'
+import { askServer } from '../server/ask-server.ts'
+import type { ClientPortAnswer, Diagnosis, MemberFacts } from './facts.ts'
+import { type HostPort, type Place, textOf } from './member-places.ts'
+
+const ADMIN_TIMEOUT_MS = 5000
+/** The releases that lack the word `admn`. They would log it as a malformed request. */
+const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
+const SAYS_NOTHING =
+  'it accepts the connection but sends nothing. The server is hung, or at its limit of connections, or this is a TLS port, in which case pass its admin port with --admin'
+
+export type MemberAnswer = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> & Examination
+type Examination = Pick<MemberFacts, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
+
+/** The answer to the word `admn`. */
+interface Announcement {
+  readonly instance: string
+  readonly admin: AdminPlace | null
+}
+
+/** With `isTlsRequired`, an admin port that the user has not named is used only over HTTPS. */
+export function askMember(place: Place, isTlsRequired: boolean): Promise<MemberAnswer> {
+  return place.client === null ? askByAdminPort(place) : askByClientPort(place, place.client, isTlsRequired)
+}
+
+async function askByAdminPort(place: Place): Promise<MemberAnswer> {
+  const { id, admin } = place
+  const examined = await examine(admin, (diagnosis) => id === null || id === diagnosis.server_id)
+  const port = examined.diagnosis?.client_port ?? -1
+  const client = admin !== null && port > 0 ? { host: hostOf(admin), port } : null
+  const answer = client === null ? { kind: 'unasked' as const } : await askClientPort(client)
+  // Without an id, the address can only come from the user.
+  return { ...examined, place: { ...place, client }, client: answer, isAdminVerified: id === null }
+}
+
+async function askByClientPort(place: Place, client: HostPort, isTlsRequired: boolean): Promise<MemberAnswer> {
+  const { id, admin: guess } = place
+  const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: Diagnosis): boolean =>
+    id === null ? client.port === plain || client.port === secure : id === serverId
+  const guessed = await examine(guess, isPlausible)
+  // A `server.N` line may name the TLS port, which does not answer four-letter words in plain text.
+  if (client.port === guessed.diagnosis?.secure_client_port)
+    return { ...guessed, place, client: { kind: 'unasked' }, isAdminVerified: false }
+  const answer = await askClientPort(client)
+  const mayAnnounce =
+    answer.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(answer.report.software) : answer.kind === 'not serving'
+  const announced = mayAnnounce ? await announcementAt(client) : null
+  if (announced === null) return { ...guessed, place, client: answer, isAdminVerified: false }
+
+  // Port numbers prove nothing where ports are forwarded, as to containers. Only the instance does.
+  const isSame = ({ instance, server_id: serverId }: Diagnosis): boolean =>
+    instance === announced.instance && (id ?? serverId) === serverId
+  const urls = adminUrls(client.host, announced.admin, isTlsRequired)
+  let problem = announced.admin === null ? 'its admin server is not running' : null
+  for (const admin of guess === null || urls.some(({ href }) => href === guess.href) ? urls : [...urls, guess]) {
+    const isAsked = admin.href === guess?.href && guessed.diagnosis !== null && isSame(guessed.diagnosis)
+    const examined = isAsked ? guessed : await examine(admin, isSame)
+    if (examined.diagnosis !== null) return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true }
+    problem ??= examined.adminProblem
+  }
+  return { ...unexamined(problem ?? 'its admin port has no HTTPS'), place, client: answer, isAdminVerified: false }
+}
+
+function adminUrls(host: string, admin: AdminPlace | null, isTlsRequired: boolean): URL[] {
+  if (admin === null) return []
+  const schemes = (['https', 'http'] as const).filter(
+    (each) => admin.schemes.includes(each) && (each === 'https' || !isTlsRequired),
+  )
+  return schemes.flatMap((scheme) => {
+    const url = URL.parse(`${scheme}://${textOf({ host, port: admin.port })}`)
+    if (url !== null) url.pathname = admin.path
+    return url ?? []
+  })
+}
+
+/** Null if the server does not know the word. */
+export async function announcementAt(client: HostPort): Promise<Announcement | null> {
+  const { text } = await askServer({ ...client, isSecure: false }, 'admn')
+  try {
+    const { instance, admin } = JSON.parse(text) as Announcement
+    return typeof instance === 'string' && (admin === null || (Number.isInteger(admin.port) && Array.isArray(admin.schemes)))
+      ? { instance, admin }
+      : null
+  } catch {
+    return null
+  }
+}
+
+export async function askClientPort({ host, port }: HostPort): Promise<ClientPortAnswer> {
+  const problem = await problemAt(host, port)
+  if (problem !== null) return { kind: 'silent', problem }
+  const { text } = await askServer({ host, port, isSecure: false }, 'srvr')
+  return text === '' ? { kind: 'silent', problem: SAYS_NOTHING } : parseSrvrAnswer(text)
+}
+
+/** `isWanted` tells the intended server from another one. */
+export async function examine(admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> {
+  if (admin === null) return unexamined(null)
+  const askedMs = Date.now()
+  try {
+    const { fields, error } = await askAdmin(admin, 'diagnosis', 'ip', null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
+    const answeredMs = Date.now()
+    if (error !== null || typeof fields['limits'] !== 'object')
+      return unexamined(
+        `${admin.host} answers, but returns no diagnosis (${error ?? 'it runs other software or an older release'})`,
+      )
+    const diagnosis = fields as unknown as Diagnosis
+    if (!isWanted(diagnosis)) return unexamined(`${admin.host} belongs to another server`)
+    return { diagnosis, adminProblem: null, clockAheadMs: aheadMs(diagnosis.time, askedMs, answeredMs) }
+  } catch (cause) {
+    if (cause instanceof CommandError) return unexamined(cause.message)
+    throw cause
+  }
+}
+
+function unexamined(adminProblem: string | null): Examination {
+  return { diagnosis: null, adminProblem, clockAheadMs: null }
+}
+
+/**
+ * A lower bound on how far the server's clock is ahead (positive) or behind (negative). The server read `timeMs` at an unknown
+ * point between the request and the response.
+ */
+function aheadMs(timeMs: number, askedMs: number, answeredMs: number): number {
+  if (timeMs < askedMs) return timeMs - askedMs
+  return Math.max(timeMs - answeredMs, 0)
+}
+
+export function hostOf({ hostname }: URL): string {
+  return hostname.replace(/^\[|\]$/g, '')
+}
+
+const TIMEOUT_MS = 3000
+
+/** Descriptions of the most common socket errors. */
+const PROBLEMS: Readonly<Record<string, string>> = {
+  ECONNREFUSED: 'connection refused',
+  ECONNRESET: 'the connection was closed',
+  EHOSTUNREACH: 'the host is unreachable',
+  ENETUNREACH: 'the host is unreachable',
+  ENOTFOUND: 'the host name cannot be resolved',
+  EAI_AGAIN: 'the host name cannot be resolved',
+}
+
+/** Opens and closes a TCP connection. Returns null on success, and otherwise the reason for the failure. */
+export function problemAt(host: string, port: number): Promise<string | null> {
+  return new Promise((resolve) => {
+    const socket = connect({ host, port })
+    const conclude = (problem: string | null): void => {
+      socket.destroy()
+      resolve(problem)
+    }
+    socket.setTimeout(TIMEOUT_MS, () => conclude(`no answer within ${TIMEOUT_MS / 1000} s, possibly because of a firewall`))
+    socket.on('connect', () => conclude(null))
+    socket.on('error', (error) => conclude(reasonOf(error)))
+  })
+}
+
+/** For a host with several addresses, Node reports the failed attempts in an `AggregateError`. */
+function reasonOf(error: Error): string {
+  const first: unknown = error instanceof AggregateError ? error.errors[0] : error
+  if (!(first instanceof Error)) return String(first)
+  const code = 'code' in first ? String(first.code) : ''
+  return PROBLEMS[code] ?? first.message
+}
