@@ -4,8 +4,10 @@
 import { type ClientRequest, type IncomingMessage, request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { CommandError } from './command-error.ts'
+import type { Environment } from './environment.ts'
 
 const CONNECT_TIMEOUT_MS = 10_000
+const MIB = 1024 * 1024
 /** The default of `admin.commandURL`. */
 export const COMMANDS_PREFIX = '/commands'
 
@@ -33,13 +35,18 @@ export function adminAddress(text: string, option: string): URL {
 }
 
 /** Sends an admin command. Throws a `CommandError` if there is no response, or if `signal` aborts. */
-export async function askAdmin(
+export async function askAdmin(...request: Parameters<typeof requestAdmin>): Promise<AdminAnswer> {
+  return readAnswer(request[0], await requestAdmin(...request))
+}
+
+/** Like `askAdmin`, but leaves the body of the response to the caller. */
+export async function requestAdmin(
   server: URL,
   command: string,
   authorization: string,
   body: Body = null,
   signal?: AbortSignal,
-): Promise<AdminAnswer> {
+): Promise<IncomingMessage> {
   const url = new URL(server)
   url.pathname = `${server.pathname.replace(/\/$/, '')}/${command.split('?')[0]}`
   url.search = command.split('?')[1] ?? ''
@@ -49,13 +56,15 @@ export async function askAdmin(
     const method = body === null ? 'GET' : 'POST'
     return await exchange(request(url, { method, headers, agent: false, ...(signal === undefined ? {} : { signal }) }), body)
   } catch (error) {
-    throw new CommandError(
-      `There is no admin server at ${server.host}: ${error instanceof Error ? reasonOf(error) : String(error)}`,
-    )
+    throw noAnswer(server, error)
   }
 }
 
-function exchange(request: ClientRequest, body: Body): Promise<AdminAnswer> {
+function noAnswer({ host }: URL, error: unknown): CommandError {
+  return new CommandError(`There is no admin server at ${host}: ${error instanceof Error ? reasonOf(error) : String(error)}`)
+}
+
+function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => request.destroy(new Error('no connection')), CONNECT_TIMEOUT_MS)
     request.on('socket', (socket) => socket.once('connect', () => clearTimeout(timer)))
@@ -63,9 +72,7 @@ function exchange(request: ClientRequest, body: Body): Promise<AdminAnswer> {
       clearTimeout(timer)
       reject(error)
     })
-    request.on('response', (response) => {
-      read(response).then(resolve, reject)
-    })
+    request.on('response', resolve)
     send(request, body).catch((error: unknown) => request.destroy(error instanceof Error ? error : new Error(String(error))))
   })
 }
@@ -80,9 +87,13 @@ async function send(request: ClientRequest, body: Body): Promise<void> {
   request.end()
 }
 
-async function read(response: IncomingMessage): Promise<AdminAnswer> {
+export async function readAnswer(server: URL, response: IncomingMessage): Promise<AdminAnswer> {
   const pieces: Buffer[] = []
-  for await (const piece of response) pieces.push(piece as Buffer)
+  try {
+    for await (const piece of response) pieces.push(piece as Buffer)
+  } catch (error) {
+    throw noAnswer(server, error)
+  }
   const text = Buffer.concat(pieces).toString('utf8')
   const status = response.statusCode ?? 0
   const fields = fieldsIn(text)
@@ -102,6 +113,22 @@ function fieldsIn(text: string): Readonly<Record<string, unknown>> {
 
 /** For a host with several addresses, Node reports the failed attempts in an `AggregateError` without a message. */
 function reasonOf(error: Error): string {
+  if (error.name === 'AbortError') return 'it did not answer in time'
   if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map(String).join('; ')
   return error.message === '' ? error.name : error.message
+}
+
+/** Passes on the pieces of a transfer, and shows how far it is. `sizeBytes` is NaN if it is unknown. */
+export async function* withProgress(
+  pieces: AsyncIterable<Uint8Array>,
+  { label, sizeBytes }: { readonly label: string; readonly sizeBytes: number },
+  environment: Pick<Environment, 'progress'>,
+): AsyncGenerator<Uint8Array> {
+  const total = Number.isNaN(sizeBytes) ? '' : ` of ${Math.floor(sizeBytes / MIB)}`
+  let doneBytes = 0
+  for await (const piece of pieces) {
+    doneBytes += piece.length
+    environment.progress?.(`${label}: ${Math.floor(doneBytes / MIB)}${total} MiB`)
+    yield piece
+  }
 }

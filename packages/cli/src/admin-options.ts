@@ -33,6 +33,12 @@ export function serverVariable({ variables }: Pick<Environment, 'variables'>): s
   return variables[SERVER_VARIABLE]?.trim() || undefined
 }
 
+/** Puts the connect string's chroot in front of a path. */
+export function pathOnServer(connectString: string, path: string): string {
+  const chroot = connectString.match(CHROOT)?.[0].trim() ?? '/'
+  return chroot === '/' ? path : path === '/' ? chroot : chroot + path
+}
+
 export function withoutChroot(connectString: string): string {
   return connectString.replace(CHROOT, '')
 }

@@ -28,8 +28,9 @@ PurgeTxnLog dataLogDir [snapDir] -n count
 \tcount -- the number of old snaps/logs you want to keep, value should be greater than or equal to 3
 `
 
-/** The arguments are `[--config DIRECTORY] [LOG_DIRECTORY [SNAPSHOT_DIRECTORY]] -n COUNT [FILE]`. */
-export async function runCleanup(args: readonly string[], environment: Environment): Promise<number> {
+/** The arguments are `[--config DIRECTORY] [LOG_DIRECTORY [SNAPSHOT_DIRECTORY]] -n COUNT [FILE] [--json]`. */
+export async function runCleanup(typed: readonly string[], environment: Environment): Promise<number> {
+  const args = typed.filter((word) => word !== '--json')
   const hasDirectory = args[0] === '--config' && args[1] !== undefined
   // Apache's script splits its arguments at spaces, so `"-n 3"` works there.
   const words = args.slice(hasDirectory ? 2 : 0).flatMap((word) => (/^-n\s/.test(word) ? word.trim().split(/\s+/) : word))
@@ -44,7 +45,7 @@ export async function runCleanup(args: readonly string[], environment: Environme
   const configDirectory = hasDirectory ? (args[1] ?? null) : null
   const settings = readLaunchSettings({ configDirectory, configFile: configFile ?? null }, environment)
   const target = findTarget(names, settings, environment)
-  return typeof target === 'string' ? refuse(target, environment) : cleanUp(target, count, environment)
+  return typeof target === 'string' ? refuse(target, environment) : cleanUp(target, count, typed.includes('--json'), environment)
 }
 
 /** The directories of one server. */
@@ -83,7 +84,7 @@ function findTarget(names: readonly string[], settings: LaunchSettings, environm
   return { dataDir: snapshots, dataLogDir: logs, settings: null }
 }
 
-function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, environment: Environment): number {
+function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJson: boolean, environment: Environment): number {
   for (const directory of [dataLogDir, dataDir]) {
     if (!existsSync(directory)) return refuse(`Path '${directory}' does not exist. `, environment)
   }
@@ -99,7 +100,8 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, envir
     logger: silentLogger,
     onRemove: (path: string) => {
       const file = statSync(path, { throwIfNoEntry: false })
-      if (file !== undefined) environment.out(`Removing file: ${longTime(file.mtime)}\t${path}\n`)
+      if (file === undefined) return
+      environment.out(isJson ? `${JSON.stringify({ removed: path })}\n` : `Removing file: ${longTime(file.mtime)}\t${path}\n`)
     },
   }
   const clock = { nowMs: () => Date.now() }

@@ -1,6 +1,7 @@
 // Opens the session of a command that works at the client port.
 
-import { type ClientOptions, ZooKeeper } from '@tskeeper/client'
+import { type ClientOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { CommandError } from './command-error.ts'
 import { type Environment, mentionsSecureFlag } from './environment.ts'
 import { readCredentials } from './shell/shell-credentials.ts'
 
@@ -27,18 +28,20 @@ export async function clientOptions(values: SessionValues, environment: Environm
   return { ...(await readClientConfiguration(file ?? null, environment)), ...base }
 }
 
-/** Returns a connected client, which the caller closes. */
+/** Returns a connected client, which the caller closes. Throws a `CommandError` that names the servers. */
 export async function openSession(
   servers: string,
   options: ClientOptions,
   deadlineMs: number = CONNECT_DEADLINE_MS,
 ): Promise<ZooKeeper> {
-  const client = new ZooKeeper(servers, options)
+  let client: ZooKeeper | null = null
   try {
+    client = new ZooKeeper(servers, options)
     await client.connect({ deadlineMs })
     return client
   } catch (error) {
-    await client.close()
-    throw error
+    await client?.close()
+    if (!isZooKeeperError(error)) throw error
+    throw new CommandError(error.message.includes(servers) ? error.message : `Cannot connect to ${servers}: ${error.message}`)
   }
 }

@@ -13,18 +13,22 @@ export interface Environment {
   out(text: string): void
   /** Like `out`, for stderr. */
   error(text: string): void
+  /** If stderr is a terminal, shows a line there until the next output replaces it. The empty text removes it. */
+  progress?(text: string): void
   sleep(timeMs: number): Promise<void>
 }
 
 /** The environment of this process. Output is written synchronously, so that none is lost when the process exits. */
 export function processEnvironment(): Environment {
+  const progress = progressLine()
   return {
     variables: process.env,
     workingDirectory: process.cwd(),
     hasOneOutput: isSameFile(1, 2),
     hasTerminal: isTerminal(1),
-    out: writerTo(1),
-    error: writerTo(2),
+    out: writerTo(1, progress),
+    error: writerTo(2, progress),
+    progress,
     sleep: (timeMs) => new Promise((resolve) => setTimeout(resolve, timeMs)),
   }
 }
@@ -34,8 +38,39 @@ export function fieldFormat({ hasTerminal }: Pick<Environment, 'hasTerminal'>): 
   return hasTerminal === true ? shownText : (text) => text
 }
 
-function writerTo(descriptor: number): (text: string) => void {
-  return isTerminal(descriptor) ? (text) => write(descriptor, shownLines(text)) : (text) => write(descriptor, text)
+/** For `--json`: stdout is reserved for the result, so the command's other text goes to stderr. */
+export function withTextOnStderr(environment: Environment): Environment {
+  return {
+    variables: environment.variables,
+    workingDirectory: environment.workingDirectory,
+    hasOneOutput: true,
+    out: (text) => environment.error(text),
+    error: (text) => environment.error(text),
+    progress: (text) => environment.progress?.(text),
+    sleep: (timeMs) => environment.sleep(timeMs),
+  }
+}
+
+function writerTo(descriptor: number, progress: (text: string) => void): (text: string) => void {
+  const format = isTerminal(descriptor) ? shownLines : (text: string) => text
+  return (text) => {
+    progress('')
+    write(descriptor, format(text))
+  }
+}
+
+/** A line that wraps could not be erased. */
+const PROGRESS_LENGTH_MAX = 79
+const ERASE_LINE = '\r\x1b[K'
+
+function progressLine(): (text: string) => void {
+  const isShown = isTerminal(2) && process.env['TERM'] !== 'dumb'
+  let shown = ''
+  return (text) => {
+    if (!isShown || text === shown) return
+    shown = text
+    write(2, ERASE_LINE + shownText(text).slice(0, PROGRESS_LENGTH_MAX))
+  }
 }
 
 /** Avoids `node:tty`, which every command would have to load. */

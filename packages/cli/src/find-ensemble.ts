@@ -16,8 +16,8 @@ import { listItems } from './command-line.ts'
 import { type OwnFile, readOwnFile, usualConfigPath } from './doctor/own-file.ts'
 import type { Environment } from './environment.ts'
 import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
-import { type MemberFacts, whyNot } from './members/facts.ts'
-import { type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
+import { capital, type MemberFacts, whyNot } from './members/facts.ts'
+import { type HostPort, type KnownPlace, type Place, placesOf, textOf } from './members/member-places.ts'
 
 const CLIENT_PORT = 2181
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
@@ -108,12 +108,23 @@ export function ownStart(own: OwnFile): Start {
   const { clientPort: port, admin } = config
   const place = {
     id: facts.membership === null ? null : facts.myId,
-    client: port === null ? null : { host: config.clientPortAddress || 'localhost', port },
+    client:
+      port === null
+        ? null
+        : { host: isAnyAddress(config.clientPortAddress || '0.0.0.0') ? 'localhost' : config.clientPortAddress, port },
     admin: admin.isEnabled
       ? adminAddress(`${isAnyAddress(admin.address) ? 'localhost' : admin.address}:${admin.port}`, 'admin.serverPort')
       : null,
   }
   return { places: [place], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }
+}
+
+/** The client address of the server in this machine's zoo.cfg, or the default one. */
+export function ownClientAddress(environment: Environment): string {
+  const path = usualConfigPath(environment)
+  const own = path === null ? null : readOwnFile(path, environment)
+  const client = own?.config == null ? null : ownStart(own).places[0]?.client
+  return client == null ? DEFAULT_CLIENT_ADDRESS : textOf(client)
 }
 
 export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
@@ -148,7 +159,7 @@ async function readMembership(
     const [id = null, other] = [...membership.members.keys()].filter((each) => each % 256 === topByte)
     return { id: other === undefined ? id : null, membership }
   } catch (error) {
-    if (isZooKeeperError(error)) return null
+    if (isZooKeeperError(error) || error instanceof CommandError) return null
     throw error
   }
 }
@@ -161,10 +172,10 @@ export function adminOf({ place, diagnosis, isAdminVerified }: MemberFacts): URL
 /** One line that says why a member cannot be asked at its admin port, or why that port is not verified. */
 export function whyNoAdmin(member: MemberFacts): string {
   const { name, id, address, place, diagnosis, client, adminProblem } = member
-  const who = id === null ? `The server at ${address}` : `S${name.slice(1)} (${address})`
+  const who = capital(id === null ? name : `${name} (${address})`)
   if (diagnosis !== null)
     return `${who} cannot prove that ${place.admin?.host} is its admin port. If it is, pass --admin ${place.admin?.host}`
-  if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is not reachable. ${whyNot(member)}`
+  if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is unreachable. ${whyNot(member)}`
   return `${who} has no usable admin port: ${adminProblem ?? 'it is unknown'}. Name it with --admin HOST:PORT`
 }
 

@@ -3,6 +3,7 @@
 
 import { nearestName } from '@tskeeper/protocol/basics'
 import { CommandError, EXIT_NOT_FOUND } from './command-error.ts'
+import type { Completions } from './completion.ts'
 import type { Environment } from './environment.ts'
 
 /** Runs a command and returns the exit code of the process. */
@@ -13,11 +14,14 @@ interface Command {
   /** The entry in `tskeeper --help`. Null for commands that are not listed on their own. */
   readonly help: { readonly usage: string; readonly purpose: string } | null
   readonly load: () => Promise<Run>
+  /** Its `--help` follows Apache's tool or is missing, so completion uses only `usage`. */
+  readonly hasForeignHelp?: true
 }
 
 const commands: readonly Command[] = [
   {
     name: 'server',
+    hasForeignHelp: true,
     help: {
       usage: 'server start|start-foreground|stop|restart|status|print-cmd|version|init [config]',
       purpose: 'control a server, as bin/zkServer.sh does',
@@ -26,6 +30,7 @@ const commands: readonly Command[] = [
   },
   {
     name: 'serve',
+    hasForeignHelp: true,
     help: { usage: 'serve config | --quickstart', purpose: 'run a server in the foreground, printing only its log' },
     load: async () => {
       const { runServer } = await import('@tskeeper/server/main')
@@ -34,8 +39,9 @@ const commands: readonly Command[] = [
   },
   {
     name: 'shell',
+    hasForeignHelp: true,
     help: {
-      usage: 'shell [-server host:port,...] [command words...]',
+      usage: 'shell [-server host:port,...] [--json] [command words...]',
       purpose: 'read and change nodes, as bin/zkCli.sh does',
     },
     load: async () => (await import('./shell/shell-command.ts')).runShell,
@@ -52,6 +58,11 @@ const commands: readonly Command[] = [
       purpose: 'run an ensemble on this machine until Ctrl-C',
     },
     load: async () => (await import('./ensemble/ensemble-command.ts')).runEnsemble,
+  },
+  {
+    name: 'status',
+    help: { usage: 'status [host:port] [--wait] [--json]', purpose: 'show all members, and how many more voters may fail' },
+    load: async () => (await import('./status.ts')).runStatus,
   },
   {
     name: 'doctor',
@@ -73,7 +84,7 @@ const commands: readonly Command[] = [
     name: 'get',
     help: {
       usage: 'get|ls|stat|tree|find|du|getAcl|export path [--at 14:03] [--data directory]',
-      purpose: 'read nodes as they were in the past, with the options of the shell commands',
+      purpose: 'read nodes as they are now or were in the past, with the options of the shell commands',
     },
     load: async () => (await import('./history/past-command.ts')).pastCommand('get'),
   },
@@ -104,31 +115,39 @@ const commands: readonly Command[] = [
     load: async () => (await import('./revert/revert-command.ts')).runRevert,
   },
   {
+    name: 'backup',
+    help: { usage: 'backup file | directory [--keep 24]', purpose: 'take a backup, check it, and remove old ones' },
+    load: async () => (await import('./backup/backup-command.ts')).runBackup,
+  },
+  {
     name: 'restore',
-    help: { usage: 'restore backup [--admin host:adminport,...]', purpose: 'restore a backup to all members of an ensemble' },
+    help: { usage: 'restore backup [host:port]', purpose: 'restore a backup to all members of an ensemble' },
     load: async () => (await import('./restore/restore-command.ts')).runRestore,
   },
   {
     name: 'move-leader',
     help: {
-      usage: 'move-leader [id] [--admin host:adminport,...]',
+      usage: 'move-leader [id] [host:port]',
       purpose: 'make another voter the leader, while the clients stay connected',
     },
     load: async () => (await import('./move-leader.ts')).runMoveLeader,
   },
   {
     name: 'cleanup',
-    help: { usage: 'cleanup -n count [config]', purpose: 'remove snapshots and logs that are no longer needed' },
+    hasForeignHelp: true,
+    help: { usage: 'cleanup -n count [config] [--json]', purpose: 'remove snapshots and logs that are no longer needed' },
     load: async () => (await import('./cleanup.ts')).runCleanup,
   },
   {
     name: 'log',
-    help: { usage: 'log file', purpose: 'print the transactions of a log file' },
+    hasForeignHelp: true,
+    help: { usage: 'log [--json] file', purpose: 'print the transactions of a log file' },
     load: async () => (await import('./txn-log/dump.ts')).runTxnLogDump,
   },
   {
     name: 'snapshot',
-    help: { usage: 'snapshot [-d|-json] file', purpose: 'print the nodes of a snapshot, as bin/zkSnapShotToolkit.sh does' },
+    hasForeignHelp: true,
+    help: { usage: 'snapshot [-d | --json] file', purpose: 'print the nodes of a snapshot, as bin/zkSnapShotToolkit.sh does' },
     load: async () => (await import('./snapshot/print-snapshot.ts')).runSnapshotPrint,
   },
   {
@@ -137,8 +156,17 @@ const commands: readonly Command[] = [
     load: async () => (await import('./digest.ts')).runDigest,
   },
   {
+    name: 'completion',
+    help: { usage: 'completion bash|zsh', purpose: 'print a script that completes commands and options' },
+    load: async () => {
+      const { runCompletion } = await import('./completion.ts')
+      return (args, environment) => runCompletion(args, environment, () => completions(environment))
+    },
+  },
+  {
     name: 'version',
-    help: { usage: 'version', purpose: 'print the version' },
+    hasForeignHelp: true,
+    help: { usage: 'version [--json]', purpose: 'print the version' },
     load: async () => (await import('./version.ts')).printVersion,
   },
   {
@@ -186,7 +214,22 @@ export async function runCommand(argv: readonly string[], environment: Environme
   } catch (error) {
     environment.error(`${describe(error)}\n`)
     return 1
+  } finally {
+    environment.progress?.('')
   }
+}
+
+/** The commands of `tskeeper --help`, with the texts that name their options. */
+async function completions(environment: Environment): Promise<Completions[]> {
+  const found: Completions[] = []
+  for (const { help, load, hasForeignHelp } of visible()) {
+    const [names = '', second = ''] = help.usage.split(' ')
+    let text = help.usage
+    if (!hasForeignHelp) await (await load())(['--help'], { ...environment, out: (more) => void (text += `\n${more}`) })
+    const subcommands = second.includes('|') ? second.split('|') : []
+    found.push(...names.split('|').map((name) => ({ name, help: text, subcommands })))
+  }
+  return found
 }
 
 function refuse(name: string, environment: Environment): number {
@@ -198,9 +241,12 @@ function refuse(name: string, environment: Environment): number {
   return EXIT_NOT_FOUND
 }
 
+const VARIABLES_HELP =
+  "TSKEEPER_SERVER=host:port names a member for all commands, and TSKEEPER_AUTH='digest user:password' is your login.\n"
+
 function helpText(): string {
   const rows = visible().map(({ help }) => `  tskeeper ${help.usage}\n      ${help.purpose}\n`)
-  return `A coordination service that is compatible with Apache ZooKeeper.\n\n${rows.join('')}`
+  return `A coordination service that is compatible with Apache ZooKeeper.\n\n${rows.join('')}\n${VARIABLES_HELP}`
 }
 
 function visible(): (Command & { readonly help: NonNullable<Command['help']> })[] {

@@ -8,8 +8,9 @@ import { checkLeaders } from './checks/leaders.ts'
 import { checkLimits } from './checks/limits.ts'
 import { checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
+import { checkPurging } from './checks/purging.ts'
 import { checkQuorum } from './checks/quorum.ts'
-import { checkResources } from './checks/resources.ts'
+import { checkConnections, checkResources } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
 import { checkSetAside } from './checks/set-aside.ts'
 import { checkVersions } from './checks/versions.ts'
@@ -24,9 +25,11 @@ export const CHECKS: readonly Check[] = [
   { name: 'ports', needsDiagnosis: false, run: checkPorts },
   { name: 'configuration file', needsDiagnosis: false, run: checkFiles },
   { name: 'room on disks', needsDiagnosis: true, run: checkDiskRoom },
+  { name: 'purging', needsDiagnosis: true, run: checkPurging },
   { name: 'speed of disks', needsDiagnosis: true, run: checkDiskSpeed },
   { name: 'certificates', needsDiagnosis: true, run: checkCertificates },
   { name: 'memory and open files', needsDiagnosis: true, run: checkResources },
+  { name: 'connections', needsDiagnosis: true, run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
   { name: 'limits', needsDiagnosis: true, run: checkLimits },
   { name: 'clocks', needsDiagnosis: true, run: checkClocks },

@@ -95,7 +95,11 @@ function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArgu
     .toSorted((left, right) => order.indexOf(left.severity) - order.indexOf(right.severity))
   const passed = results.filter(({ findings: found }) => found.length === 0).map(({ name }) => name)
   const members = facts.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
-  environment.out(isJson ? `${JSON.stringify({ members, findings, passed }, null, 2)}\n` : reportText(facts, findings, passed))
+  environment.out(
+    isJson
+      ? `${JSON.stringify({ members, leaderId: leaderOf(facts)?.id ?? null, findings, passed }, null, 2)}\n`
+      : reportText(facts, findings, passed),
+  )
   if (!isJson && !checksSecurity) environment.out('\nSecurity was not checked: add --security.\n')
   return Math.max(0, ...findings.map(({ severity }) => EXIT_CODES[severity]))
 }
@@ -109,7 +113,18 @@ function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: 
     [...block(severity, problem), ...block('', `Meaning: ${meaning}`), ...block('', `Next:    ${remedy}`), ''].join('\n'),
   )
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
-  return [`Asked: ${askedText(facts)}`, '', ...parts, ...fine].join('\n')
+  const leader = leaderOf(facts)
+  return [`Asked: ${askedText(facts)}`, ...(leader === null ? [] : [`Leader: ${leader.name}`]), '', ...parts, ...fine].join('\n')
+}
+
+/** Null unless the members that answer agree on one. */
+function leaderOf({ members }: EnsembleFacts): { readonly id: number | null; readonly name: string } | null {
+  const leaders = members.flatMap(({ id, name, diagnosis, client }) => {
+    const named = diagnosis?.serving_state === 'serving' ? diagnosis.leader_id : null
+    if (named !== null) return [{ id: named, name: `server ${named}` }]
+    return client.kind === 'report' && client.report.mode === 'leader' ? [{ id, name }] : []
+  })
+  return new Set(leaders.map(({ name }) => name)).size === 1 ? (leaders[0] ?? null) : null
 }
 
 function askedText({ members }: EnsembleFacts): string {

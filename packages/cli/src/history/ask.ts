@@ -12,12 +12,14 @@ import { type AskServer, askMembers } from './ask-members.ts'
 import { type HistoryPlace, inWords, openPlace, outOfReachText } from './history-place.ts'
 import { tellMoment } from './past-doubt.ts'
 
+const READING = 'Reading the history'
 const UNKNOWN_ACLS =
   'The answer may be incomplete: the logs have a gap after the requested moment, so some ACLs at that moment are unknown. Nodes with an unknown ACL are left out. Ask another member, or log in as the super user\n'
 
 /** Yields the items of the answer. Throws a `CommandError` if the query fails. */
 export async function* ask(place: HistoryPlace, question: Question, environment: Environment): AsyncGenerator<AnswerItem> {
   let isEndTold = false
+  environment.progress?.(READING)
   try {
     for await (const item of await itemsOf(place, question, environment)) {
       if (item.item === 'failure') throw new CommandError(item.begin === null ? item.message : outOfReachText(item.begin))
@@ -73,6 +75,7 @@ export async function openTree(
   environment: Environment,
 ): Promise<TreeView> {
   if (place.admin === undefined) {
+    environment.progress?.(READING)
     try {
       const { tree, moment } = await PastTree.at(openPlace(place, environment), at)
       if (moment !== null) tellMoment('at', moment, environment)

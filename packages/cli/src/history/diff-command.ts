@@ -10,7 +10,7 @@ import { aclChangeText, dataChangeText } from '../shell/text/change-text.ts'
 import { aclJson, dataJson, type JsonValue } from '../shell/text/json-values.ts'
 import { LineOutput } from '../snapshot/line-output.ts'
 import { ask } from './ask.ts'
-import { onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
 import { MOMENT_HELP, parseMoment } from './moment-text.ts'
 import { DOUBT } from './past-doubt.ts'
 
@@ -33,18 +33,15 @@ export async function runDiff(args: readonly string[], environment: Environment)
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const { from, to, json } = given.values
-  const path = onlyPath(given.positionals, SYNTAX)
+  const typed = onlyPath(given.positionals, SYNTAX)
   const nowMs = Date.now()
   const toMoment = to === undefined ? null : parseMoment('--to', to, nowMs, (line) => environment.error(line))
-  const question = {
-    ask: 'difference',
-    path,
-    from: parseMoment('--from', from, nowMs, (line) => environment.error(line)),
-    to: toMoment,
-  } as const
+  const fromMoment = parseMoment('--from', from, nowMs, (line) => environment.error(line))
+  const { place, path } = await locate(given.values, typed, environment)
+  const question = { ask: 'difference', path, from: fromMoment, to: toMoment } as const
   const output = new LineOutput(environment)
   let count = 0
-  for await (const item of ask(given.values, question, environment)) {
+  for await (const item of ask(place, question, environment)) {
     if (item.item === 'tree' && !item.isExact) environment.error(DOUBT)
     if (item.item === 'denied') environment.error(`skipped ${shownText(item.path)}: Insufficient permission\n`)
     if (item.item !== 'difference') continue

@@ -8,7 +8,7 @@ import { dataChangeText, isCut } from '../shell/text/change-text.ts'
 import { LineOutput } from '../snapshot/line-output.ts'
 import { ask, touchesGap } from './ask.ts'
 import { changeJson, gapJson, originJson, reachJson, sessionJson, unknownAclsJson } from './history-json.ts'
-import { onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
 import { changeText, gapText, originText, reachText, sessionText, unknownAclsText } from './history-text.ts'
 import { MOMENT_HELP, parseMoment } from './moment-text.ts'
 
@@ -51,17 +51,18 @@ async function print(
   environment: Environment,
 ): Promise<number> {
   const { recursive: isRecursive = false, json: isJson } = values
-  const path = onlyPath(positionals, SYNTAX)
+  const typed = onlyPath(positionals, SYNTAX)
   const nowMs = Date.now()
   const since = values.since === undefined ? null : parseMoment('--since', values.since, nowMs, (line) => environment.error(line))
   const until = values.until === undefined ? null : parseMoment('--until', values.until, nowMs)
   const countMax = countOf(values.count)
+  const { place, path } = await locate(values, typed, environment)
   const question = { ask: 'changes', path, isRecursive, since, until, countMax } as const
   let changeCount = 0
   let sessionCount = 0
   let isIncomplete = false
   let mayHide = false
-  for await (const item of ask(values, question, environment)) {
+  for await (const item of ask(place, question, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     isIncomplete ||= touchesGap(item)
     mayHide ||= item.item === 'unknown-acls'

@@ -1,18 +1,26 @@
-// The output of `history --json`: one object per line, in the same formats as the shell's `--json`.
+// The output of `history --json` and `why --json`: one object per line, in the same formats as the shell's `--json`.
 
 import type { Change, Deed } from '@tskeeper/history/change'
 import type { HistoryPoint } from '@tskeeper/history/moment'
 import type { LogGap } from '@tskeeper/history/node-history'
 import type { NodeOrigin } from '@tskeeper/history/node-origin'
+import type { NodeStory } from '@tskeeper/history/node-story'
 import type { AnswerItem } from '@tskeeper/history/question'
 import type { SessionClient } from '@tskeeper/history/session-clients'
 import type { SessionLife } from '@tskeeper/history/session-life'
 import { hexText } from '@tskeeper/protocol/basics'
 import { aclJson, dataJson, type JsonValue } from '../shell/text/json-values.ts'
 
-export function changeJson({ timeMs, zxid, sessionId, path, deed }: Change): string {
-  const session = sessionId === 0n ? null : hexText(sessionId)
-  return line({ change: { timeMs, zxid: hexText(zxid), path, session, ...deedJson(deed) } })
+export function changeJson(change: Change): string {
+  return line({ change: changeFields(change) })
+}
+
+export function storyJson({ path, last, session, clients }: NodeStory, text: string): string {
+  return line({ path, text, change: last && changeFields(last), session: session && sessionFields(session, clients) })
+}
+
+function changeFields({ timeMs, zxid, sessionId, path, deed }: Change): JsonValue {
+  return { timeMs, zxid: hexText(zxid), path, session: sessionId === 0n ? null : hexText(sessionId), ...deedJson(deed) }
 }
 
 function deedJson(deed: Deed): { readonly [key: string]: JsonValue } {
@@ -44,19 +52,21 @@ function pointJson({ timeMs, zxid }: HistoryPoint): { readonly [key: string]: Js
 }
 
 export function sessionJson(session: SessionLife, clients: readonly SessionClient[]): string {
+  return line({ session: sessionFields(session, clients) })
+}
+
+function sessionFields(session: SessionLife, clients: readonly SessionClient[]): JsonValue {
   const { id, beganMs, timeoutMs, endedMs, endedZxid, ending } = session
   const endZxid = endedZxid === null ? null : hexText(endedZxid)
-  return line({
-    session: {
-      id: hexText(id),
-      beganMs,
-      timeoutMs,
-      endedMs,
-      endedZxid: endZxid,
-      ending,
-      clients: clients.map((client) => ({ ...client })),
-    },
-  })
+  return {
+    id: hexText(id),
+    beganMs,
+    timeoutMs,
+    endedMs,
+    endedZxid: endZxid,
+    ending,
+    clients: clients.map((client) => ({ ...client })),
+  }
 }
 
 export function gapJson({ afterZxid, beforeZxid, path, offset }: LogGap): string {

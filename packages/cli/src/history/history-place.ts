@@ -1,5 +1,6 @@
 // Selects the source of a history query: a data directory, or running servers.
 
+import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
 import { HistoryError, type HistorySource, openHistory } from '@tskeeper/history/history-source'
 import type { HistoryPoint } from '@tskeeper/history/moment'
@@ -9,6 +10,7 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
+import { pathOnServer, serverVariable } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { helpText, type Syntax } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
@@ -27,9 +29,13 @@ export const PLACE_OPTIONS = {
     multiple: true,
     help: "another member's log directory, or a copy of it, to identify the clients of that member. May be repeated",
   },
+  server: {
+    value: 'HOST:PORT,...',
+    help: "the client port of a member: query the running servers. ACLs apply (default: TSKEEPER_SERVER, or else the dataDir of zoo.cfg, or else this machine's server)",
+  },
   admin: {
     value: 'HOST:ADMINPORT,...',
-    help: 'query running servers instead of a directory, and combine their answers. ACLs apply. For HTTPS, use https://HOST:PORT',
+    help: 'query only the servers at these admin ports, and combine their answers. For HTTPS, use https://HOST:PORT',
   },
   auth: {
     value: 'LOGIN',
@@ -41,6 +47,7 @@ export interface HistoryPlace {
   readonly data?: string | undefined
   readonly logs?: string | undefined
   readonly journal?: readonly string[] | undefined
+  readonly server?: string | undefined
   readonly admin?: string | undefined
   readonly auth?: string | undefined
 }
@@ -53,6 +60,53 @@ export function onlyPath([path, ...more]: readonly string[], syntax: Syntax): st
   if (problem !== null) throw new CommandError(problem)
   return path
 }
+
+/** The connect string of the servers to ask; null if the options or this machine's data directory are the source. */
+export async function serversToAsk(place: HistoryPlace, environment: Environment): Promise<string | null> {
+  const { server, admin, data, logs, journal } = place
+  if ((admin ?? data ?? logs ?? journal) !== undefined) {
+    if (server === undefined) return null
+    throw new CommandError('Name one source: --server, --admin, or a directory with --data')
+  }
+  const named = server ?? serverVariable(environment)
+  if (named !== undefined || hasOwnData(environment)) return named ?? null
+  const { ownClientAddress } = await import('../find-ensemble.ts')
+  return ownClientAddress(environment)
+}
+
+/** Whether this machine's zoo.cfg names a data directory that the user may read. */
+export function hasOwnData(environment: Environment): boolean {
+  try {
+    accessSync(resolve(environment.workingDirectory, configuredPlace(environment).dataDir), constants.R_OK | constants.X_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+/** Replaces a client address by the members' admin ports. The history has absolute paths, so a chroot goes in front of `path`. */
+export async function locate(
+  place: HistoryPlace,
+  path: string,
+  environment: Environment,
+): Promise<{ readonly place: HistoryPlace; readonly path: string }> {
+  const servers = await serversToAsk(place, environment)
+  if (servers === null) return { place, path }
+  return { place: await placeAt(servers, place, environment), path: pathOnServer(servers, path) }
+}
+
+/** The admin ports of the ensemble that `servers` belong to, those of the named members first. */
+export async function placeAt(servers: string, { auth }: HistoryPlace, environment: Environment): Promise<HistoryPlace> {
+  const { adminOf, findEnsemble, whyNoAdmin } = await import('../find-ensemble.ts')
+  const { members } = await findEnsemble({ server: [servers], auth }, environment)
+  const named = members.filter(({ isNamed }) => isNamed)
+  const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
+  const admins = [...named, ...others].flatMap((member) => adminOf(member)?.href ?? [])
+  if (admins.length > 0) return { admin: admins.join(','), auth }
+  throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${SOURCE_ADVICE}`)
+}
+
+export const SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'
 
 /** Throws a `CommandError` if there is no history. */
 export function openPlace({ data, logs, journal = [] }: HistoryPlace, environment: Environment): HistorySource {

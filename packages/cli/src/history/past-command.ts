@@ -1,5 +1,9 @@
-// `tskeeper get --at` and similar commands: runs the shell's read-only commands on a past tree.
+// `tskeeper get --at` and similar commands: runs the shell's read-only commands on a past tree, or on the present one of a
+// running server.
 
+import { isZooKeeperError } from '@tskeeper/client'
+import { pathOnServer } from '../admin-options.ts'
+import { CLIENT_CONFIGURATION_OPTION, clientOptions, openSession } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
@@ -10,9 +14,10 @@ import { exportCommand } from '../shell/commands/transfer.ts'
 import { duCommand, findCommand, treeCommand } from '../shell/commands/tree.ts'
 import { parseOptions } from '../shell/option-parser.ts'
 import { describeFailure } from '../shell/text/error-text.ts'
+import type { TreeClient } from '../shell/tree-client.ts'
 import { LineOutput } from '../snapshot/line-output.ts'
-import { openTree, type TreeView } from './ask.ts'
-import { PLACE_OPTIONS } from './history-place.ts'
+import { openTree } from './ask.ts'
+import { PLACE_OPTIONS, placeAt, SOURCE_ADVICE, serversToAsk } from './history-place.ts'
 import { MOMENT_HELP, parseMoment } from './moment-text.ts'
 import { PastClient } from './past-client.ts'
 import { DOUBT } from './past-doubt.ts'
@@ -23,10 +28,13 @@ const COMMANDS: readonly ReadCommand[] = [
   ...[getCommand, lsCommand, statCommand, treeCommand, findCommand, duCommand, getAclCommand, exportCommand],
 ]
 
+const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"
+
 const OPTIONS = {
-  at: { value: 'MOMENT', help: 'read the tree as it was at this moment (default: the end of the logs)' },
+  at: { value: 'MOMENT', help: 'read the tree as it was at this moment (default: now)' },
   json: { help: 'print the result as JSON' },
   ...PLACE_OPTIONS,
+  'client-configuration': CLIENT_CONFIGURATION_OPTION,
 } as const
 
 /** Returns the past-tree version of the shell command with this name. */
@@ -44,7 +52,7 @@ function withoutWatches(command: ReadCommand): ReadCommand {
 
 async function runPast(command: ReadCommand, args: readonly string[], environment: Environment): Promise<number> {
   const description = [
-    `${command.purpose} Reads the tree from the snapshots and logs.`,
+    `${command.purpose} Reads the snapshots and logs, or without --at asks a running server if there is no data directory.`,
     ...optionLines(command.options).map((line) => ` ${line}`),
     `MOMENT is ${MOMENT_HELP}.`,
   ].join('\n')
@@ -56,13 +64,27 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   try {
     const call = callOf(command, given.positionals)
     const moment = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
+    const run = async (client: TreeClient): Promise<number> =>
+      print(await command.run(call, contextOf(client, isJson, output, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
-    const tree = await openTree(given.values, { path, isDeep: isDeep(call), at: moment }, environment)
+    const servers = await serversToAsk(given.values, environment)
+    if (servers !== null && moment === null) {
+      await using client = await openSession(servers, await clientOptions(given.values, environment)).catch((error: unknown) => {
+        throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
+      })
+      return await run(client)
+    }
+    const place = servers === null ? given.values : await placeAt(servers, given.values, environment)
+    const placed = (each: string): string => pathOnServer(servers ?? '', each)
+    const tree = await openTree(place, { path: placed(path), isDeep: isDeep(call), at: moment }, environment)
     if (!tree.isExact) environment.error(DOUBT)
-    return print(await command.run(call, contextOf(tree, isJson, output, environment)), isJson, output, environment)
+    return await run(new PastClient({ ...tree, node: (each) => tree.node(placed(each)) }))
   } catch (error) {
+    if (error instanceof CommandError) throw error
     const failure = describeFailure(error, null)
-    throw new CommandError(failure.message)
+    const isRefused =
+      isZooKeeperError(error, 'NO_AUTH') && given.values.auth === undefined && !environment.variables['TSKEEPER_AUTH']
+    throw new CommandError(failure.message + (isRefused ? `\n${LOGIN_ADVICE}` : ''))
   } finally {
     output.flush()
   }
@@ -82,10 +104,10 @@ function isDeep(call: CommandCall): boolean {
 
 const DEEP_COMMANDS: ReadonlySet<string> = new Set(['tree', 'find', 'du', 'export'])
 
-function contextOf(tree: TreeView, isJson: boolean, output: LineOutput, environment: Environment): ReadContext {
+function contextOf(client: TreeClient, isJson: boolean, output: LineOutput, environment: Environment): ReadContext {
   const { signal } = new AbortController()
   return {
-    client: new PastClient(tree),
+    client,
     operation: { signal },
     signal,
     watcher: () => undefined,

@@ -6,7 +6,8 @@ import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
 import { ask, touchesGap } from './ask.ts'
-import { onlyPath, PLACE_OPTIONS } from './history-place.ts'
+import { storyJson } from './history-json.ts'
+import { locate, onlyPath, PLACE_OPTIONS } from './history-place.ts'
 import { durationText, MOMENT_HELP, parseMoment, timeText } from './moment-text.ts'
 
 /** The exit code if relevant transactions are missing from the logs. */
@@ -20,8 +21,7 @@ const SYNTAX = {
     `that the answer needs.\nMOMENT is ${MOMENT_HELP}.`,
   options: {
     at: { value: 'MOMENT', help: 'explain the state at this moment (default: now)' },
-    // Accepted and ignored, as in earlier releases.
-    json: { help: null },
+    json: { help: 'print the explanation, the last change and its session as JSON' },
     ...PLACE_OPTIONS,
   },
   hasLongOptionsOnly: true,
@@ -30,13 +30,15 @@ const SYNTAX = {
 export async function runWhy(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
-  const path = onlyPath(given.positionals, SYNTAX)
+  const typed = onlyPath(given.positionals, SYNTAX)
   const { at } = given.values
   const until = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
+  const { place, path } = await locate(given.values, typed, environment)
   let exitCode = 0
-  for await (const item of ask(given.values, { ask: 'story', path, until }, environment)) {
+  for await (const item of ask(place, { ask: 'story', path, until }, environment)) {
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
-    if (item.item === 'story') environment.out(whyText(item.story))
+    if (item.item === 'story')
+      environment.out(given.values.json ? storyJson(item.story, whyText(item.story)) : whyText(item.story))
     if (touchesGap(item)) exitCode = EXIT_INCOMPLETE
   }
   return exitCode

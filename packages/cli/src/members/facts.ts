@@ -1,6 +1,6 @@
 // The facts collected about an ensemble. They are the only input of `status` and of the checks of `doctor`.
 
-import type { Membership, SecurityChecklist, SrvrAnswer } from '@tskeeper/server/tools'
+import { type Membership, type SecurityChecklist, type SrvrAnswer, softwareName } from '@tskeeper/server/tools'
 import type { Place } from './member-places.ts'
 
 export interface EnsembleFacts {
@@ -130,4 +130,14 @@ export function whyNot({ diagnosis, client, adminProblem }: MemberFacts): string
 /** The members that returned a diagnosis. */
 export function diagnosed(facts: EnsembleFacts): readonly (MemberFacts & { readonly diagnosis: Diagnosis })[] {
   return facts.members.flatMap((member) => (member.diagnosis === null ? [] : [{ ...member, diagnosis: member.diagnosis }]))
+}
+
+export function softwareOf({ diagnosis, client }: MemberFacts): string | null {
+  if (diagnosis !== null) return softwareName(diagnosis.version)
+  return client.kind === 'report' ? client.report.software : null
+}
+
+/** For a member's name at the start of a sentence. */
+export function capital(text: string): string {
+  return text.charAt(0).toUpperCase() + text.slice(1)
 }

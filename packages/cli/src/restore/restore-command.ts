@@ -4,6 +4,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { hexText } from '@tskeeper/protocol/basics'
 import {
   type Backup,
   CorruptLogError,
@@ -13,9 +14,9 @@ import {
   openBackup,
   UnusableSnapshotError,
 } from '@tskeeper/server/backup'
-import { askAdmin } from '../admin-client.ts'
+import { askAdmin, withProgress } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
-import type { Environment } from '../environment.ts'
+import { type Environment, withTextOnStderr } from '../environment.ts'
 import { DOUBT, missingText, pointText } from '../history/past-doubt.ts'
 import { isAgreedTo } from '../question.ts'
 import { comparisonOf } from './comparison.ts'
@@ -35,7 +36,12 @@ export async function runRestore(args: readonly string[], environment: Environme
   if (given === null) return 0
   const workDirectory = mkdtempSync(join(tmpdir(), 'tskeeper-restore-'))
   try {
-    return await restore(given, await readBackup(given, workDirectory), environment)
+    environment.progress?.('Checking the backup')
+    const backup = await readBackup(given, workDirectory)
+    const outcome = await restore(given, backup, given.isJson ? withTextOnStderr(environment) : environment)
+    const fields = { outcome, zxid: hexText(backup.zxid), nodeCount: backup.nodeCount }
+    if (given.isJson) environment.out(`${JSON.stringify(fields)}\n`)
+    return outcome === 'restored' ? 0 : 1
   } finally {
     rmSync(workDirectory, { recursive: true, force: true })
   }
@@ -56,7 +62,11 @@ async function readBackup({ backup, logs, moment }: RestoreArguments, workDirect
   }
 }
 
-async function restore(given: RestoreArguments, backup: Backup, environment: Environment): Promise<number> {
+async function restore(
+  given: RestoreArguments,
+  backup: Backup,
+  environment: Environment,
+): Promise<'restored' | 'declined' | 'members differ'> {
   const { authorization, isAgreed } = given
   environment.out(backupText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${pointText(backup.moment)}\n`)
@@ -69,15 +79,17 @@ async function restore(given: RestoreArguments, backup: Backup, environment: Env
   refuseHopeless(forecast)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
-    return 1
+    return 'declined'
   }
   if (backup.sizeBytes > LARGE_BYTES)
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
-  const { error } = await askAdmin(server, 'restore?anew=true', authorization, backup.read())
+  const pieces = withProgress(backup.read(), { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }, environment)
+  const { error } = await askAdmin(server, 'restore?anew=true', authorization, pieces)
   if (error !== null) throw new CommandError(`The backup was not restored: ${error}`)
+  environment.progress?.('Comparing the members')
   const { text, isEqual } = await comparisonOf(given, server, forecast, environment)
   environment.out(text)
-  return isEqual ? 0 : 1
+  return isEqual ? 'restored' : 'members differ'
 }
 
 /** Prefers the leader among the named servers, because another member would have to forward the backup to it. */

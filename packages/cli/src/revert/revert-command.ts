@@ -1,15 +1,16 @@
 // `tskeeper revert`: returns a subtree to an earlier state with ordinary transactions, while clients keep working.
 
-import { type ClientOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { DEFAULT_CLIENT_ADDRESS, serverVariable, withoutChroot } from '../admin-options.ts'
+import { CLIENT_CONFIGURATION_OPTION, clientOptions } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
-import { type Environment, mentionsSecureFlag } from '../environment.ts'
-import { onlyPath, PLACE_OPTIONS } from '../history/history-place.ts'
+import { type Environment, withTextOnStderr } from '../environment.ts'
+import { type HistoryPlace, hasOwnData, onlyPath, PLACE_OPTIONS, placeAt, serversToAsk } from '../history/history-place.ts'
 import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../history/moment-text.ts'
 import { isAgreedTo } from '../question.ts'
-import { readCredentials } from '../shell/shell-credentials.ts'
 import { ShellError } from '../shell/shell-error.ts'
 import { placedPath } from '../shell/subtree/node-record.ts'
 import {
@@ -28,11 +29,7 @@ import { finalCounters, wantedCounters } from './revert-counters.ts'
 import { planRevert, type RevertPlan, stepText } from './revert-plan.ts'
 import { type RevertRequest, type RevertSource, readSource } from './revert-source.ts'
 
-const DEFAULT_SERVERS = 'localhost:2181'
-const SESSION_TIMEOUT_MS = 30_000
 const CONNECT_DEADLINE_MS = 15_000
-/** Matches a chroot after any host of a connect string, but not the slashes of `zk://`. */
-const CHROOT = /(?<![:/])\/[^,;]*/g
 
 const SYNTAX = {
   command: 'tskeeper revert',
@@ -42,15 +39,18 @@ const SYNTAX = {
     `confirmation.\nMOMENT is ${MOMENT_HELP}.`,
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment to return to' },
-    server: {
-      value: 'HOST:PORT,...',
-      help: `the client ports of the tskeeper or Apache servers to write to (default: ${DEFAULT_SERVERS}). With a chroot, PATH is relative to it`,
-    },
-    'client-configuration': { value: 'FILE', help: 'a properties file with zookeeper.client.secure and zookeeper.ssl.*' },
+    'client-configuration': CLIENT_CONFIGURATION_OPTION,
+    json: { help: 'print the steps and the result as JSON, and all other text to stderr' },
     yes: { help: 'do not ask for confirmation' },
     counters: { value: 'all|none', help: COUNTERS_HELP },
     'trust-history': { help: 'do not verify that the history is exact, is complete and belongs to these servers' },
     ...PLACE_OPTIONS,
+    server: {
+      value: 'HOST:PORT,...',
+      help:
+        `the client ports of the tskeeper or Apache servers to write to (default: TSKEEPER_SERVER, or else ${DEFAULT_CLIENT_ADDRESS}). ` +
+        'With a chroot, PATH is relative to it. Without a data directory, their history is used',
+    },
     auth: { ...PLACE_OPTIONS.auth, multiple: true },
   },
   hasLongOptionsOnly: true,
@@ -62,7 +62,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
   const { values } = given
   const typed = onlyPath(given.positionals, SYNTAX)
   const moment = parseMoment('--to', values.to, Date.now())
-  const servers = values.server ?? DEFAULT_SERVERS
+  const servers = values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS
   const options = await clientOptions(values, environment)
   let client: ZooKeeper | null = null
   try {
@@ -71,11 +71,14 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const path = placedPath(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
-    client = new ZooKeeper(servers.replace(CHROOT, ''), options)
+    client = new ZooKeeper(withoutChroot(servers), options)
     await client.connect({ deadlineMs: CONNECT_DEADLINE_MS })
-    const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment }
-    const source = await readSource({ ...values, auth: values.auth?.at(-1) }, request)
-    return await revert(request, source, counters, values.yes === true)
+    const forText = values.json ? withTextOnStderr(environment) : environment
+    const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
+    const source = await readSource(await historyPlace(values, servers, environment), request)
+    const { exitCode, ...report } = await revert(request, source, counters, values.yes === true)
+    if (values.json) environment.out(`${JSON.stringify({ path, zxid: hexText(source.zxid), ...report })}\n`)
+    return exitCode
   } catch (error) {
     if (!isZooKeeperError(error) && !(error instanceof ShellError)) throw error
     // The shell's message for a bad argument names a path, which does not fit an invalid connect string.
@@ -86,17 +89,28 @@ export async function runRevert(args: readonly string[], environment: Environmen
   }
 }
 
-async function clientOptions(values: Values<typeof SYNTAX.options>, environment: Environment): Promise<ClientOptions> {
-  const logins = readCredentials(values.auth ?? [], environment.variables)
-  const file = values['client-configuration']
-  const base: ClientOptions = { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...logins }
-  if (file === undefined && !mentionsSecureFlag(environment)) return base
-  const { readClientConfiguration } = await import('../shell/client-configuration.ts')
-  return { ...(await readClientConfiguration(file ?? null, environment)), ...base }
+/** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */
+async function historyPlace(
+  values: Values<typeof SYNTAX.options>,
+  servers: string,
+  environment: Environment,
+): Promise<HistoryPlace> {
+  const place = { ...values, auth: values.auth?.at(-1), server: undefined }
+  const isOwn = values.server !== undefined && hasOwnData(environment)
+  return isOwn || (await serversToAsk(place, environment)) === null ? place : placeAt(servers, place, environment)
 }
 
-async function revert(request: RevertRequest, source: RevertSource, counters: CounterPolicy, isAgreed: boolean): Promise<number> {
+interface Report {
+  readonly exitCode: number
+  readonly steps: readonly { readonly type: string; readonly path: string }[]
+  readonly doneCount: number
+  /** The nodes that a client's change, an ephemeral node or a missing permission kept from being reverted. */
+  readonly skipped: readonly string[]
+}
+
+async function revert(request: RevertRequest, source: RevertSource, counters: CounterPolicy, isAgreed: boolean): Promise<Report> {
   const { client, path, environment } = request
+  environment.progress?.('Reading the present nodes')
   await client.sync()
   const now = await readLive(client, path, {})
   warnOfFastClock(request, now)
@@ -106,27 +120,31 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
   const firstNew = plan.steps.find(({ type }) => type === 'create')?.path ?? null
   const warn = (line: string): void => environment.error(`${line}\n`)
   const raises = await planRaises({ client, operation: {}, counters, warn }, wanted, firstNew, '--counters')
-  const isWhole = plan.blocked.length === 0 && plan.locked.length === 0
+  const skipped = [...plan.blocked, ...plan.locked]
+  const isWhole = skipped.length === 0
+  const undone = { steps: plan.steps.map(({ type, path: each }) => ({ type, path: each })), doneCount: 0, skipped }
   if (plan.steps.length === 0 && raises.size === 0) {
     show(plan, raises, environment)
     const state = now.size === 0 && source.nodes.size === 0 ? 'does not exist now, and did not exist' : 'is what it was'
     environment.out(
       isWhole ? `${shownText(path)} ${state} after ${source.momentText}. Nothing to do.\n` : 'Nothing was changed.\n',
     )
-    return isWhole ? 0 : 1
+    return { ...undone, exitCode: isWhole ? 0 : 1 }
   }
   environment.out(`Reverting ${shownText(path)} to what it was after ${source.momentText}:\n`)
   show(plan, raises, environment)
   if (!isAgreed) {
     if (!(await isAgreedTo('Go on?', environment))) {
       environment.out('Nothing was changed.\n')
-      return 1
+      return { ...undone, exitCode: 1 }
     }
     await refuseOutdated(client, plan)
   }
+  environment.progress?.(`Reverting ${plan.steps.length} nodes`)
   const outcome = await carryOut(client, plan, {}, raises)
   environment.out(outcomeText(outcome))
-  return isWhole && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
+  const exitCode = isWhole && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
+  return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }
 }
 
 /**

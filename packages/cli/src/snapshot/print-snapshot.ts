@@ -21,8 +21,10 @@ const INODE_BASE = 1000
 const HEX_DIGITS = 14
 
 export async function runSnapshotPrint(args: readonly string[], environment: Environment): Promise<number> {
-  const flags = args.slice(0, -1)
-  const file = args.at(-1)
+  // Like the other commands, and unlike Apache's tool, it takes `--json` at any position.
+  const words = [...(args.includes('--json') ? ['-json'] : []), ...args.filter((word) => word !== '--json')]
+  const flags = words.slice(0, -1)
+  const file = words.at(-1)
   const isFlag = (word: string): boolean => word === '-d' || word === '-json'
   if (file === undefined || isFlag(file) || !flags.every(isFlag)) return refuse(USAGE, environment)
   const complaint = complaintAbout(file, environment)

@@ -5,7 +5,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { type Environment, fieldFormat } from '../environment.ts'
-import { transactionText } from './transaction-text.ts'
+import { transactionJson, transactionText } from './transaction-text.ts'
 
 const USAGE = `usage: TxnLogToolkit [-dh] <txn_log_file_name>
  -d,--dump   Dump mode. Dump all entries of the log file. (this is the default)
@@ -20,7 +20,7 @@ const HELP_FLAG = /^(?:-[dvy]*h[dvy]*|--?help)$/
 /** Prints the transactions of a log file. A server may be appending to it meanwhile. */
 export async function runTxnLogDump(args: readonly string[], environment: Environment): Promise<number> {
   const end = args.includes('--') ? args.indexOf('--') : args.length
-  const flags = args.slice(0, end).filter((word) => word.startsWith('-'))
+  const flags = args.slice(0, end).filter((word) => word.startsWith('-') && word !== '--json')
   const [file, ...more] = [...args.slice(0, end).filter((word) => !word.startsWith('-')), ...args.slice(end + 1)]
   const wantsHelp = flags.some((flag) => HELP_FLAG.test(flag))
   if (wantsHelp || file === undefined || !flags.every((flag) => DUMP_FLAG.test(flag))) {
@@ -34,7 +34,7 @@ export async function runTxnLogDump(args: readonly string[], environment: Enviro
     return 1
   }
   try {
-    dump(path, environment)
+    dump(path, args.slice(0, end).includes('--json'), environment)
     return 0
   } catch (error) {
     if (!(error instanceof CorruptLogError)) throw error
@@ -43,20 +43,21 @@ export async function runTxnLogDump(args: readonly string[], environment: Enviro
   }
 }
 
-function dump(path: string, environment: Environment): void {
+function dump(path: string, isJson: boolean, environment: Environment): void {
   const reader = new LogCursor(new NodeDisk(), path, ANY_ENTRY_LENGTH)
   try {
-    environment.out('ZooKeeper Transactional Log File with dbid 0 txnlog format version 2\n')
+    if (!isJson) environment.out('ZooKeeper Transactional Log File with dbid 0 txnlog format version 2\n')
     const field = fieldFormat(environment)
     let count = 0
     while (reader.next()) {
       const entry = new ByteReader(reader.buffer.bytes.subarray(reader.start, reader.end))
-      environment.out(`${transactionText(readTransaction(entry), field)}\n`)
+      const transaction = readTransaction(entry)
+      environment.out(`${isJson ? transactionJson(transaction) : transactionText(transaction, field)}\n`)
       count++
     }
     reader.judge()
     if (reader.ending?.kind === 'torn') environment.error(`The last entry is incomplete: ${reader.ending.reason}\n`)
-    environment.out(`EOF reached after ${count} txns.\n`)
+    if (!isJson) environment.out(`EOF reached after ${count} txns.\n`)
   } finally {
     reader.close()
   }

@@ -1,6 +1,8 @@
-// Formats a transaction like Apache's TxnLogToolkit, whose output scripts parse.
+// Formats a transaction like Apache's TxnLogToolkit, whose output scripts parse, or as JSON.
 
+import { hexText } from '@tskeeper/protocol/basics'
 import { type Acl, Op, opName, type Transaction, type TxnBody } from '@tskeeper/protocol/server'
+import { aclJson, dataJson } from '../shell/text/json-values.ts'
 
 /** Escapes untrusted text for the output. */
 type Field = (text: string) => string
@@ -11,6 +13,25 @@ export function transactionText({ header, body }: Transaction, field: Field = (t
   const session = BigInt.asUintN(64, clientId).toString(16)
   const name = opName(body.type)
   return `${timeText(time)} session 0x${session} cxid 0x${(cxid >>> 0).toString(16)} zxid 0x${zxid.toString(16)} ${name} ${bodyText(body, field)}`
+}
+
+/** One line. Data and ACLs have the formats of the shell's `--json`. */
+export function transactionJson({ header: { time, clientId, cxid, zxid }, body }: Transaction): string {
+  const fields = { timeMs: time, session: hexText(clientId), cxid, zxid: hexText(zxid), ...bodyJson(body) }
+  return JSON.stringify(fields, (_key, value: unknown) => (typeof value === 'bigint' ? Number(value) : value))
+}
+
+function bodyJson(body: TxnBody): object {
+  const type = opName(body.type)
+  if (body.type === Op.multi) return { type, parts: body.parts.map(bodyJson) }
+  const txn = body.txn ?? {}
+  const data = 'data' in txn ? (txn.data as Uint8Array | null) : undefined
+  return {
+    type,
+    ...txn,
+    ...(data !== undefined && dataJson({ data: data ?? new Uint8Array(0), isNull: data === null })),
+    ...('acl' in txn && { acl: aclJson((txn.acl ?? []) as readonly Acl[]) }),
+  }
 }
 
 function bodyText(body: TxnBody, field: Field): string {

@@ -1,7 +1,5 @@
-import type { EnsembleFacts } from '../../members/facts.ts'
+import { capital, type EnsembleFacts, softwareOf } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
-import { softwareOf } from './versions.ts'
 
 /** Reports members that are reachable but returned no diagnosis. */
 export function checkAdminPorts({ members }: EnsembleFacts): readonly Finding[] {

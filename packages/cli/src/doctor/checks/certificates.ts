@@ -1,6 +1,5 @@
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 const WARNING_DAYS = 30
 const ERROR_DAYS = 7

@@ -1,6 +1,5 @@
-import { type DiskFacts, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, type DiskFacts, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 const MIB = 1024 * 1024
 /** A transaction log preallocates 64 MiB at a time. */

@@ -1,6 +1,5 @@
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 /** A healthy disk syncs in less than 10 ms, even a spinning disk with a write cache. */
 const SLOW_MS = 100

@@ -1,7 +1,6 @@
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
-import { capital } from './quorum.ts'
 
 /** Reports a local configuration file that is invalid, or differs from the running server's settings. */
 export function checkFiles(facts: EnsembleFacts): readonly Finding[] {

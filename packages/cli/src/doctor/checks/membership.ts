@@ -1,8 +1,7 @@
 import { parseMembershipText } from '@tskeeper/server/tools'
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
-import { capital } from './quorum.ts'
 
 /** Reports members that disagree about the membership. */
 export function checkMembership(facts: EnsembleFacts): readonly Finding[] {

@@ -1,5 +1,5 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/tools'
-import { type EnsembleFacts, isServing, type MemberFacts, whyNot } from '../../members/facts.ts'
+import { capital, type EnsembleFacts, isServing, type MemberFacts, whyNot } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */
@@ -52,8 +52,4 @@ function tlsHint(away: readonly MemberFacts[]): string {
   return away.some(mayBeRefused)
     ? "\nWith TLS between members, each certificate must name its member's host, unless ssl.quorum.hostnameVerification=false. Apache's 3.9 does not check that by default."
     : ''
-}
-
-export function capital(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1)
 }

@@ -1,6 +1,5 @@
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 const FULL = 0.85
 const RAISE_LIMIT = 'Raise the limit (LimitNOFILE= in a systemd unit, ulimit -n in a shell) and restart the server.'
@@ -16,7 +15,7 @@ export function checkResources(facts: EnsembleFacts): readonly Finding[] {
         problem: `${capital(name)} uses ${percent(used / max)} of the memory of its machine or container.`,
         meaning: 'All data must fit into memory. A server that runs out of memory exits, and the others will soon follow.',
         remedy:
-          'Add memory, one member at a time. Look for clients that keep creating nodes: tskeeper shell du / shows the size of each subtree.',
+          'Add memory, one member at a time. Look for clients that keep creating nodes: tskeeper top shows the subtrees that grow.',
       })
     }
     if (clients != null && (clients.refused > 0 || clients.count > FULL * clients.max)) {
@@ -35,6 +34,21 @@ export function checkResources(facts: EnsembleFacts): readonly Finding[] {
       })
     }
     return findings
+  })
+}
+
+/** Reports members that are at or near `maxCnxns`. */
+export function checkConnections(facts: EnsembleFacts): readonly Finding[] {
+  return diagnosed(facts).flatMap(({ name, diagnosis: { connections: count = 0, connections_max: max = 0 } }): Finding[] => {
+    if (max <= 0 || count <= FULL * max) return []
+    return [
+      {
+        severity: count >= max ? 'error' : 'note',
+        problem: `${capital(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
+        meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
+        remedy: 'Look for clients that leak connections with tskeeper top, or raise maxCnxns and restart the server.',
+      },
+    ]
   })
 }
 

@@ -1,9 +1,8 @@
 // The checks of `doctor --security`: one for each item of docs/operating/security.md that a server can check itself.
 
 import type { SecurityItem } from '@tskeeper/server/tools'
-import type { EnsembleFacts } from '../../members/facts.ts'
+import { capital, type EnsembleFacts } from '../../members/facts.ts'
 import type { Check, Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 /**
  * The finding for each checklist item. Items that matter in every installation are warnings. Items that matter only in some

@@ -1,6 +1,5 @@
-import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
-import { capital } from './quorum.ts'
 
 /** Reports set-aside data, which an operator may want to recover. */
 export function checkSetAside(facts: EnsembleFacts): readonly Finding[] {

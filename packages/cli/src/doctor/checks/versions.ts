@@ -1,5 +1,4 @@
-import { softwareName } from '@tskeeper/server/tools'
-import type { EnsembleFacts, MemberFacts } from '../../members/facts.ts'
+import { type EnsembleFacts, softwareOf } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports members that run different releases. */
@@ -19,9 +18,4 @@ export function checkVersions({ members }: EnsembleFacts): readonly Finding[] {
       remedy: 'Finish the upgrade: see docs/operating/upgrade.md.',
     },
   ]
-}
-
-export function softwareOf({ diagnosis, client }: MemberFacts): string | null {
-  if (diagnosis !== null) return softwareName(diagnosis.version)
-  return client.kind === 'report' ? client.report.software : null
 }

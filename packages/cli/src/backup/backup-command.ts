@@ -1,0 +1,138 @@
+// `tskeeper backup`: downloads a snapshot from a member that is up to date, and checks it as `restore` would.
+
+import { dirname } from 'node:path'
+import { hexText } from '@tskeeper/protocol/basics'
+import { type Backup, CorruptSnapshotError, missingAclText, openBackup, UnusableSnapshotError } from '@tskeeper/server/backup'
+import { readAnswer, requestAdmin, withProgress } from '../admin-client.ts'
+import { authorizationOf, RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
+import { CommandError } from '../command-error.ts'
+import { helpText, readCommandLine } from '../command-line.ts'
+import type { Environment } from '../environment.ts'
+import { findEnsemble, whyNoAdmin } from '../find-ensemble.ts'
+import { capital, whyNot } from '../members/facts.ts'
+import { lagOf, type MemberStanding, measure, type Standing } from '../members/standing.ts'
+import { counted } from '../restore/restore-text.ts'
+import { backupPath, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
+
+/** The member writes the whole snapshot before it answers. */
+const SNAPSHOT_TIMEOUT_MS = 600_000
+const SILENCE_TIMEOUT_MS = 60_000
+
+const SYNTAX = {
+  command: 'tskeeper backup',
+  operands: 'FILE|DIRECTORY [HOST:PORT]',
+  description:
+    'Takes a backup from a member that is up to date, checks it by reading it back, and only then gives it its name. ' +
+    'In a directory, the name is backup-TIME.snap. A failed backup changes no file.\n' +
+    'It needs all permissions on the node /. Restore it with tskeeper restore.',
+  options: {
+    keep: { value: 'COUNT', help: "afterwards remove the directory's older backups, so that this many remain" },
+    json: { help: 'print the result as JSON' },
+    ...SERVER_OPTIONS,
+  },
+} as const
+
+export async function runBackup(args: readonly string[], environment: Environment): Promise<number> {
+  const given = readCommandLine(SYNTAX, args, environment)
+  if (given === null) return 0
+  const { keep, json: isJson } = given.values
+  const [typed, ...addresses] = given.positionals
+  if (typed === undefined) throw new CommandError(`FILE is missing. ${helpText(SYNTAX)}`)
+  if (addresses.some((word) => !/:\d/.test(word)))
+    throw new CommandError(`Expected one file and at most an address such as zk1:2181, but also got ${addresses.join(' ')}`)
+  if (keep !== undefined && !/^[1-9]\d*$/.test(keep))
+    throw new CommandError(`--keep must be a number of backups above 0, as in --keep 24, not ${keep}`)
+  const path = backupPath(typed, keep !== undefined, environment.workingDirectory)
+  if (keep !== undefined) removeAbandoned(dirname(path))
+  environment.progress?.('Asking the members')
+  const standing = await measure(await findEnsemble(targetOf(given.values, addresses), environment))
+  const { backup, source } = await takeBackup(standing, path, authorizationOf(given.values, environment), environment)
+  if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
+  const removed = keep === undefined ? [] : rotate(path, Number(keep))
+  const { nodeCount, sizeBytes } = backup
+  const zxid = hexText(backup.zxid)
+  if (isJson) environment.out(`${JSON.stringify({ path, serverId: source.facts.id, zxid, nodeCount, sizeBytes, removed })}\n`)
+  else {
+    const content = `${counted(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.facts.name}`
+    environment.out([`Saved and checked ${path}: ${content}.\n`, ...removed.map((each) => `Removed ${each}\n`)].join(''))
+  }
+  return 0
+}
+
+/** Tries one member after the other, because each allows only one backup in five minutes by default. */
+async function takeBackup(
+  { members, leader }: Standing,
+  path: string,
+  authorization: string,
+  environment: Environment,
+): Promise<{ backup: Backup; source: MemberStanding }> {
+  const failures: string[] = []
+  for (const source of members.toSorted((one, other) => rankOf(one) - rankOf(other))) {
+    const { facts, isUp } = source
+    // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
+    const admin = facts.isAdminVerified ? facts.place.admin : null
+    if (!isUp && (facts.diagnosis !== null || facts.client.kind === 'not serving'))
+      failures.push(`${capital(facts.name)} is not serving. ${whyNot(facts)}`)
+    else if (admin === null) failures.push(whyNoAdmin(facts))
+    else {
+      try {
+        using file = new PartialBackup(path)
+        await download(admin, authorization, file, environment)
+        environment.progress?.('Checking the backup')
+        const backup = await check(file.path, leader?.zxid ?? null, admin)
+        file.publish()
+        if (leader === null && source.role !== 'standalone')
+          environment.error(`No leader was reachable, so it is unknown whether ${facts.name} was up to date.\n`)
+        return { backup, source }
+      } catch (error) {
+        if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error
+        failures.push(error.message)
+      }
+    }
+  }
+  throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
+}
+
+/** Members that are level with the leader come first, to spare the leader. */
+function rankOf({ role, lag }: MemberStanding): number {
+  return role === 'leader' ? 1 : lag === 0 ? 0 : 2
+}
+
+async function download(admin: URL, authorization: string, file: PartialBackup, environment: Environment): Promise<void> {
+  const { host } = admin
+  const silence = new AbortController()
+  let timer = setTimeout(() => silence.abort(), SNAPSHOT_TIMEOUT_MS)
+  try {
+    environment.progress?.(`${host} writes a snapshot`)
+    const response = await requestAdmin(admin, 'snapshot?streaming=true', authorization, null, silence.signal)
+    if (response.statusCode !== 200 || response.headers['content-type']?.startsWith('application/octet-stream') !== true) {
+      const { status, error } = await readAnswer(admin, response)
+      const advice = status === 401 || status === 403 ? `. A backup ${RIGHTS_ADVICE}` : ''
+      throw new CommandError(`${host} refuses: ${error ?? 'its answer is no snapshot'}${advice}`)
+    }
+    clearTimeout(timer)
+    timer = setTimeout(() => silence.abort(), SILENCE_TIMEOUT_MS)
+    const transfer = { label: `Receiving from ${host}`, sizeBytes: Number(response.headers['content-length']) }
+    for await (const piece of withProgress(response, transfer, environment)) {
+      file.append(piece)
+      timer.refresh()
+    }
+  } catch (error) {
+    if (error instanceof CommandError || !(error instanceof Error)) throw error
+    throw new CommandError(`${host} did not send the whole backup: ${silence.signal.aborted ? 'it fell silent' : error.message}`)
+  } finally {
+    clearTimeout(timer)
+  }
+  file.sync()
+}
+
+/** The backup must be whole, and hold all that the leader had committed when the command began. */
+async function check(path: string, leaderZxid: number | null, { host }: URL): Promise<Backup> {
+  const backup = await openBackup(path, null, dirname(path)).catch((error: unknown) => {
+    if (!(error instanceof UnusableSnapshotError || error instanceof CorruptSnapshotError)) throw error
+    throw new CommandError(`The backup from ${host} is damaged: ${error.message}`)
+  })
+  const lag = lagOf(backup.zxid, leaderZxid) ?? 0
+  if (lag > 0) throw new CommandError(`The backup from ${host} is ${counted(lag, 'transaction')} behind the leader`)
+  return backup
+}

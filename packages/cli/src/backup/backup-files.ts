@@ -1,0 +1,125 @@
+// The files of `tskeeper backup`. A download goes to a hidden temporary file beside its target, so that a file with a backup's name
+// is always complete.
+
+import {
+  closeSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeSync,
+} from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { CommandError } from '../command-error.ts'
+
+/** The names sort by time. Rotation touches no other file. */
+const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
+const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
+/** A temporary file that has not changed for this long was left by a killed command. */
+const ABANDONED_MS = 3_600_000
+const STOP_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+
+/** The path of the new backup. `typed` is a directory if one exists there, if it ends with a slash, or with `isRotated`. */
+export function backupPath(typed: string, isRotated: boolean, workingDirectory: string): string {
+  const path = resolve(workingDirectory, typed)
+  const stat = statSync(path, { throwIfNoEntry: false })
+  // The final rename would replace a device, such as /dev/stdout.
+  if (typed === '' || typed === '-' || (stat !== undefined && !stat.isFile() && !stat.isDirectory()))
+    throw new CommandError(`A backup is checked by reading it back, so it needs a file or a directory, not "${typed}"`)
+  if (stat?.isFile()) {
+    if (isRotated) throw new CommandError(`--keep needs a directory, but ${path} is a file`)
+    return realpathSync(path)
+  }
+  if (stat === undefined) {
+    if (statSync(dirname(path), { throwIfNoEntry: false }) === undefined)
+      throw new CommandError(`Cannot write ${path}: the directory ${dirname(path)} does not exist`)
+    if (!isRotated && !/[\\/]$/.test(typed)) return path
+    mkdirSync(path, { mode: 0o700 })
+  }
+  return join(path, `backup-${new Date().toISOString().replaceAll(/[-:]/g, '')}.snap`)
+}
+
+/** The temporary file. Disposal and the usual stop signals remove it. */
+export class PartialBackup implements Disposable {
+  readonly path: string
+  readonly #target: string
+  readonly #descriptor: number
+
+  constructor(target: string) {
+    this.#target = target
+    this.path = join(dirname(target), `.${basename(target)}.${process.pid}.part`)
+    // In containers the same process id recurs. The backup holds all data and password digests, so only its owner may read it.
+    this.#descriptor = this.#onDisk(() => {
+      rmSync(this.path, { force: true })
+      return openSync(this.path, 'wx', 0o600)
+    })
+    for (const signal of STOP_SIGNALS) process.once(signal, this.#stop)
+  }
+
+  append(bytes: Uint8Array): void {
+    for (let offset = 0; offset < bytes.length; ) offset += this.#onDisk(() => writeSync(this.#descriptor, bytes, offset))
+  }
+
+  sync(): void {
+    this.#onDisk(() => fsyncSync(this.#descriptor))
+  }
+
+  /** Gives the file its name, durably. */
+  publish(): void {
+    this.#onDisk(() => {
+      renameSync(this.path, this.#target)
+      new NodeDisk().syncDirectory(dirname(this.#target))
+    })
+  }
+
+  [Symbol.dispose](): void {
+    for (const signal of STOP_SIGNALS) process.off(signal, this.#stop)
+    closeSync(this.#descriptor)
+    rmSync(this.path, { force: true })
+  }
+
+  readonly #stop = (signal: NodeJS.Signals): void => {
+    this[Symbol.dispose]()
+    process.kill(process.pid, signal)
+  }
+
+  #onDisk<T>(action: () => T): T {
+    try {
+      return action()
+    } catch (error) {
+      if (!(error instanceof Error && 'code' in error)) throw error
+      const reason = error.code === 'ENOSPC' || error.code === 'EDQUOT' ? 'the disk is full' : error.message
+      throw new LocalDiskError(`Cannot write ${this.#target}: ${reason}. Earlier backups are unchanged`)
+    }
+  }
+}
+
+/** A failure of this machine, at which another member would not help. */
+export class LocalDiskError extends CommandError {}
+
+/** Keeps `newest` and the latest others, `count` in all. Returns the removed paths. */
+export function rotate(newest: string, count: number): string[] {
+  const directory = dirname(newest)
+  // The clock may have been set back, so the new backup need not have the highest name.
+  const others = readdirSync(directory).filter((name) => ROTATED_NAME.test(name) && name !== basename(newest))
+  const removed = others
+    .toSorted()
+    .toReversed()
+    .slice(count - 1)
+    .map((name) => join(directory, name))
+  for (const path of removed) rmSync(path, { force: true })
+  return removed
+}
+
+export function removeAbandoned(directory: string): void {
+  for (const name of readdirSync(directory).filter((each) => TEMPORARY_NAME.test(each))) {
+    const path = join(directory, name)
+    const stat = statSync(path, { throwIfNoEntry: false })
+    if (stat !== undefined && Date.now() - stat.mtimeMs > ABANDONED_MS) rmSync(path, { force: true })
+  }
+}

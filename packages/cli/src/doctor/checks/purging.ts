@@ -1,0 +1,18 @@
+import { serverNames } from '@tskeeper/server/tools'
+import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import type { Finding } from '../finding.ts'
+
+/** Reports members that never remove old snapshots and logs. It is only a note, because a cron job may do that. */
+export function checkPurging(facts: EnsembleFacts): readonly Finding[] {
+  const members = diagnosed(facts).filter(({ diagnosis }) => (diagnosis.purge_interval_hours ?? 1) <= 0)
+  if (members.length === 0) return []
+  const ids = members.flatMap(({ id }) => id ?? [])
+  return [
+    {
+      severity: 'note',
+      problem: `autopurge is off on ${ids.length === members.length ? serverNames(ids) : members.map(({ name }) => name).join(', ')}.`,
+      meaning: 'Snapshots and logs grow until the disk is full, unless a job runs tskeeper cleanup.',
+      remedy: 'Set autopurge.purgeInterval=1, and history.retain for the history that you want to keep.',
+    },
+  ]
+}

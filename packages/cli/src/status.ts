@@ -1,0 +1,161 @@
+// `tskeeper status`: one table of all members, and whether a quorum serves.
+
+import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { SERVER_OPTIONS, targetOf } from './admin-options.ts'
+import { CommandError } from './command-error.ts'
+import { readCommandLine } from './command-line.ts'
+import type { Environment } from './environment.ts'
+import { startOf } from './find-ensemble.ts'
+import { askEnsemble, type Start } from './members/ask-ensemble.ts'
+import { capital, softwareOf, whyNot } from './members/facts.ts'
+import { lagOf, type MemberStanding, measure, type Standing } from './members/standing.ts'
+
+const TIMEOUT_SECONDS = 300
+const POLL_MS = 500
+
+const SYNTAX = {
+  command: 'tskeeper status',
+  operands: '[HOST:PORT]',
+  description:
+    'Shows the role, release, lag, connections and latency of each member, and how many more voters may fail. ' +
+    'The lag is the number of transactions by which a member is behind the leader.\n' +
+    'Exit code: 0 if a quorum serves, or with --wait if all members are in sync; otherwise 1.',
+  options: {
+    wait: { help: 'wait until all members serve and have caught up with the leader' },
+    timeout: { value: 'SECONDS', help: `the limit for --wait (default: ${TIMEOUT_SECONDS})` },
+    json: { help: 'print the result as JSON' },
+    ...SERVER_OPTIONS,
+    auth: {
+      ...SERVER_OPTIONS.auth,
+      help: "a login, if Apache's servers demand one to list their members (default: TSKEEPER_AUTH)",
+    },
+  },
+} as const
+
+export async function runStatus(args: readonly string[], environment: Environment): Promise<number> {
+  const given = readCommandLine(SYNTAX, args, environment)
+  if (given === null) return 0
+  const { wait: isWaiting, timeout, json: isJson } = given.values
+  if (timeout !== undefined && !isWaiting) throw new CommandError('--timeout limits --wait, so it needs that option')
+  if (timeout !== undefined && !/^\d+$/.test(timeout))
+    throw new CommandError(`--timeout must be a whole number of seconds, as in --timeout 60, not ${timeout}`)
+  const seconds = Number(timeout ?? TIMEOUT_SECONDS)
+  const start = await startOf(targetOf(given.values, given.positionals), environment)
+  environment.progress?.('Asking the members')
+  const { standing, problem } = isWaiting
+    ? await untilInSync(start, seconds, environment)
+    : { standing: await measure(await askEnsemble(start)), problem: null }
+  environment.out(isJson ? `${JSON.stringify(statusJson(standing), null, 2)}\n` : statusText(standing))
+  if (problem !== null) environment.error(`${problem}\n`)
+  return standing.hasQuorum && problem === null ? 0 : 1
+}
+
+/**
+ * Under load a member may always be a few transactions behind. So it is in sync when it has reached the zxid that the leader had
+ * at the previous poll.
+ */
+async function untilInSync(
+  start: Start,
+  seconds: number,
+  environment: Environment,
+): Promise<{ standing: Standing; problem: string | null }> {
+  const endMs = performance.now() + seconds * 1000
+  let { membership } = start
+  let earlierZxid: number | null = null
+  for (;;) {
+    // The named member may be the one that restarts, so the membership is kept.
+    const ensemble = await askEnsemble({ ...start, membership })
+    membership = ensemble.membership
+    const standing = await measure(ensemble)
+    const { members, hasQuorum, leader } = standing
+    if (hasQuorum && areOthersUnknown(standing)) return { standing, problem: 'Cannot wait for members that are unknown.' }
+    const behind = members.filter(({ isUp, lag, zxid }) => !isUp || ((lag ?? 0) > 0 && lagOf(zxid, earlierZxid) !== 0))
+    if (hasQuorum && behind.length === 0) return { standing, problem: null }
+    const awaited = behind.map(({ facts }) => facts.name).join(', ') || 'a leader'
+    if (performance.now() >= endMs) return { standing, problem: `Not in sync after ${seconds} s: still waiting for ${awaited}.` }
+    earlierZxid = leader?.zxid ?? null
+    environment.progress?.(`Waiting for ${awaited}`)
+    await environment.sleep(POLL_MS)
+  }
+}
+
+function areOthersUnknown({ voters, members }: Standing): boolean {
+  return voters === null && members.some(({ isUp, role }) => isUp && role !== 'standalone')
+}
+
+function statusJson({ members, leader, hasQuorum, voters }: Standing): object {
+  return {
+    hasQuorum,
+    leaderId: leader?.facts.id ?? null,
+    voters,
+    members: members.map((member) => {
+      const { facts, isUp, role, zxid, lag, connections, latencyMs } = member
+      const { id, address } = facts
+      const release = softwareOf(facts)
+      return {
+        id,
+        address,
+        isUp,
+        role,
+        release,
+        zxid: zxid === null ? null : hexText(zxid),
+        lag,
+        connections,
+        latencyMs,
+        problem: problemOf(member),
+      }
+    }),
+  }
+}
+
+function problemOf({ facts, isUp }: MemberStanding): string | null {
+  const hung = facts.diagnosis?.hung_disk
+  if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
+  if (isUp) return null
+  return facts.diagnosis?.serving_state === 'serving'
+    ? 'It is electing a leader, and keeps its clients meanwhile.'
+    : whyNot(facts)
+}
+
+function statusText(standing: Standing): string {
+  const { members } = standing
+  const head = ['ID', 'ADDRESS', 'ROLE', 'RELEASE', 'LAG', 'CONNECTIONS', 'LATENCY AVG/MAX']
+  const rows = [head, ...members.map(rowOf)]
+  const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
+  const table = rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column] ?? 0))
+      .join('  ')
+      .trimEnd(),
+  )
+  const problems = members.flatMap((member) => {
+    const problem = problemOf(member)
+    return problem === null ? [] : [shownText(`${capital(member.facts.name)}: ${problem}`)]
+  })
+  return [...table, '', ...problems, verdictOf(standing), ''].join('\n')
+}
+
+function rowOf({ facts, isUp, role, lag, connections, latencyMs }: MemberStanding): string[] {
+  const { id, address, diagnosis, client } = facts
+  const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
+  const state = isUp ? 'serving' : isRunning ? 'not serving' : 'unreachable'
+  const latency = latencyMs === null ? null : `${latencyMs.average.toFixed(1)}/${latencyMs.max} ms`
+  return [id, address, role ?? state, softwareOf(facts), lag, connections, latency].map((cell) => shownText(String(cell ?? '-')))
+}
+
+function verdictOf(standing: Standing): string {
+  const { hasQuorum, voters } = standing
+  if (voters === null) {
+    if (!hasQuorum)
+      return 'No server serves. Name a member by its client port, as in tskeeper status zk1:2181, or set TSKEEPER_SERVER.'
+    return areOthersUnknown(standing)
+      ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
+      : 'A standalone server has no other voter to take over.'
+  }
+  const { count, upCount, spareCount } = voters
+  if (!hasQuorum)
+    return `No quorum serves: ${upCount} of ${count} voters are up, and no leader has a majority. Run tskeeper doctor.`
+  const spare =
+    spareCount === 0 ? 'No further voter may fail' : spareCount === 1 ? '1 more may fail' : `${spareCount} more may fail`
+  return `A quorum serves: ${upCount} of ${count} voters are up. ${spare}.`
+}
