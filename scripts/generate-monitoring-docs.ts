@@ -31,7 +31,7 @@ $ exec 3<>/dev/tcp/127.0.0.1/2181; printf srvr >&3; cat <&3     # in bash, witho
 
 Use lower case. The server ignores what follows the word, except after \`stmk\`. It closes the connection without an answer if it does not know the word.
 
-**Whitelist.** By default the server answers only \`srvr\`, and \`isro\` if \`readonlymode.enabled=true\`. To allow more, set \`4lw.commands.whitelist\` to a comma-separated list, or to \`*\` for all. To a word that is not allowed, the server answers \`<word> is not executed because it is not in the whitelist.\`
+**Whitelist.** By default the server answers only \`srvr\` and \`admn\`, and \`isro\` if \`readonlymode.enabled=true\`. To allow more, set \`4lw.commands.whitelist\` to a comma-separated list, or to \`*\` for all. To a word that is not allowed, the server answers \`<word> is not executed because it is not in the whitelist.\`
 
 The words need no login, so allow only those that everybody in the client network may use. They leave out the paths that an anonymous client [may not see](security.md#who-sees-what); the [admin commands](admin.md#access) accept a login. The answers to \`wchc\`, \`wchp\`, \`cons\`, \`stat\` and \`dump\` grow with the number of watches, connections and ephemeral znodes. The server produces them in slices of about 32 KB, as the client reads them, and serves other clients in between. So a long answer is not a consistent snapshot: it may or may not include entries that are added or removed meanwhile.
 

@@ -8,10 +8,14 @@ import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { fourLetterWord } from '../support/server-process.ts'
-import { ADMIN } from './admin-properties.ts'
+import { ADMIN as WITH_ADMIN_PORT } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
+import { ServerFixture } from './server-fixture.ts'
+
+const ADMIN = { ...WITH_ADMIN_PORT, 'autopurge.purgeInterval': 1 }
 
 interface Report {
+  readonly leaderId: number | null
   readonly members: readonly { readonly id: number; readonly isExamined: boolean }[]
   readonly findings: readonly { readonly check: string; readonly severity: string; readonly problem: string }[]
 }
@@ -40,6 +44,31 @@ test('a healthy ensemble has no findings, however its members are specified', as
     expect(fromOne.members).toMatchObject([1, 2, 3].map((id) => ({ id, isExamined: true })))
     expect(found(fromOne)).toEqual([])
   }
+})
+
+test('the report names the leader, and a note about autopurge leaves the exit code alone', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: WITH_ADMIN_PORT, tellsClientPorts: true })
+  const leader = await ensemble.whenServing()
+  const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${ensemble.clientPort(1)}/app` })
+  await runCommand(['doctor'], environment)
+  expect(environment.stdout).toContain(`Asked: servers 1, 2 and 3\nLeader: server ${leader}\n`)
+  expect(environment.stdout).toContain('note     autopurge is off on servers 1, 2 and 3.')
+  const { report } = await examine('-server', `127.0.0.1:${ensemble.clientPort(2)}`)
+  expect([report.leaderId, found(report)]).toEqual([leader, ['note: purging']])
+})
+
+test('a member at maxCnxns is an error that names the limit', async () => {
+  await using server = await ServerFixture.start({ ...ADMIN, maxCnxns: 2 })
+  await server.connect()
+  await server.connect()
+  const { exitCode, report } = await examine('--admin', server.adminUrl)
+  expect(exitCode).toBe(2)
+  expect(report.findings).toContainEqual(
+    expect.objectContaining({
+      severity: 'error',
+      problem: expect.stringContaining('has 2 of the 2 connections that maxCnxns allows'),
+    }),
+  )
 })
 
 test('planted faults are found: a different limit, a different member list, and data that was set aside', async () => {

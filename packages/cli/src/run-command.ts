@@ -147,7 +147,7 @@ const commands: readonly Command[] = [
   {
     name: 'snapshot',
     hasForeignHelp: true,
-    help: { usage: 'snapshot [-d | --json] file', purpose: 'print the nodes of a snapshot, as bin/zkSnapShotToolkit.sh does' },
+    help: { usage: 'snapshot [-d|-json] file', purpose: 'print the nodes of a snapshot, as bin/zkSnapShotToolkit.sh does' },
     load: async () => (await import('./snapshot/print-snapshot.ts')).runSnapshotPrint,
   },
   {

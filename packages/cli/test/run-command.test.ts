@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { expect, test } from 'vitest'
 import { runCommand } from '../src/run-command.ts'
 import { FakeEnvironment } from './fake-environment.ts'
@@ -84,4 +85,31 @@ test.each([
   expect(exitCode).toBe(1)
   expect(stderr).toContain(reason)
   expect(stdout).toMatch(/^Usage: tskeeper server init/)
+})
+
+test.runIf(process.platform !== 'win32')('the script for bash completes commands, verbs and options', async () => {
+  const { stdout: script } = await run('completion', 'bash')
+  const complete = (...words: string[]): string => {
+    const call = `COMP_WORDS=(tskeeper ${words.join(' ')}); COMP_CWORD=${words.length}; _tskeeper; echo "\${COMPREPLY[*]}"`
+    return spawnSync('bash', ['-c', script + call], { encoding: 'utf8' }).stdout.trim()
+  }
+  expect(complete('sta')).toBe('status stat')
+  expect(complete('server', 'res')).toBe('restart')
+  expect(complete('backup', 'file', '--k')).toBe('--keep')
+  expect(complete('ls', '--a')).toBe('--at --admin --auth')
+  expect(complete('backup', 'fi')).toBe('')
+})
+
+test('completion names the shells that it knows', async () => {
+  expect((await run('completion', 'zsh')).stdout).toContain('compdef _tskeeper tskeeper')
+  expect(await run('completion', 'fish')).toEqual({
+    exitCode: 1,
+    stdout: '',
+    stderr: 'The shell must be bash or zsh, not "fish"\n',
+  })
+})
+
+test('version --json has the fields of the text', async () => {
+  const { version, node } = JSON.parse((await run('version', '--json')).stdout)
+  expect((await run('version')).stdout).toMatch(new RegExp(`^tskeeper ${version} .*Node ${node}`))
 })

@@ -9,6 +9,7 @@ import type { ClientPortAnswer, Diagnosis, MemberFacts } from './facts.ts'
 import { type HostPort, type Place, textOf } from './member-places.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
+const USUAL_ADMIN_PORT = '8080'
 /** The releases that lack the word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const SAYS_NOTHING =
@@ -42,32 +43,36 @@ async function askByClientPort(place: Place, client: HostPort, isTlsRequired: bo
   const { id, admin: guess } = place
   const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: Diagnosis): boolean =>
     id === null ? client.port === plain || client.port === secure : id === serverId
-  const guessed = await examine(guess, isPlausible)
   // A `server.N` line may name the TLS port, which does not answer four-letter words in plain text.
-  if (client.port === guessed.diagnosis?.secure_client_port)
-    return { ...guessed, place, client: { kind: 'unasked' }, isAdminVerified: false }
+  const byGuess = (examined: Examination, answer: ClientPortAnswer): MemberAnswer => {
+    const isSecure = client.port === examined.diagnosis?.secure_client_port
+    return { ...examined, place, client: isSecure ? { kind: 'unasked' } : answer, isAdminVerified: false }
+  }
+  // The default port is asked first, to spare a TLS port the plain text. Other guesses may hit any service, so they come last.
+  const usual = guess?.port === USUAL_ADMIN_PORT ? await examine(guess, isPlausible) : null
+  if (usual !== null && client.port === usual.diagnosis?.secure_client_port) return byGuess(usual, { kind: 'unasked' })
   const answer = await askClientPort(client)
   const mayAnnounce =
     answer.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(answer.report.software) : answer.kind === 'not serving'
   const announced = mayAnnounce ? await announcementAt(client) : null
-  if (announced === null) return { ...guessed, place, client: answer, isAdminVerified: false }
+  if (announced === null) return byGuess(usual ?? (await examine(guess, isPlausible)), answer)
+  if (announced.admin === null) return byGuess(unexamined('its admin server is not running'), answer)
 
   // Port numbers prove nothing where ports are forwarded, as to containers. Only the instance does.
   const isSame = ({ instance, server_id: serverId }: Diagnosis): boolean =>
     instance === announced.instance && (id ?? serverId) === serverId
   const urls = adminUrls(client.host, announced.admin, isTlsRequired)
-  let problem = announced.admin === null ? 'its admin server is not running' : null
+  let problem: string | null = null
   for (const admin of guess === null || urls.some(({ href }) => href === guess.href) ? urls : [...urls, guess]) {
-    const isAsked = admin.href === guess?.href && guessed.diagnosis !== null && isSame(guessed.diagnosis)
-    const examined = isAsked ? guessed : await examine(admin, isSame)
+    const isAsked = usual !== null && admin.href === guess?.href && (usual.diagnosis === null || isSame(usual.diagnosis))
+    const examined = isAsked ? usual : await examine(admin, isSame)
     if (examined.diagnosis !== null) return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true }
     problem ??= examined.adminProblem
   }
-  return { ...unexamined(problem ?? 'its admin port has no HTTPS'), place, client: answer, isAdminVerified: false }
+  return byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer)
 }
 
-function adminUrls(host: string, admin: AdminPlace | null, isTlsRequired: boolean): URL[] {
-  if (admin === null) return []
+function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL[] {
   const schemes = (['https', 'http'] as const).filter(
     (each) => admin.schemes.includes(each) && (each === 'https' || !isTlsRequired),
   )

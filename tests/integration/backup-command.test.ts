@@ -1,0 +1,145 @@
+// `tskeeper backup`: no failure may change or remove a good backup.
+
+import fs, { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { join } from 'node:path'
+import { connect } from '@tskeeper/client'
+import { Perm } from '@tskeeper/protocol/server'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { generateDigest } from '../../packages/server/src/security/auth/digest-provider.ts'
+import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
+import { standIn } from '../support/stand-in.ts'
+import { ADMIN } from './admin-properties.ts'
+import { EnsembleFixture } from './ensemble-fixture.ts'
+import { ServerFixture } from './server-fixture.ts'
+
+const UNLIMITED = { ...ADMIN, 'admin.rateLimiterIntervalInMS': 0 }
+const OLD = 'backup-20200101T000000.000Z.snap'
+let directory = ''
+
+beforeEach(() => {
+  directory = createServerDirectory('backup')
+  writeFileSync(join(directory, OLD), 'good')
+})
+afterEach(() => removeServerDirectory(directory))
+
+async function backUp(port: number, ...words: string[]): Promise<{ code: number; out: string; error: string }> {
+  const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${port}` }, directory)
+  const code = await runCommand(['backup', ...words], environment)
+  return { code, out: environment.stdout, error: environment.stderr }
+}
+
+/** Both forms of the command fail with this message, and leave the directory as it was. */
+async function expectFailure(port: number, message: string): Promise<void> {
+  for (const words of [[OLD], ['.', '--keep', '1']])
+    expect(await backUp(port, ...words)).toEqual({ code: 1, out: '', error: expect.stringContaining(message) })
+  expect([readdirSync(directory), readFileSync(join(directory, OLD), 'utf8')]).toEqual([[OLD], 'good'])
+}
+
+test('followers come first, and another member takes over from one that has just made a backup', async () => {
+  const properties = { ...ADMIN, 'admin.rateLimiterIntervalInMS': 300_000 }
+  await using ensemble = await EnsembleFixture.start(3, { properties, tellsClientPorts: true })
+  const leader = await ensemble.whenServing()
+  await (await ensemble.connect(leader)).create('/written')
+  await runCommand(['status', '--wait', `127.0.0.1:${ensemble.clientPort(1)}`], new FakeEnvironment())
+  const sources = []
+  for (const name of ['a', 'b', 'c']) {
+    const result = JSON.parse((await backUp(ensemble.clientPort(leader), name, '--json')).out)
+    expect(result).toMatchObject({ path: join(directory, name), nodeCount: 6, sizeBytes: statSync(join(directory, name)).size })
+    sources.push(result.serverId)
+  }
+  expect(sources).toEqual([...ensemble.ids.filter((id) => id !== leader), leader])
+  expect((await backUp(ensemble.clientPort(1), 'd')).error).toMatch(
+    /^No backup was taken\.\n(.*only one call is allowed.*\n){3}$/,
+  )
+})
+
+test('--keep removes only older backups and abandoned downloads, and never the new backup', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  const [future, abandoned, running] = ['backup-29990101T000000.000Z.snap', `.${OLD}.7.part`, `.${OLD}.8.part`]
+  for (const name of [future, abandoned, running, 'backup-by-hand.snap']) writeFileSync(join(directory, name), '')
+  utimesSync(join(directory, abandoned), 0, 0)
+  const first = JSON.parse((await backUp(server.port, '.', '--keep', '2', '--json')).out)
+  expect(first.removed).toEqual([join(directory, OLD)])
+  if (process.platform !== 'win32') expect(statSync(first.path).mode & 0o777).toBe(0o600)
+  const second = JSON.parse((await backUp(server.port, '.', '--keep', '1', '--json')).out)
+  expect(
+    readdirSync(directory)
+      .map((name) => join(directory, name))
+      .toSorted(),
+  ).toEqual([join(directory, running), second.path, join(directory, 'backup-by-hand.snap')].toSorted())
+})
+
+test('a missing login names the variable', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await using client = await connect(`127.0.0.1:${server.port}`)
+  await client.setAcl('/', [{ scheme: 'digest', id: generateDigest('root:secret'), perms: Perm.all }])
+  await expectFailure(server.port, "A backup requires all permissions on the node /: set TSKEEPER_AUTH='digest user:password'")
+  expect((await backUp(server.port, 'new', '--auth', 'digest root:secret')).out).toMatch(
+    /^Saved and checked .*new: 5 nodes of zxid 0x/,
+  )
+})
+
+test('a full disk', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  const { openSync, writeSync } = fs
+  const partial = new Set<number>()
+  vi.spyOn(fs, 'openSync').mockImplementation((path, ...more) => {
+    const descriptor = openSync(path, ...more)
+    partial[String(path).startsWith(directory) ? 'add' : 'delete'](descriptor)
+    return descriptor
+  })
+  vi.spyOn(fs, 'writeSync').mockImplementation((...args) => {
+    if (partial.delete(args[0])) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' })
+    return writeSync(...args)
+  })
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    vi.restoreAllMocks()
+    syncBuiltinESMExports()
+  })
+  await expectFailure(server.port, 'the disk is full. Earlier backups are unchanged')
+})
+
+test('a download that is cut, damaged, outdated or no snapshot at all', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await server.connect()
+  const good = Buffer.from(
+    await (await fetch(`${server.adminUrl}/commands/snapshot`, { headers: { authorization: 'ip' } })).arrayBuffer(),
+  )
+  const damaged = good.map((byte, index) => (index === 20 ? byte ^ 1 : byte))
+  const headers = { 'content-type': 'application/octet-stream', 'content-length': good.length }
+
+  await using cut = await standIn(
+    () => ({}),
+    (response) => response.writeHead(200, headers).write(good.subarray(0, 9), () => response.destroy()),
+  )
+  await expectFailure(cut.clientPort, 'did not send the whole backup')
+  await using flipping = await standIn(
+    () => ({}),
+    (response) => response.writeHead(200, headers).end(damaged),
+  )
+  await expectFailure(flipping.clientPort, 'is damaged')
+  await using outdated = await standIn(
+    () => ({ server_state: 'leader', last_zxid: 4 }),
+    (response) => response.writeHead(200, headers).end(good),
+  )
+  await expectFailure(outdated.clientPort, 'is 3 transactions behind the leader')
+  await using starting = await standIn(
+    () => ({}),
+    (response) => response.end('{"error":"not serving"}'),
+  )
+  await expectFailure(starting.clientPort, 'refuses: not serving')
+})
+
+test.each([
+  [['.', '--keep', '0'], '--keep must be a number of backups above 0, as in --keep 24, not 0'],
+  [[OLD, '--keep', '3'], '--keep needs a directory, but'],
+  [['absent/file'], 'absent does not exist'],
+  [['-'], 'it needs a file or a directory, not "-"'],
+  [['one', 'two'], 'Expected one file and at most an address such as zk1:2181, but also got two'],
+])('%j is refused', async (words, message) => {
+  expect(await backUp(1, ...words)).toEqual({ code: 1, out: '', error: expect.stringContaining(message) })
+})
