@@ -11,14 +11,14 @@ import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 /** The tool's output for each log of a directory, line by line. */
-async function dumpLogs(folder: string): Promise<string[]> {
+async function dumpLogs(folder: string, ...flags: string[]): Promise<string[]> {
   const files = readdirSync(folder)
     .filter((name) => /^log\.[0-9a-f]+$/.test(name))
     .toSorted((left, right) => Number.parseInt(left.slice(4), 16) - Number.parseInt(right.slice(4), 16))
   const lines: string[] = []
   for (const file of files) {
     const environment = new FakeEnvironment({}, folder)
-    expect(await runTxnLogDump([file], environment)).toBe(0)
+    expect(await runTxnLogDump([file, ...flags], environment)).toBe(0)
     expect(environment.stderr).toBe('')
     lines.push(...environment.stdout.split('\n'))
   }
@@ -47,6 +47,11 @@ test('A60: the log tool lists each kind of transaction with its zxid', async () 
   await client.close()
   await server.stop()
   const text = (await dumpLogs(server.dataFolder)).join('\n')
+  const objects = (await dumpLogs(server.dataFolder, '--json')).filter((line) => line !== '').map((line) => JSON.parse(line))
+  expect(objects).toHaveLength(11)
+  expect(objects[3]).toMatchObject({ session, zxid: '0x4', type: 'setData', path: '/my_test', data: 'testDataV2', version: 1 })
+  expect(objects[5]).toMatchObject({ ttl: 50_000, acl: [{ scheme: 'world', id: 'anyone', perms: 'cdrwa' }] })
+  expect(objects[8]).toMatchObject({ type: 'multi', parts: [{ path: '/brief' }, { path: '/m' }] })
   const what = [
     ...text.matchAll(
       /^\d+\/\d+\/\d\d, \d+:\d\d:\d\d [AP]M \S+ session (0x[0-9a-f]+) cxid 0x[0-9a-f]+ zxid 0x([0-9a-f]+) ([^]*?)(?=\n\d+\/|\nEOF)/gm,

@@ -1,6 +1,6 @@
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { runCleanup } from '../src/cleanup.ts'
 import { FakeEnvironment } from './fake-environment.ts'
@@ -80,4 +80,14 @@ test.each([
 test('history.retain of the configuration applies to a directory that is named', async () => {
   writeFileSync(join(home, 'zoo.cfg'), `dataDir=${home}/single\nhistory.retain=soon\n`.replaceAll('\\', '/'))
   await expect(cleanUp(['single', '-n', '3'])).rejects.toThrow('history.retain=soon')
+})
+
+test('--json prints one object for each removed file', async () => {
+  const environment = new FakeEnvironment({ ZOOCFGDIR: home }, home)
+  expect(await runCleanup(['--json', '-n', '4'], environment)).toBe(0)
+  const removed = environment.stdout
+    .trim()
+    .split('\n')
+    .map((line) => basename(JSON.parse(line).removed))
+  expect(removed.toSorted()).toEqual(['log.1', 'snapshot.1'])
 })
