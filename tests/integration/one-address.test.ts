@@ -125,6 +125,7 @@ test.each([
   [['restore', 'backup']],
   [['backup', 'backup']],
   [['why', '/']],
+  [['get', '/']],
   [['get', '/', '--at', '0x1']],
 ])('%j names an unreachable server', async (words) => {
   const port = await freePort()

@@ -16,6 +16,7 @@ import { listItems } from './command-line.ts'
 import { type OwnFile, readOwnFile, usualConfigPath } from './doctor/own-file.ts'
 import type { Environment } from './environment.ts'
 import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
+import { problemAt } from './members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from './members/facts.ts'
 import { type HostPort, type KnownPlace, type Place, placesOf, textOf } from './members/member-places.ts'
 
@@ -69,6 +70,17 @@ async function clientStart(connectStrings: readonly string[], source: string): P
   const addresses = (await Promise.all(connectStrings.map((text) => clientAddresses(text.trim(), source)))).flat()
   const distinct = new Map(addresses.map((address) => [`${address.host} ${address.port}`, address]))
   return { places: placesOf([...distinct.values()]), membership: null, known: [], areAdminsNamed: false }
+}
+
+/** Throws a `CommandError` unless one of the servers accepts a TCP connection. A client would keep trying until its deadline. */
+export async function refuseUnreachable(connectString: string): Promise<void> {
+  const probes = (await clientAddresses(connectString.trim(), 'A server')).map(async (address) => {
+    const problem = await problemAt(address.host, address.port)
+    if (problem !== null) throw new Error(`The server at ${textOf(address)} is unreachable: ${problem}.`)
+  })
+  await Promise.any(probes).catch(({ errors }: AggregateError) => {
+    throw new CommandError(errors.map((error: Error) => error.message).join('\n'))
+  })
 }
 
 /** The servers of a connect string. */

@@ -226,7 +226,7 @@ async function completions(environment: Environment): Promise<Completions[]> {
     const [names = '', second = ''] = help.usage.split(' ')
     let text = help.usage
     if (!hasForeignHelp) await (await load())(['--help'], { ...environment, out: (more) => void (text += `\n${more}`) })
-    const subcommands = second.includes('|') ? second.split('|') : []
+    const subcommands = /^\w.*\|/.test(second) ? second.split('|') : []
     found.push(...names.split('|').map((name) => ({ name, help: text, subcommands })))
   }
   return found

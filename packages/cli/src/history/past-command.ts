@@ -1,9 +1,9 @@
 // `tskeeper get --at` and similar commands: runs the shell's read-only commands on a past tree, or on the present one of a
 // running server.
 
-import { isZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { pathOnServer } from '../admin-options.ts'
-import { CLIENT_CONFIGURATION_OPTION, clientOptions, openSession } from '../client-session.ts'
+import { CLIENT_CONFIGURATION_OPTION, clientOptions, openSession, type SessionValues } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
@@ -69,9 +69,7 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
     const path = call.words.length === 0 ? '/' : call.path
     const servers = await serversToAsk(given.values, environment)
     if (servers !== null && moment === null) {
-      await using client = await openSession(servers, await clientOptions(given.values, environment)).catch((error: unknown) => {
-        throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
-      })
+      await using client = await liveClient(servers, given.values, environment)
       return await run(client)
     }
     const place = servers === null ? given.values : await placeAt(servers, given.values, environment)
@@ -88,6 +86,14 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   } finally {
     output.flush()
   }
+}
+
+async function liveClient(servers: string, values: SessionValues, environment: Environment): Promise<ZooKeeper> {
+  const { refuseUnreachable } = await import('../find-ensemble.ts')
+  await refuseUnreachable(servers).catch((error: unknown) => {
+    throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
+  })
+  return openSession(servers, await clientOptions(values, environment))
 }
 
 function callOf(command: ReadCommand, words: readonly string[]): CommandCall {
