@@ -56,10 +56,12 @@ export interface HttpRequest {
   /** The peer's address. An IPv4-mapped IPv6 address is given as IPv4. */
   readonly remoteAddress: string
   /**
-   * Aborts when the client has disconnected or the response has been sent. For a response that `isEndless`, a half-close counts
-   * as a disconnect.
+   * Aborts when the client has disconnected or the response has been sent. Until the server writes, a disconnect looks like the
+   * half-close of a client that still reads, such as `nc`. Handlers that take long need `endAtHalfClose` or a `filler`.
    */
   readonly ended: AbortSignal
+  /** Makes a half-close count as a disconnect. For clients that never half-close, such as browsers. */
+  endAtHalfClose?(): void
   /** The value of a header. The name is case-insensitive. */
   header(name: string): string | null
   /**
@@ -78,8 +80,10 @@ export interface HttpResponse {
    * must therefore also listen to the request's `ended` signal.
    */
   readonly body?: string | Uint8Array | AsyncIterable<string | Uint8Array>
-  /** The body ends only when the client disconnects. */
+  /** The body ends only when the client disconnects or half-closes. */
   readonly isEndless?: boolean
+  /** Text without meaning between the pieces of a streamed body. It is sent after a half-close, to detect a disconnect. */
+  readonly filler?: string
 }
 
 /** Fails a request with an HTTP status. */

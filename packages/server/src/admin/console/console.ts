@@ -88,6 +88,8 @@ export class Console {
   /** `name` is the method and the call, such as `GET node`. */
   private async answerCall(request: HttpRequest, name: string): Promise<HttpResponse> {
     const { method, query, ended } = request
+    // A closed tab must stop its reads, also those that it has caused on other members.
+    if (method === 'GET' || name === 'POST member') request.endAtHalfClose?.()
     if (name === 'POST member' && this.link !== null) return this.link.answer(request)
     const body = method === 'POST' ? await readBody(request, this.bodyBytesMax(await this.entrance.findSession(request))) : {}
     if (name === 'POST sign-in') {

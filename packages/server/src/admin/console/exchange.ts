@@ -10,6 +10,8 @@ export interface PortAddress {
 export interface ExchangeLimits {
   readonly timeoutMs: number
   readonly answerBytesMax: number
+  /** Closes the connection, which tells the peer to stop its work. */
+  readonly ended?: AbortSignal
 }
 
 /** The exchange timed out. */
@@ -20,20 +22,24 @@ export function exchange(
   { network, timers }: Pick<Runtime, 'network' | 'timers'>,
   { host, port }: PortAddress,
   question: string,
-  { timeoutMs, answerBytesMax }: ExchangeLimits,
+  { timeoutMs, answerBytesMax, ended }: ExchangeLimits,
 ): Promise<string> {
   return new Promise((resolve, reject) => {
+    ended?.throwIfAborted()
     const decoder = new TextDecoder()
     let answer = ''
     let byteCount = 0
     let connection: NetworkConnection | null = null
     const conclude = (settle: () => void): void => {
       timer.cancel()
+      ended?.removeEventListener('abort', cancel)
       attempt.cancel()
       connection?.destroy()
       settle()
     }
     const fail = (error: Error): void => conclude(() => reject(error))
+    const cancel = (): void => fail(new Error('the query was cancelled'))
+    ended?.addEventListener('abort', cancel)
     const timer = timers.after(timeoutMs, () => fail(new NoAnswerError(`no answer within ${timeoutMs} ms`)))
     const attempt = network.connect(
       { host, port, timeoutMs, noDelay: true, keepAlive: false },

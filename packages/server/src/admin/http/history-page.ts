@@ -18,7 +18,8 @@ export function historyHandler(queue: HistoryQueue): RouteHandler {
       return commandFailure(NAME, 'question must be a valid history query in JSON, as tskeeper history sends it', 400)
     const body = queue.ask(question, { access, isVisitor: false, ended: request.ended })
     if ('error' in body) return commandFailure(NAME, body.error, body.status)
-    return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body }
+    // JSON may begin with spaces.
+    return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body, filler: ' ' }
   }
 }
 

@@ -17,7 +17,7 @@ import { HELD_BYTES_MIN, type MemoryHolder, type RequestMemory } from '../proces
 import { Priority, type Task, type TaskSteps } from '../scheduler.ts'
 import type { TlsOptions } from '../tls.ts'
 import { HttpConnections, type RunningRequest } from './http-connections.ts'
-import { nodeScheduler } from './node-timers.ts'
+import { nodeScheduler, nodeTimers } from './node-timers.ts'
 import { ServerGroup } from './server-group.ts'
 import type { TlsAcceptor } from './tls-acceptor.ts'
 
@@ -25,6 +25,7 @@ import type { TlsAcceptor } from './tls-acceptor.ts'
 const STRICT_TRANSPORT = 'max-age=86400; includeSubDomains'
 /** Probes are cheap. Any other request may take milliseconds, so those start one at a time. */
 const PROBES_PER_TURN = 8
+const FILLER_PAUSE_MS_MAX = 500
 
 export const nodeHttp: HttpNetwork = {
   async listen(options, handle) {
@@ -252,7 +253,7 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
 
   async send(response: HttpResponse): Promise<void> {
     const { reply, message } = this
-    const { status, headers, body = '', isEndless = false } = response
+    const { status, headers, body = '', isEndless = false, filler } = response
     const whole = typeof body === 'string' ? Buffer.from(body) : body
     if (whole instanceof Uint8Array) this.hold(whole.length)
     reply.statusCode = status
@@ -266,21 +267,32 @@ class Exchange implements HttpRequest, RunningRequest, MemoryHolder {
       reply.setHeader('Content-Length', whole.length)
       reply.end(whole)
     } else {
-      if (isEndless) this.endWithClient()
+      if (isEndless) this.endAtHalfClose()
+      else if (filler !== undefined) this.atHalfClose(() => this.sendFiller(filler, 1))
       await this.stream(whole)
     }
     // Drains the rest of the body: a client may read the response only after it has sent its whole request.
     if (!message.complete) message.resume()
   }
 
-  /**
-   * Ends an endless response when the client half-closes. Otherwise the disconnect would be noticed only at the next write, which
-   * may never come.
-   */
-  private endWithClient(): void {
-    const { reply, message } = this
-    if (message.socket.readableEnded) reply.destroy()
-    else message.socket.once('end', () => reply.destroy())
+  endAtHalfClose(): void {
+    this.atHalfClose(() => this.reply.destroy())
+  }
+
+  private atHalfClose(act: () => void): void {
+    const { socket } = this.message
+    if (socket.readableEnded) act()
+    else socket.once('end', act)
+    // The connection may carry further requests.
+    this.reply.once('close', () => socket.off('end', act))
+  }
+
+  /** A client that has disconnected answers the first write with a reset, and the next write then fails. */
+  private sendFiller(filler: string, pauseMs: number): void {
+    const { reply } = this
+    if (this.ended.aborted || reply.writableEnded) return
+    if (!reply.writableNeedDrain) reply.write(filler)
+    nodeTimers.after(pauseMs, () => this.sendFiller(filler, Math.min(2 * pauseMs, FILLER_PAUSE_MS_MAX)))
   }
 
   private async stream(body: AsyncIterable<string | Uint8Array>): Promise<void> {

@@ -62,6 +62,7 @@ export class MemberLink {
     id: number,
     address: PortAddress,
     question: MemberQuestion<Name>,
+    ended: AbortSignal,
   ): Promise<Replies[Name]> {
     const { random, clock, timers } = this.parts.runtime
     const envelope: Envelope = { ...question, nonce: makeSecret(random), sentMs: clock.nowMs() }
@@ -71,6 +72,7 @@ export class MemberLink {
     const limits = {
       timeoutMs: ['journal', 'past'].includes(question.name) ? HISTORY_TIMEOUT_MS : TIMEOUT_MS,
       answerBytesMax: ANSWER_BYTES_MAX,
+      ended,
     }
     const text = await this.network.use((network) => exchange({ network, timers }, address, `${head}\r\n\r\n${body}`, limits))
     const opened = await this.notes.unseal(`reply to ${envelope.nonce}`, text.slice(text.indexOf('\r\n\r\n')).trim())

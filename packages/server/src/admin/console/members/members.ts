@@ -92,15 +92,8 @@ export class Members {
       return absent('closed', 'its admin port cannot be derived from admin.serverPort and the client ports in the server.N lines')
     try {
       const credentials = PERSONAL.has(name) ? call.consoleSession.credentials : []
-      return {
-        server: member.id,
-        reply: await this.link.ask(member.id, address, {
-          name,
-          query: call.query.toString(),
-          credentials,
-          visitorAddress: call.remoteAddress,
-        }),
-      }
+      const question = { name, query: call.query.toString(), credentials, visitorAddress: call.remoteAddress }
+      return { server: member.id, reply: await this.link.ask(member.id, address, question, call.ended) }
     } catch (error) {
       if (!(error instanceof Error)) throw error
       if (error instanceof Refused) return absent('refusing', error.message)
