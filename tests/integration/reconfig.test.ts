@@ -9,6 +9,7 @@ import { fourLetterWord, freePort } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
+import { ShellStage } from './shell-stage.ts'
 
 const OP_RECONFIG = 16
 const RECONFIG = { reconfigEnabled: true, skipACL: 'yes' }
@@ -143,6 +144,14 @@ test('An invalid configuration is refused with the right error code', async () =
   await expect(reconfigure(client, { members: 'nonsense' })).rejects.toMatchObject({ code: -8 })
   await expect(reconfigure(client, { leaving: '1,2' })).rejects.toMatchObject({ code: -8 })
   await client.create('/still-serving', '')
+})
+
+test('The shell says which login reconfig needs, also to a script', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: { reconfigEnabled: true } })
+  await using stage = await ShellStage.connect(`127.0.0.1:${ensemble.clientPort(await ensemble.whenServing())}`)
+  expect((await stage.enter('reconfig -remove 3')).err).toMatch(
+    /^Insufficient permission : \nreconfig needs the login of the super user .*\n$/,
+  )
 })
 
 test('Without reconfigEnabled every request to reconfigure is refused', async () => {

@@ -34,9 +34,9 @@ interface Ended {
 }
 
 /** Runs the script to its end; `input` is its complete input. */
-function zkCli(args: readonly string[], input: string | Buffer = ''): Promise<Ended> {
+function zkCli(args: readonly string[], input: string | Buffer = '', variables: Record<string, string> = {}): Promise<Ended> {
   return new Promise((resolve, reject) => {
-    const child = spawn(join(INSTALLATION, 'bin', 'zkCli.sh'), args, { cwd: INSTALLATION })
+    const child = spawn(join(INSTALLATION, 'bin', 'zkCli.sh'), args, { cwd: INSTALLATION, env: { ...process.env, ...variables } })
     let out = ''
     let err = ''
     child.stdout.setEncoding('utf8').on('data', (text: string) => (out += text))
@@ -65,6 +65,15 @@ test('A73 A172: one command alone prints the banner, the event and the result, a
     out: `Connecting to ${servers}\n${CONNECTED}two words\n`,
     err: '',
     code: 0,
+  })
+})
+
+test('TSKEEPER_SERVER names the servers, and is named if it is invalid', { timeout: PATIENCE_MS }, async () => {
+  await using server = await startServer()
+  expect(await zkCli(['ls', '/'], '', { TSKEEPER_SERVER: serversOf(server) })).toMatchObject({ code: 0 })
+  expect(await zkCli(['ls', '/'], '', { TSKEEPER_SERVER: 'zk1:port' })).toMatchObject({
+    err: expect.stringMatching(/^TSKEEPER_SERVER must look like .*zk1:port/),
+    code: 1,
   })
 })
 

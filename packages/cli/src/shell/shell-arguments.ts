@@ -1,5 +1,7 @@
 // Parses the arguments of `zkCli.sh`: options, optionally followed by one command.
 
+import type { Environment } from '../environment.ts'
+
 /** How the shell was called. */
 export interface ShellArguments {
   /** The connect string: comma-separated servers, and an optional chroot. */
@@ -30,10 +32,10 @@ const AUTH = '--auth'
 const AUTH_ONE_DASH = '-auth'
 
 const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help'])
-const valued: ReadonlySet<string> = new Set(['-server', '-timeout', '-client-configuration', AUTH, AUTH_ONE_DASH])
+const valued: ReadonlySet<string> = new Set(['-server', '--server', '-timeout', '-client-configuration', AUTH, AUTH_ONE_DASH])
 
 /** Unknown options are ignored, as in Apache's shell. */
-export function readShellArguments(args: readonly string[]): ShellArguments {
+export function readShellArguments(args: readonly string[], variables: Environment['variables'] = {}): ShellArguments {
   const values = new Map<string, string>()
   const auth: string[] = []
   const complaints: string[] = []
@@ -42,18 +44,19 @@ export function readShellArguments(args: readonly string[]): ShellArguments {
     const word = args[at] ?? ''
     if (!word.startsWith('-')) break
     if (flags.has(word)) values.set(word, '')
+    else if (word.startsWith('--server=')) values.set('-server', word.slice('--server='.length))
     else if (valued.has(word)) {
       const value = args[++at]
       if (value === undefined) complaints.push(`Error: no argument found for option ${word}`)
       else if (word === AUTH || word === AUTH_ONE_DASH) auth.push(value)
-      else values.set(word, value)
+      else values.set(word === '--server' ? '-server' : word, value)
     }
   }
   const timeout = values.get('-timeout')
   const hasTimeout = timeout !== undefined && /^\d{1,9}$/.test(timeout)
   if (timeout !== undefined && !hasTimeout) complaints.push(`Error: -timeout must be a number of milliseconds, not ${timeout}`)
   return {
-    servers: values.get('-server') ?? DEFAULT_SERVERS,
+    servers: values.get('-server') ?? (variables['TSKEEPER_SERVER']?.trim() || DEFAULT_SERVERS),
     sessionTimeoutMs: hasTimeout ? Number(timeout) : DEFAULT_SESSION_TIMEOUT_MS,
     isReadOnlyAllowed: values.has('-r'),
     waitsForConnection: values.has('-waitforconnection'),

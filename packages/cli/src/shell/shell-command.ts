@@ -26,7 +26,7 @@ const HELP = `tskeeper shell [-server host:port,...[/path]] [-timeout ms] [-r] [
 
 Runs the command and exits with its exit code. Without a command, reads commands from standard input.
 
-  -server                comma-separated servers, with an optional chroot path (default: localhost:2181)
+  -server, --server      comma-separated servers, with an optional chroot path (default: TSKEEPER_SERVER, or localhost:2181)
   -timeout               the session timeout in milliseconds (default: 30000)
   -r                     allow connecting to a read-only server
   -waitforconnection     wait for a connection before running any command
@@ -39,7 +39,7 @@ Runs the command and exits with its exit code. Without a command, reads commands
 
 /** Runs the shell and returns its exit code. */
 export async function runShell(args: readonly string[], environment: Environment): Promise<number> {
-  const parsed = readShellArguments(args)
+  const parsed = readShellArguments(args, environment.variables)
   if (parsed.isHelpWanted) {
     environment.out(HELP)
     return 0
@@ -50,7 +50,8 @@ export async function runShell(args: readonly string[], environment: Environment
     return await new ShellRun(parsed, client, environment).run()
   } catch (error) {
     if (!(error instanceof ShellError || error instanceof TextError)) throw error
-    environment.error(`${error.message}\n`)
+    const isVariableWrong = error.code === 'BAD_ARGUMENTS' && parsed.servers === environment.variables['TSKEEPER_SERVER']?.trim()
+    environment.error(`${isVariableWrong ? 'TSKEEPER_SERVER must look like zk1:2181,zk2:2181. ' : ''}${error.message}\n`)
     return error instanceof ShellError ? error.exitCode : 1
   }
 }

@@ -6,6 +6,7 @@ export interface ShellErrorDetails {
   /** Defaults to 1. */
   readonly exitCode?: number
   readonly hint?: string | null
+  readonly remedy?: string
   readonly cause?: unknown
 }
 
@@ -21,6 +22,8 @@ export class ShellError extends Error {
   readonly exitCode: number
   /** Extra information that is shown only on a terminal, because scripts match the exact message. */
   readonly hint: string | null
+  /** A second line that is always shown, for a message that cannot be understood without it. */
+  readonly remedy: string | null
 
   constructor(message: string, details: ShellErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause })
@@ -29,5 +32,6 @@ export class ShellError extends Error {
     this.paths = details.paths ?? null
     this.exitCode = details.exitCode ?? 1
     this.hint = details.hint ?? null
+    this.remedy = details.remedy ?? null
   }
 }

@@ -244,10 +244,17 @@ export class Shell implements ShellControl {
 
   private printFailure(failure: ShellError, isJson: boolean): void {
     const { output, hasColour, isInteractive } = this.options
-    const text = failure.hint === null || !isInteractive ? failure.message : `${failure.message}\n${failure.hint}`
+    const more = failure.remedy ?? (isInteractive ? failure.hint : null)
+    const text = more === null ? failure.message : `${failure.message}\n${more}`
     if (isJson) {
-      const { code, message, path, paths } = failure
-      const error: JsonValue = { code, message, path, ...(paths === null ? {} : { paths }) }
+      const { code, message, path, paths, remedy } = failure
+      const error: JsonValue = {
+        code,
+        message,
+        path,
+        ...(paths === null ? {} : { paths }),
+        ...(remedy === null ? {} : { remedy }),
+      }
       output.out(`${JSON.stringify({ error })}\n`)
     } else if (failure.code === 'CLOSED') {
       output.out(`${failure.message}\n`)

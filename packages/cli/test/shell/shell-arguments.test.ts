@@ -56,3 +56,13 @@ test.each([
 ])('%s names %i servers', (servers, count) => {
   expect(serverCount(servers)).toBe(count)
 })
+
+test.each([
+  [['ls', '/'], 'a:1,b:2', 'a:1,b:2'],
+  [['ls', '/'], ' ', 'localhost:2181'],
+  [['-server', 'c:3', 'ls', '/'], 'a:1', 'c:3'],
+  [['--server', 'c:3', 'ls', '/'], 'a:1', 'c:3'],
+  [['--server=c:3', 'ls', '/'], 'a:1', 'c:3'],
+])('%j with TSKEEPER_SERVER=%j connects to %s', (args, variable, servers) => {
+  expect(readShellArguments(args, { TSKEEPER_SERVER: variable })).toMatchObject({ servers, command: ['ls', '/'] })
+})

@@ -10,6 +10,10 @@ import { failureAbout } from '../text/error-text.ts'
 import { statJson } from '../text/json-values.ts'
 import { statLines } from '../text/stat-text.ts'
 
+const NEEDED_LOGIN =
+  'reconfig needs the login of the super user (DigestAuthenticationProvider.superDigest in zoo.cfg), or of a user who may write ' +
+  "/zookeeper/config. Log in with addauth digest super:PASSWORD, or set TSKEEPER_AUTH='digest super:PASSWORD'"
+
 export const configCommand: ShellCommand = {
   name: 'config',
   synopsis: '[-c] [-w] [-s]',
@@ -77,7 +81,9 @@ async function reconfig(call: CommandCall, context: CommandContext): Promise<Ans
     }
   } catch (error) {
     // Apache's messages for reconfig have no path, and scripts match them.
-    throw failureAbout(error, '')
+    const failure = failureAbout(error, '')
+    if (failure.code !== 'NO_AUTH') throw failure
+    throw new ShellError(failure.message, { code: failure.code, path: failure.path, remedy: NEEDED_LOGIN, cause: error })
   }
 }
 
