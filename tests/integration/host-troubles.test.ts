@@ -224,17 +224,20 @@ test(
   TIMEOUT_MS,
 )
 
-test(
-  'a blocked main thread is logged, and does not keep the process from exiting',
-  async () => {
+test.each([
+  ["prefix: ' - '", /^[\d-]+ [\d:,]+ - The disk hangs: an operation on \S+hangs has blocked the server for 5 s/],
+  ["members: { level: 'WARN' }", /^\{"time":"[^"]+Z","level":"WARN","message":"The disk hangs: [^"]+"\}\n/],
+])(
+  'a blocked main thread is logged with %s, and does not keep the process from exiting',
+  async (layout, line) => {
     const running = script(`
-      stalls.allowWatchdog({ descriptor: 1, prefix: ' - ' })
+      stalls.allowWatchdog({ descriptor: 1, ${layout} })
       stalls.beginEnding()
       new NodeDisk().readFile(${JSON.stringify(namedPipe())})`)
     running.read()
     expect(await running.exited).toEqual([null, 'SIGKILL'])
     await until(() => running.output.endsWith('\n'), 'the line arrives')
-    expect(running.output).toMatch(/^[\d-]+ [\d:,]+ - The disk hangs: an operation on \S+hangs has blocked the server for 5 s/)
+    expect(running.output).toMatch(line)
   },
   TIMEOUT_MS,
 )

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { afterAll, expect, test } from 'vitest'
 import { freePort } from '../support/server-process.ts'
 import { makeInstallation } from './installation.ts'
@@ -95,4 +96,65 @@ test('a port that the configuration uses twice is not blamed on another process'
   const { exitCode, stdout } = await stage.run('zkServer.sh', ['start-foreground', stage.config])
   expect(exitCode).toBe(1)
   expect(stdout).toContain(`The configuration gives port ${port} to clientPort and admin.serverPort`)
+})
+
+/** Parses output that must consist of JSON lines. */
+function objectsIn(output: string): unknown[] {
+  return output
+    .trimEnd()
+    .split('\n')
+    .map((line): unknown => JSON.parse(line))
+}
+
+function lineWith(level: string, message: string, more: object = {}): unknown {
+  return expect.objectContaining({ level, message: expect.stringContaining(message), ...more })
+}
+
+test('with log.format=json both streams have only objects, from the launcher to a crash', { timeout: PATIENCE_MS }, async () => {
+  await using stage = await LauncherStage.open(INSTALLATION)
+  stage.writeConfig({ clientPort: stage.port, clientPortAddress: '127.0.0.1', tickTim: 1, 'log.format': 'json' })
+  const preloaded = join(stage.directory, 'preloaded.cjs')
+  writeFileSync(
+    preloaded,
+    `process.on('SIGUSR2', () => {
+      process.emitWarning('from Node')
+      const thread = new (require('node:worker_threads').Worker)('console.log("from a\\\\nthread")', { eval: true, execArgv: [] })
+      thread.stdout.on('end', () => { throw new Error('a bug') })
+    })`,
+  )
+  const variables = { NODE_FLAGS: `--require ${preloaded}`, ZOO_LOG4J_PROP: 'INFO,ROLLINGFILE' }
+  const server = stage.launch('zkServer.sh', ['start-foreground', stage.config], variables)
+  const outputs = Promise.all([server.stdout, server.stderr].map(async (stream) => (stream === null ? '' : text(stream))))
+  await stage.untilStatus(/Mode: standalone/)
+  server.kill('SIGUSR2')
+  expect(objectsIn((await outputs).join(''))).toEqual(
+    expect.arrayContaining([
+      lineWith('INFO', 'Using config: ', { component: 'launcher' }),
+      lineWith('WARN', 'Unknown key tickTim'),
+      lineWith('WARN', 'ZOO_LOG4J_PROP has no effect'),
+      lineWith('WARN', 'from Node'),
+      lineWith('INFO', 'from a\nthread'),
+      lineWith('ERROR', 'Unexpected exception', { error: expect.stringMatching(/^Error: a bug\n +at /) }),
+    ]),
+  )
+})
+
+test('a configuration that cannot be parsed is reported as JSON, too', async () => {
+  await using stage = await LauncherStage.open(INSTALLATION)
+  stage.writeConfig({ dataLogDir: 'C:\\users', 'log.format': 'JSON' })
+  const { exitCode, stdout, stderr } = await stage.run('tskeeper', ['serve', stage.config])
+  expect(exitCode).toBe(2)
+  expect(objectsIn(stdout)).toContainEqual(lineWith('ERROR', 'Invalid config', { error: expect.stringContaining('Malformed') }))
+  expect(objectsIn(stderr)).toEqual([lineWith('ERROR', 'Invalid config, exiting abnormally')])
+})
+
+test.each([
+  [{ ZOO_CFG_EXTRA: 'log.format=json', ZOO_UNKNOWN: '1' }, 'INFO', 'ZOO_UNKNOWN'],
+  [{ ZOOKEEPER_LOG_FORMAT: 'json', ZOOKEEPER_CLIENT_PORT: '2181' }, 'INFO', 'style confluent'],
+  [{ ZOO_CFG_log_format: 'json', ZOO_SERVER_ID: 'one' }, 'ERROR', 'ZOO_SERVER_ID'],
+])("the container's messages are JSON with %j", async (variables, level, message) => {
+  await using stage = await LauncherStage.open(INSTALLATION)
+  const places = { ZOO_CONF_DIR: join(stage.directory, 'conf'), ZOO_DATA_DIR: stage.dataDir, ZOO_DATA_LOG_DIR: stage.dataDir }
+  const { stderr } = await stage.run('tskeeper', ['container'], { ...places, ...variables })
+  expect(objectsIn(stderr)).toContainEqual(lineWith(level, message))
 })

@@ -1,9 +1,10 @@
 // Tests `zkServer.sh status`, the health check of the container image, with unusual states of servers.
 
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { connect } from '@tskeeper/client'
 import { afterAll, expect, test } from 'vitest'
 import { freePort } from '../support/server-process.ts'
 import { makeInstallation } from './installation.ts'
@@ -96,4 +97,22 @@ test('status does not report "not running" for a server that hides its mode, or 
   } finally {
     other.close()
   }
+})
+
+test.each([
+  ['clientPort', 'maxCnxns', 'maxCnxns=1 in total'],
+  ['secureClientPort', 'maxClientCnxns', 'maxClientCnxns=1 from one address'],
+])('on the %s, status names the limit %s', { timeout: PATIENCE_MS }, async (port, limit, text) => {
+  await using stage = await LauncherStage.open(INSTALLATION)
+  const keys = { 'ssl.keyStore.location': tlsFile('server.pem'), 'ssl.clientAuth': 'none' }
+  const isSecure = port === 'secureClientPort'
+  stage.writeConfig({ [port]: stage.port, [`${port}Address`]: '127.0.0.1', [limit]: 1, ...(isSecure ? keys : {}) })
+  stage.launch('zkServer.sh', ['start-foreground', stage.config])
+  await using _ = await connect(
+    `127.0.0.1:${stage.port}`,
+    isSecure ? { tls: { ca: readFileSync(tlsFile('authority.pem')) } } : {},
+  )
+  const { exitCode, stdout } = await stage.run('zkServer.sh', ['status', stage.config])
+  expect(exitCode).toBe(1)
+  expect(stdout).toMatch(new RegExp(`^Error contacting service\\. .* limit of connections: ${text}\\. `, 'm'))
 })

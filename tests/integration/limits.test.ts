@@ -33,7 +33,9 @@ test('A143: a connection beyond maxClientCnxns is closed, earlier ones are serve
   await clients[0]?.close()
   const late = await server.connect()
   expect(await late.getChildren('/')).toEqual(['zookeeper'])
+  await server.stop()
   expect(server.logger.linesWith('Too many connections').length).toBe(2)
+  expect(server.logger.text('warn')).toContain('max is 3 (maxClientCnxns) (1 more of this kind in the last 10 s, from 127.0.0.1)')
 })
 
 test('A143: the default limit is 60 connections per address', async () => {

@@ -10,15 +10,17 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
 import { configFromProperties, loadConfig } from './config/load-config.ts'
+import { findLogFormat } from './config/log-format.ts'
 import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
-import { type LaunchArguments, parseLaunchArguments, warnOfJavaAgents } from './config/system-properties.ts'
+import { type LaunchArguments, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
-import { ConsoleLogger, type LogLevel, parseLogLevel } from './runtime/node/console-logger.ts'
+import { ConsoleLogger, type LogFormat, type LogLevel, parseLogLevel } from './runtime/node/console-logger.ts'
 import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
 import { explainListening } from './runtime/node/listen-trouble.ts'
 import { countProcessors } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
+import { nodeClock } from './runtime/node/node-timers.ts'
 import { ProcessOutput } from './runtime/node/process-output.ts'
 import type { Runtime } from './runtime/runtime.ts'
 import { startServer } from './server.ts'
@@ -29,6 +31,8 @@ const STDOUT = 1
 const STDERR = 2
 /** Standard output and error by file descriptor, each opened on first use. */
 const outputs = new Map<number, ProcessOutput>()
+/** With `log.format=json`, formats all other output too, because supervisors put both streams into one log. */
+let printer: ConsoleLogger | null = null
 
 const HELP = `Usage: tskeeper serve CONFIG
        tskeeper serve CLIENT_PORT DATA_DIR [TICK_TIME [MAX_CLIENT_CNXNS]]
@@ -76,13 +80,22 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
   const isQuickstart = launch.rest.includes(QUICKSTART_OPTION)
   const isExplanation = launch.rest[0] === '--explain-config'
   // With --explain-config, stdout is reserved for the explanation, so warnings go to stderr.
-  const logger = makeLogger(launch, runtime, isQuickstart || isExplanation ? 'WARN' : 'INFO', isExplanation ? STDERR : STDOUT)
+  const logger = isExplanation
+    ? makeLogger(launch, 'text', 'WARN', STDERR)
+    : makeLogger(
+        launch,
+        findLogFormat(launch.properties, launch.rest.length === 1 ? launch.rest : []),
+        isQuickstart ? 'WARN' : 'INFO',
+        STDOUT,
+      )
   const signals = new StopSignals(launcher?.signals ?? process, (code) => stalls.exit(code))
   let config: ServerConfig | null = null
   try {
     if (!isExplanation) announceVersion(logger)
     config = readConfig(isExplanation ? launch.rest.slice(1) : launch.rest, launch, runtime, logger)
     if (config === null) return refuseArguments(launch.rest, logger)
+    // A configuration from a pipe is known only now.
+    if (!isExplanation && config.logFormat === 'json') useJson(logger)
     const obstacle = permissionObstacle()
     if (obstacle !== null) throw new StartupError(obstacle, EXIT_BAD_ARGUMENTS)
     if (isExplanation) {
@@ -90,6 +103,7 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
       return 0
     }
     warnOfJavaAgents(launch.agents, config, logger)
+    warnOfJavaLogging(launch, process.env, logger)
     announceRole(config, logger, isQuickstart)
     tuneEngine()
     const server = await startServer(withThreads(config), { runtime, logger })
@@ -113,19 +127,37 @@ function withThreads(config: ServerConfig): ServerConfig {
   return { ...config, ioThreads: config.ioThreads ?? usualCount }
 }
 
-function makeLogger(launch: LaunchArguments, runtime: Runtime, usualLevel: LogLevel, descriptor: number): ConsoleLogger {
+function makeLogger(launch: LaunchArguments, format: LogFormat, usualLevel: LogLevel, descriptor: number): ConsoleLogger {
   const wanted =
     process.env['ZOO_LOG_LEVEL'] ??
     launch.properties.get('zookeeper.root.logger')?.split(',')[0] ??
     launch.properties.get('zookeeper.console.threshold')
   const level = wanted === undefined ? null : parseLogLevel(wanted)
   const output = outputOf(descriptor)
-  const logger = new ConsoleLogger({ level: level ?? usualLevel, clock: runtime.clock, write: (line) => output.write(line) })
+  const logger = new ConsoleLogger({ level: level ?? usualLevel, clock: nodeClock, write: (line) => output.write(line) })
+  if (format === 'json') useJson(logger)
   output.onLost = (count) => logger.linesLost(count)
   if (wanted !== undefined && level === null)
     logger.warn(`There is no log level ${wanted}: use TRACE, DEBUG, INFO, WARN, ERROR or OFF`)
   process.on('uncaughtException', (error) => exitAbnormally(error, logger))
   return logger
+}
+
+/** Also takes over the streams that Node's warnings, the console of any thread and preloaded modules write to. */
+function useJson(logger: ConsoleLogger): void {
+  logger.format = 'json'
+  printer = logger
+  const node = logger.forComponent('node')
+  for (const [stream, descriptor, level] of [
+    [process.stdout, STDOUT, 'INFO'],
+    [process.stderr, STDERR, 'WARN'],
+  ] as const)
+    stream.write = (chunk: string | Uint8Array, ...rest: unknown[]): boolean => {
+      outputOf(descriptor).write(node.wrap(level, Buffer.from(chunk).toString()))
+      const done = rest.at(-1)
+      if (typeof done === 'function') process.nextTick(done)
+      return true
+    }
 }
 
 /** Exits without returning to the event loop, because the server's state is unknown. */
@@ -139,8 +171,8 @@ function exitAbnormally(error: unknown, logger: ConsoleLogger): never {
 
 /** Call once the server has started. Makes output non-blocking, and starts logging operations that stall the process. */
 function stopWaitingForHost(logger: ConsoleLogger): void {
-  const prefix = logger.warningPrefix
-  stalls.allowWatchdog(prefix === null ? null : { descriptor: outputOf(STDOUT).descriptor, prefix })
+  const layout = logger.warningLayout
+  stalls.allowWatchdog(layout === null ? null : { descriptor: outputOf(STDOUT).descriptor, ...layout })
   for (const descriptor of [STDOUT, STDERR]) outputOf(descriptor).goToBackground()
 }
 
@@ -245,7 +277,7 @@ function explainFailure(error: unknown, logger: ConsoleLogger, config: ServerCon
 
 /** Prints a line that is not a log line. */
 function print(descriptor: number, line: string): void {
-  outputOf(descriptor).write(`${line}\n`)
+  outputOf(descriptor).write(printer?.wrap(descriptor === STDERR ? 'ERROR' : 'INFO', line) ?? `${line}\n`)
 }
 
 /** Lets a launcher print before `runServer`. A stalled or broken stderr must not keep the server from starting. */

@@ -7,7 +7,7 @@ import type { Row, Variables } from './variables.ts'
 /** Each of these keys is set by a variable such as ZOOKEEPER_TICK_TIME: the key in upper case, with `_` between words. */
 const KEYS = [
   'clientPort clientPortAddress secureClientPort client.portUnification maxClientCnxns globalOutstandingLimit',
-  'tickTime initLimit syncLimit minSessionTimeout maxSessionTimeout cnxTimeout electionAlg leaderServes',
+  'tickTime initLimit syncLimit minSessionTimeout maxSessionTimeout cnxTimeout electionAlg leaderServes log.format',
   'preAllocSize snapCount forceSync syncEnabled autopurge.snapRetainCount autopurge.purgeInterval 4lw.commands.whitelist',
   'admin.enableServer admin.serverAddress admin.serverPort admin.idleTimeout admin.commandURL serverCnxnFactory',
   'skipACL sslQuorum ssl.authProvider authProvider.x509 authProvider.sasl X509AuthenticationProvider.superUser',

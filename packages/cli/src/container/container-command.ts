@@ -7,7 +7,7 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
+import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -15,6 +15,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command-error.ts'
 import type { Environment } from '../environment.ts'
 import { given, readKeys } from '../server/launch-settings.ts'
+import { launcherLog, reportFailure } from '../server/launcher-log.ts'
 import { type Placement, placeContainer, planSetup, readFileVariables } from './container-plan.ts'
 import type { Setup } from './image-style.ts'
 import { countServers, ignoredProtections, lostSettings } from './lost-settings.ts'
@@ -26,10 +27,28 @@ const LOGIN_KEY = 'java.security.auth.login.config'
 const MARK = "Written from the container's variables at each start. Remove this line to keep your changes."
 
 export async function runContainer([mode]: readonly string[], environment: Environment): Promise<number> {
+  const directory = given(environment.variables['ZOO_CONF_DIR']) ?? '/conf'
+  const log = (): LauncherLog => containerLog(directory, environment)
+  try {
+    return setUp(mode, directory, { ...environment, error: (text) => environment.error(log().wrap('INFO', text)) })
+  } catch (error) {
+    return reportFailure(error, log(), environment)
+  }
+}
+
+/** A failure can come before zoo.cfg is written, so the variables of all styles count, too. */
+function containerLog(directory: string, { variables }: Environment): LauncherLog {
+  const isAskedFor = Object.entries(variables).some(
+    ([name, value]) =>
+      /log[._]format\s*=\s*json\b/i.test(`${name}=${value}`) && /^(ZOO|ADDITIONAL_ZOO|KAFKA_OPTS|EXTRA_ARGS)/.test(name),
+  )
+  return launcherLog(isAskedFor ? { JVMFLAGS: '-Dzookeeper.log.format=json' } : variables, [`${directory}/zoo.cfg`])
+}
+
+function setUp(mode: string | undefined, directory: string, environment: Environment): number {
   const variables = new Variables(environment.variables, readTextFile)
   const placement = placeContainer(variables, { mountPoints: mountPoints(), hasData, wasUsed })
   const assign = (name: string, value: string): void => environment.out(`${name}='${value.replaceAll("'", "'\\''")}'\n`)
-  const directory = given(environment.variables['ZOO_CONF_DIR']) ?? '/conf'
   if (mode === '--leave-root') {
     // An earlier command may have written these files as root.
     for (const name of ['zoo.cfg', 'zoo_jaas.conf', 'java.env']) writeMarked(`${directory}/${name}`, '', null)

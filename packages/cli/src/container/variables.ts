@@ -9,7 +9,7 @@ export type Row = readonly [variable: string, key: string, usual?: string]
 /** The variable names that ZooKeeper images use. */
 const FAMILIES = /^(ZOO_|ZOOKEEPER_|KAFKA_|BITNAMI_|ALLOW_(ANONYMOUS_LOGIN|EMPTY_PASSWORD)|EXTRA_ARGS$)/
 /** Variables that the launcher scripts or the server read later. */
-const READ_LATER = /^ZOO_(CONF_DIR|LOG_DIR|LOG_LEVEL|NOEXEC|HC_TIMEOUT|DATADIR_AUTOCREATE_DISABLE)$/
+const READ_LATER = /^ZOO_(CONF_DIR|LOG_DIR|LOG_LEVEL|LOG4J_PROP|NOEXEC|HC_TIMEOUT|DATADIR_AUTOCREATE_DISABLE)$/
 
 /** Kubernetes adds variables for each service to every pod: `zookeeper-client` yields ZOOKEEPER_CLIENT_PORT=tcp://... */
 function isServiceLink(name: string, value: string): boolean {

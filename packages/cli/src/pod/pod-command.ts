@@ -4,8 +4,10 @@
 // the ensemble no longer needs it. SIGINT stops it at once.
 
 import { EventEmitter } from 'node:events'
+import type { LauncherLog } from '@tskeeper/server/config'
 import { CommandError } from '../command-error.ts'
 import type { Environment } from '../environment.ts'
+import { launcherLog, reportFailure } from '../server/launcher-log.ts'
 import { Member } from './member.ts'
 import { configPath, knownMembersFile, readPassword, writeConfiguration, writeFirstMembers } from './pod-files.ts'
 import { type PodSettings, readPodSettings } from './pod-settings.ts'
@@ -16,11 +18,13 @@ export async function runPod([verb, ...rest]: readonly string[], environment: En
   if (rest.length > 0 || (verb !== 'start' && verb !== 'leave'))
     throw new CommandError(`Usage: tskeeper pod start|leave, not ${[verb, ...rest].join(' ')}`)
   const pod = readPodSettings(environment)
-  return verb === 'start' ? start(pod) : leave(pod, environment)
+  if (verb === 'leave') return leave(pod, environment)
+  const log = launcherLog(environment.variables, [pod.settingsPath, pod.secretSettingsPath ?? []].flat())
+  return start(pod, log).catch((error: unknown) => reportFailure(error, log, environment))
 }
 
-async function start(pod: PodSettings): Promise<number> {
-  const member = new Member(pod, (text) => writeToStandardError(text))
+async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
+  const member = new Member(pod, (text) => writeToStandardError(log.wrap('INFO', text)))
   const signals = new EventEmitter()
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))

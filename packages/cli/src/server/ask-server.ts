@@ -11,6 +11,8 @@ export interface ServerAnswer {
   readonly isConnected: boolean
   /** Empty if the server sent nothing. */
   readonly text: string
+  /** The peer accepted the connection, and closed it without an answer or a TLS handshake, as a server does at its limits. */
+  readonly isDropped?: boolean
 }
 
 /** Sends a four-letter word. Never rejects. `tls` applies only to a secure address. */
@@ -19,17 +21,29 @@ export async function askServer(address: ClientAddress, word: string, tls: Conne
   const socket: Socket = isSecure ? (await import('node:tls')).connect({ ...tls, host, port }) : connect(port, host)
   return new Promise((resolve) => {
     let isConnected = false
+    let isAccepted = false
+    let hasFailed = false
     let text = ''
     socket.setEncoding('utf8')
-    socket.setTimeout(TIMEOUT_MS, () => socket.destroy())
-    socket.on('error', () => socket.destroy())
+    socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error('timeout')))
+    socket.on('error', ({ code }: NodeJS.ErrnoException) => {
+      // A reset can even overtake the `connect` event.
+      if (code === 'ECONNRESET' || code === 'EPIPE') isAccepted = true
+      else hasFailed = true
+      socket.destroy()
+    })
+    socket.on('connect', () => {
+      isAccepted = true
+    })
     socket.on(isSecure ? 'secureConnect' : 'connect', () => {
       isConnected = true
     })
     socket.on('data', (piece: string) => {
       text += piece
     })
-    socket.on('close', () => resolve({ isConnected, text }))
+    socket.on('close', () =>
+      resolve({ isConnected, text, isDropped: isAccepted && !hasFailed && text === '' && !(isSecure && isConnected) }),
+    )
     socket.write(word)
   })
 }

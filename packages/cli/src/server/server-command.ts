@@ -11,6 +11,7 @@ import {
   type LaunchSettings,
   readLaunchSettings,
 } from './launch-settings.ts'
+import { launcherLog, reportFailure } from './launcher-log.ts'
 
 /** Runs a verb and returns the exit code. */
 type Verb = (settings: LaunchSettings, environment: Environment, args: ParsedArguments) => Promise<number>
@@ -84,9 +85,17 @@ async function runVerb(parsed: ParsedArguments, environment: Environment, progra
   const settings = readLaunchSettings(parsed, environment)
   if (parsed.verb === 'start-foreground' && !isCallForHelp(parsed)) {
     const { writeToStandardError } = await import('@tskeeper/server/main')
-    announce(settings, { ...environment, error: (text) => writeToStandardError(shownLines(text)) })
-  } else announce(settings, environment)
-  if (!checkDataDirectories(settings, environment)) return 1
+    const log = launcherLog(environment.variables, [settings.configPath])
+    announce(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
+    try {
+      if (!checkDataDirectories(settings, { ...environment, out: (text) => environment.out(log.wrap('ERROR', text)) })) return 1
+    } catch (error) {
+      return reportFailure(error, log, environment)
+    }
+  } else {
+    announce(settings, environment)
+    if (!checkDataDirectories(settings, environment)) return 1
+  }
   const verb = parsed.verb === null || isCallForHelp(parsed) ? undefined : verbs.get(parsed.verb)
   if (verb !== undefined) return verb(settings, environment, parsed)
   environment.error(usage(program))

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs'
+import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/config'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import { askServer, type ServerAnswer } from './ask-server.ts'
@@ -21,7 +22,8 @@ export async function status(settings: LaunchSettings, environment: Environment)
   const answer = await askMode(address, settings, environment)
   const mode = answer.text.split('\n').find((line) => line.startsWith('Mode: '))
   if (mode === undefined) {
-    environment.out(`Error contacting service. ${explain(answer, address)}\n`)
+    const reason = answer.isDropped === true ? limitHint(address, settings, environment) : explain(answer, address)
+    environment.out(`Error contacting service. ${reason}\n`)
     return 1
   }
   environment.out(`${mode}\n`)
@@ -34,7 +36,7 @@ async function askMode(address: ClientAddress, settings: LaunchSettings, environ
   let answer: ServerAnswer = { isConnected: false, text: '' }
   for await (const identity of tlsIdentities(settings, environment)) {
     const next = await askServer(address, 'srvr', identity)
-    answer = { isConnected: answer.isConnected || next.isConnected, text: next.text }
+    answer = { ...next, isConnected: answer.isConnected || next.isConnected }
     if (answer.text !== '') break
   }
   return answer
@@ -52,6 +54,22 @@ function explain({ isConnected, text }: ServerAnswer, { port, isSecure }: Client
   if (isConnected)
     return `A process listens on port ${port}, but does not answer as a server does. It may be another program, or a hung server.`
   return 'It is probably not running.'
+}
+
+/** A server closes the connections beyond its limits before it reads from them, so only its configuration can name the limit. */
+function limitHint({ port, isSecure }: ClientAddress, { configPath }: LaunchSettings, { variables }: Environment): string {
+  const keys = readKeys(configPath)
+  const { properties } = parseLaunchArguments([], variables)
+  const total = Number(keys?.get('maxCnxns') ?? properties.get('zookeeper.maxCnxns') ?? 0)
+  const perAddress = Number(keys?.get('maxClientCnxns') ?? entryOfFileKey('maxClientCnxns')?.defaultText)
+  const limits = [
+    ...(total > 0 ? [`maxCnxns=${total} in total`] : []),
+    // A lower total is always reached first.
+    ...(perAddress > 0 && !(total > 0 && total < perAddress) ? [`maxClientCnxns=${perAddress} from one address`] : []),
+  ]
+  const seen = `A process listens on ${isSecure ? 'the TLS port' : 'port'} ${port}, but closes new connections at once.`
+  if (limits.length === 0) return `${seen} It may be another program, or a server that has reached its limit of open files.`
+  return `${seen} The server has probably reached its limit of connections: ${limits.join(', or ')}. Look for "Too many connections" in its log.`
 }
 
 function readMyId(dataDir: string | null): string | null {

@@ -27,6 +27,7 @@ import { entryOfFileKey } from './config-table.ts'
 import { formerMember } from './former-member.ts'
 import { shownLine } from './hidden-secrets.ts'
 import { refuseIgnoredProtections } from './ignored-protections.ts'
+import { logFormatOf } from './log-format.ts'
 import { lastOfEach, type Property, readLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { checkDistributed, readMembership } from './read-membership.ts'
@@ -194,6 +195,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     sasl: readSaslSettings(settings, workingDirectory),
     tracing: readTracingSettings(settings),
     ...readAuditSettings(settings, workingDirectory, logger),
+    logFormat: logFormatOf(settings.textOrDefault('log.format')),
     isConsoleEnabled: settings.boolean('console.enabled'),
     isConsoleEditAllowed: settings.boolean('console.edit.enabled'),
     consolePassword: emptyAsNull(settings.text('console.password')),

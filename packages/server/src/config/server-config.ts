@@ -1,4 +1,5 @@
 import type { Member, MemberRole, Membership } from '@tskeeper/core'
+import type { LogFormat } from '../runtime/node/console-logger.ts'
 import type { AdminSettings, MetricsEndpointSettings } from './admin-settings.ts'
 import type { QuorumSettings } from './quorum-settings.ts'
 import type { SaslSettings } from './sasl-settings.ts'
@@ -141,6 +142,8 @@ export interface ServerConfig {
   readonly isAuditEnabled: boolean
   /** Absolute path of the directory of the audit log. */
   readonly logDirectory: string
+  /** The format of the log of a server process. An embedded server uses its program's logger. */
+  readonly logFormat: LogFormat
   /** Null unless the server traces slow requests. */
   readonly tracing: TracingSettings | null
 

@@ -82,6 +82,26 @@ export function warnOfJavaAgents(agents: readonly string[], config: ServerConfig
   for (const agent of agents) logger.warn(`${agent} has no effect: this server has no JVM and no JMX. ${metricsAdvice(config)}`)
 }
 
+/** The properties that name a configuration of Java's logging libraries. */
+const JAVA_LOG_PROPERTIES = [
+  'log4j.configuration',
+  'log4j.configurationFile',
+  'log4j2.configurationFile',
+  'logback.configurationFile',
+]
+
+export function warnOfJavaLogging(
+  { properties }: LaunchArguments,
+  environment: Readonly<Record<string, string | undefined>>,
+  logger: Logger,
+): void {
+  const flags = JAVA_LOG_PROPERTIES.filter((name) => properties.has(name)).map((name) => `-D${name}`)
+  for (const name of environment['ZOO_LOG4J_PROP'] ? ['ZOO_LOG4J_PROP', ...flags] : flags)
+    logger.warn(
+      `${name} has no effect: this server logs to standard output. Set the level with ZOO_LOG_LEVEL, and the format with log.format`,
+    )
+}
+
 function metricsAdvice({ admin, metricsEndpoint }: ServerConfig): string {
   const metricsAt = (port: number | null | undefined): string => `Metrics for Prometheus are at /metrics on port ${port}`
   if (metricsEndpoint.isEnabled) return metricsAt(metricsEndpoint.port ?? metricsEndpoint.secure?.port)

@@ -3,6 +3,7 @@
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ClientTlsSettings } from '../config/tls-settings.ts'
+import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SecureNetwork } from '../runtime/tls.ts'
 import { CertificateWatch } from '../security/tls/certificate-watch.ts'
@@ -18,6 +19,7 @@ export interface ClientTlsParts {
   readonly settings: ClientTlsSettings
   readonly runtime: Runtime
   readonly logger: Logger
+  readonly warnings: CountedWarnings
   readonly metrics: ServerMetrics
   readonly listener: ClientListener
 }
@@ -34,8 +36,8 @@ export class ClientTls {
   }
 
   /** Rejects with a `StartupError` if the settings, keys or certificates are invalid. */
-  static async open({ settings, runtime, logger, metrics, listener }: ClientTlsParts): Promise<ClientTls> {
-    const handshakes = new ClientHandshakes({ listener, logger, metrics: metrics.security, countMax: settings.handshakesMax })
+  static async open({ settings, runtime, logger, warnings, metrics, listener }: ClientTlsParts): Promise<ClientTls> {
+    const handshakes = new ClientHandshakes({ listener, warnings, metrics: metrics.security, countMax: settings.handshakesMax })
     const { network, options } = await openSecureNetwork(settings, FOR_CLIENTS, runtime, handshakes)
     const watch = new CertificateWatch({ use: 'clients', settings, ...runtime, logger, metrics: metrics.security })
     watch.watch(options)

@@ -18,6 +18,8 @@ import { LongAnswer } from '../connections/listener/long-answer.ts'
 import type { WordService } from '../connections/listener/word-service.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { addServedTotals } from '../connections/threads/served-totals.ts'
+import { CountedWarnings } from '../runtime/counted-warnings.ts'
+import { foreignProtocol, startText } from '../runtime/foreign-protocols.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import { SlicedText } from '../runtime/sliced-text.ts'
@@ -62,6 +64,7 @@ export class Endpoints implements WordService {
   private readonly parts: EndpointsParts
   private readonly accessControl: AccessControl
   private readonly idle: IdleService
+  private readonly warnings: CountedWarnings
   private readonly percentiles: PercentileWindow
   private readonly pauses: PauseDetector | null
   private readonly diskWatch: DiskWatch
@@ -121,9 +124,11 @@ export class Endpoints implements WordService {
       descriptors.httpMax,
     )
     this.idle = this.wordsOnly(() => metrics.connections.closedWhileNotServing++)
+    this.warnings = new CountedWarnings(logger, runtime.timers)
     this.listener = new ClientListener({
       runtime,
       logger,
+      warnings: this.warnings,
       metrics,
       authentication: this.authentication,
       memory: replica.memory,
@@ -193,12 +198,12 @@ export class Endpoints implements WordService {
   private async listenForClients(): Promise<void> {
     const { config, runtime, logger, metrics } = this.parts
     const { clientPort, clientPortAddress, secureClientPort, secureClientPortAddress } = config
-    const { listener } = this
+    const { listener, warnings } = this
     // Imported dynamically, so that servers without TLS do not load this code.
     if (hasClientTls(config)) {
       const { ClientTls } = await import('../connections/client-tls.ts')
       const tlsRuntime = this.threads === null ? runtime : { ...runtime, tls: this.threads }
-      this.tls = await ClientTls.open({ settings: config.clientTls, runtime: tlsRuntime, logger, metrics, listener })
+      this.tls = await ClientTls.open({ settings: config.clientTls, runtime: tlsRuntime, logger, warnings, metrics, listener })
     }
     const { tls } = this
     if (clientPort !== null) {
@@ -215,6 +220,7 @@ export class Endpoints implements WordService {
   private stopListening(): void {
     this.listener.stopAccepting()
     this.tls?.stop()
+    this.warnings.stop()
   }
 
   /** Moves the client port to the address that a reconfiguration has assigned. */
@@ -290,12 +296,17 @@ export class Endpoints implements WordService {
 
   bytesOf(code: number): number {
     const word = lookupWord(code)
-    return word === null ? -1 : extraByteCount(word, this.view)
+    if (word !== null) return extraByteCount(word, this.view)
+    return code < 0 || code > this.parts.config.juteMaxBuffer || foreignProtocol(code) !== null ? 0 : -1
   }
 
   answer(connection: ClientConnection, code: number, rest: Uint8Array): string | SlicedText | null {
     const word = lookupWord(code)
-    if (word === null) return null
+    if (word === null) {
+      const message = `Closing ${connection.name}: ${this.whyUnknown(code)}`
+      this.warnings.warn(foreignProtocol(code) ?? 'length', connection.socket.remoteAddress, message)
+      return null
+    }
     this.parts.logger.debug(`Processing ${word.name} command from ${connection.name}`)
     this.view.asking = connection
     const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
@@ -303,6 +314,24 @@ export class Endpoints implements WordService {
     const whole = text instanceof SlicedText ? text.whole() : text
     this.view.asking = null
     return whole ?? text
+  }
+
+  /** Explains the first four bytes of a connection that are neither a word nor the length of a connect request. */
+  private whyUnknown(code: number): string {
+    const { secureClientPort, ports } = this
+    const protocol = foreignProtocol(code)
+    switch (protocol) {
+      case null:
+        return `a frame of ${code} bytes is not allowed; the limit (jute.maxbuffer) is ${this.parts.config.juteMaxBuffer}`
+      case 'plain text':
+        return `it sent plain text that begins with ${JSON.stringify(startText(code))}, which is not a known four-letter word`
+      case 'TLS':
+        return `it sent a TLS handshake, but this port is not encrypted. ${secureClientPort < 0 ? 'For TLS, set secureClientPort or client.portUnification' : `The TLS port is ${secureClientPort}`}`
+      case 'HTTP':
+        return `it sent an HTTP request, but this port is for ZooKeeper clients${ports.adminPort === null ? '' : `. The admin port is ${ports.adminPort}`}`
+      default:
+        return `it sent ${protocol}, which this server does not support. Turn off the PROXY protocol in the load balancer`
+    }
   }
 
   send(connection: ClientConnection, text: SlicedText): void {

@@ -41,7 +41,9 @@ function warn(text) {
   const time = new Date(now - now.getTimezoneOffset() * 60000).toISOString().slice(0, -1).replace('T', ' ').replace('.', ',')
   const path = Buffer.from(pathBytes.slice(0, cells[${Cell.pathLength}]))
   isWriting = true
-  fs.write(log.descriptor, time + log.prefix + 'The disk hangs: an operation on ' + path + ' has blocked the server for ' + seconds + ' s. ' + text + '\\n', () => { isWriting = false })
+  const message = 'The disk hangs: an operation on ' + path + ' has blocked the server for ' + seconds + ' s. ' + text
+  const line = 'prefix' in log ? time + log.prefix + message : JSON.stringify({ time: now, ...log.members, message })
+  fs.write(log.descriptor, line + '\\n', () => { isWriting = false })
 }
 setInterval(() => {
   const current = Atomics.load(cells, ${Cell.blocked})
@@ -62,11 +64,11 @@ Atomics.store(cells, ${Cell.isReady}, 1)
 Atomics.notify(cells, ${Cell.isReady})
 `
 
-/** Where the watchdog writes its warnings, and the text between a line's time and its message. */
-export interface WatchdogLog {
-  readonly descriptor: number
-  readonly prefix: string
-}
+/** What stands between the time and the message of a warning: text, or the members of a JSON object. */
+export type WarningLayout = { readonly prefix: string } | { readonly members: object }
+
+/** Where and how the watchdog writes its warnings. */
+export type WatchdogLog = WarningLayout & { readonly descriptor: number }
 
 interface ReadAnswer {
   readonly path: string

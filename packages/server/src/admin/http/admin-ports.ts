@@ -5,6 +5,7 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { listeningPorts } from '../../config/listening-ports.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
+import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpListener, HttpTls } from '../../runtime/http.ts'
 import { explainListening } from '../../runtime/node/listen-trouble.ts'
 import type { HttpUse } from '../../security/tls/http-tls.ts'
@@ -121,14 +122,15 @@ export class AdminPorts {
       import('../../security/tls/certificate-watch.ts'),
       import('../../security/tls/key-renewal.ts'),
     ])
-    const https = httpTls(use, settings, runtime.disk, logger)
+    const warnings = new CountedWarnings(logger, runtime.timers)
+    const https = httpTls(use, settings, runtime.disk, warnings)
     const network = await this.listen(address, port, https, routes)
     if (network === null) return null
     const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics: view.metrics.security })
     watch.watch(https.options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
-    this.keyWatches.push(renewal, watch)
+    this.keyWatches.push(renewal, watch, warnings)
     return network
   }
 

@@ -277,5 +277,10 @@ export const basicSettings: ConfigSection = {
       default: 'true',
       status: 'ensemble',
     }),
+    setting('log.format', 'text', "Format of [the server's log](monitoring.md#the-log). `json` writes one object on each line.", {
+      property: true,
+      default: 'text',
+      choices: ['text', 'json'],
+    }),
   ],
 }

@@ -1,4 +1,4 @@
-import type { Logger } from '@tskeeper/protocol/basics'
+import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HandshakeGate } from '../../runtime/tls.ts'
 import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientListener } from './client-listener.ts'
@@ -6,7 +6,7 @@ import type { ClientListener } from './client-listener.ts'
 export interface ClientHandshakesParts {
   readonly listener: Pick<ClientListener, 'admits'>
   readonly metrics: SecurityMetrics
-  readonly logger: Logger
+  readonly warnings: CountedWarnings
   /** The most concurrent handshakes. 0 or less means no limit. */
   readonly countMax: number
 }
@@ -21,10 +21,11 @@ export class ClientHandshakes implements HandshakeGate {
   }
 
   begin(address: string): boolean {
-    const { listener, metrics, logger, countMax } = this.parts
+    const { listener, metrics, warnings, countMax } = this.parts
     if (countMax > 0 && metrics.tlsHandshakesOutstanding >= countMax) {
       metrics.tlsHandshakesExceeded++
-      logger.warn(`Too many TLS handshakes - max is ${countMax} (netty.server.outstandingHandshake.limit): refused /${address}`)
+      const message = `Too many TLS handshakes - max is ${countMax} (netty.server.outstandingHandshake.limit): refused /${address}`
+      warnings.warn('handshakes', address, message)
       return false
     }
     const count = this.countByAddress.get(address) ?? 0
@@ -35,13 +36,13 @@ export class ClientHandshakes implements HandshakeGate {
   }
 
   end(address: string, error: Error | null): void {
-    const { metrics, logger } = this.parts
+    const { metrics, warnings } = this.parts
     const count = (this.countByAddress.get(address) ?? 1) - 1
     if (count > 0) this.countByAddress.set(address, count)
     else this.countByAddress.delete(address)
     metrics.tlsHandshakesOutstanding--
     if (error === null) return
     metrics.tlsHandshakesFailed++
-    logger.warn(`No TLS with /${address}: ${error.message}`)
+    warnings.warn(error.message, address, `No TLS with /${address}: ${error.message}`)
   }
 }

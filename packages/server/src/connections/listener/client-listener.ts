@@ -2,6 +2,7 @@
 
 import type { Identity } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { DescriptorCeiling, Listener, Network, NetworkConnection } from '../../runtime/network.ts'
 import type { RequestMemory } from '../../runtime/process-memory.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
@@ -15,6 +16,7 @@ import type { DescriptorBudget } from './descriptor-budget.ts'
 export interface ClientListenerParts {
   readonly runtime: Runtime
   readonly logger: Logger
+  readonly warnings: CountedWarnings
   readonly metrics: ServerMetrics
   readonly authentication: Authentication
   readonly memory: RequestMemory
@@ -130,16 +132,17 @@ export class ClientListener {
    * Whether the limits allow another client from this address, which has `comingCount` handshakes pending. A refusal is logged.
    */
   admits(address: string, comingCount: number): boolean {
-    const { logger, metrics, connectionsPerAddressMax, connectionsMax } = this.parts
+    const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.parts
     const count = (this.countByAddress.get(address) ?? 0) + comingCount
     if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax) {
       metrics.connections.rejected++
-      logger.warn(`Too many connections from /${address} - max is ${connectionsPerAddressMax} (maxClientCnxns)`)
+      const message = `Too many connections from /${address} - max is ${connectionsPerAddressMax} (maxClientCnxns)`
+      warnings.warn('maxClientCnxns', address, message)
       return false
     }
     if (connectionsMax > 0 && this.connections.size >= connectionsMax) {
       metrics.connections.rejected++
-      logger.warn(`Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
+      warnings.warn('maxCnxns', address, `Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
       return false
     }
     return true

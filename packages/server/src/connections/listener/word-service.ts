@@ -5,10 +5,11 @@ import type { ClientConnection } from './client-connection.ts'
 /** Answers four-letter words, which operators send instead of a connect request. */
 export interface WordService {
   /**
-   * `word` is the connection's first four bytes as an int. Returns the length of the word's argument, or -1 if it is not a word.
+   * `word` is the connection's first four bytes as an int. Returns the length of the word's argument, or -1 if they may be the
+   * length of a connect request. Any other beginning counts as an unknown word.
    */
   bytesOf(word: number): number
-  /** The answer, or null for a word that is not answered. */
+  /** The answer, or null for an unknown word, whose connection is closed. */
   answer(connection: ClientConnection, word: number, rest: Uint8Array): string | SlicedText | null
   /** Sends a long answer, and ends the connection. */
   send(connection: ClientConnection, text: SlicedText): void
@@ -25,15 +26,17 @@ export function answerWord(
   connections.packetsReceived++
   connection.statistics.received++
   const answer = words.answer(connection, word, rest)
-  connection.isFarewell = true
-  if (answer !== null) {
-    connections.packetsSent++
-    connection.statistics.sent++
+  if (answer === null) {
+    connection.destroy()
+    return
   }
+  connection.isFarewell = true
+  connections.packetsSent++
+  connection.statistics.sent++
   if (answer instanceof SlicedText) {
     words.send(connection, answer)
     return
   }
-  if (answer !== null) connection.replies().writeBytes(new TextEncoder().encode(answer))
+  connection.replies().writeBytes(new TextEncoder().encode(answer))
   connection.end()
 }

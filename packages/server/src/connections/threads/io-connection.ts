@@ -2,6 +2,7 @@
 // until those have been answered. So a client gets its replies in order, and sees its own writes.
 
 import type { ByteArea } from '@tskeeper/core'
+import { foreignProtocol } from '../../runtime/foreign-protocols.ts'
 import type { ConnectionHandler, NetworkConnection } from '../../runtime/network.ts'
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
@@ -167,7 +168,8 @@ export class IoConnection implements ConnectionHandler {
     while (!this.isRaw && !this.output.isBlocked && !this.hasYielded && end - at >= 4) {
       const length = view.getInt32(at)
       const next = at + 4 + length
-      this.isRaw = length < 0 || length > this.parts.frameLengthMax
+      // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
+      this.isRaw = length < 0 || length > this.parts.frameLengthMax || (!this.permit.isGiven && foreignProtocol(length) !== null)
       if (this.isRaw || next > end) break
       if (this.parts.share.isUsedUp()) {
         this.yieldThread()

@@ -5,15 +5,22 @@
 // One line is one write. Text from outside (paths, client data) cannot start a line of its own: line breaks
 // inside messages and values are escaped. An error given in the field `error` adds its chain of causes on
 // the lines below.
+//
+// With `log.format=json`, each line is one object instead, and the chain of causes is a string in it:
+//
+//   {"time":"2026-11-20T18:06:00.123Z","level":"INFO","myid":1,"component":"config","message":"...","fields":{},"error":"..."}
 
 import { boundedText } from '@tskeeper/history/bounded-text'
-import { escapeControls, hexText, type LogFields, type Logger, shownLines } from '@tskeeper/protocol/basics'
+import { escapeControls, hexText, type LogFields, type Logger, shownLines, shownText } from '@tskeeper/protocol/basics'
+import type { WarningLayout } from '@tskeeper/storage/disk/stalls'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { LogTime } from '../log-text.ts'
 import type { Clock } from '../runtime.ts'
 
 /** Ordered from most to least verbose. */
 export type LogLevel = 'TRACE' | 'DEBUG' | 'INFO' | 'WARN' | 'ERROR' | 'OFF'
+
+export type LogFormat = 'text' | 'json'
 
 const LEVELS: readonly LogLevel[] = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'OFF']
 
@@ -22,6 +29,8 @@ export type LogSink = (line: string) => void
 
 export interface ConsoleLoggerOptions {
   readonly level: LogLevel
+  /** Defaults to `text`. */
+  readonly format?: LogFormat
   readonly clock: Pick<Clock, 'nowMs'>
   readonly write: LogSink
   /** Printed in the second pair of brackets. */
@@ -38,7 +47,8 @@ export class ConsoleLogger implements Logger {
       threshold: LEVELS.indexOf(options.level),
       clock: options.clock,
       write: options.write,
-      myId: '',
+      format: options.format ?? 'text',
+      myId: null,
       time: new LogTime(),
       lostLineCount: 0,
     }
@@ -53,7 +63,16 @@ export class ConsoleLogger implements Logger {
 
   /** Sets the server id for all later lines, including those of other components. */
   setMyId(myId: number): void {
-    this.shared.myId = String(myId)
+    this.shared.myId = myId
+  }
+
+  /** The format of all later lines, including those of other components. */
+  get format(): LogFormat {
+    return this.shared.format
+  }
+
+  set format(format: LogFormat) {
+    this.shared.format = format
   }
 
   /** Lines below this level are not written. */
@@ -70,44 +89,69 @@ export class ConsoleLogger implements Logger {
   }
 
   info(message: string, fields?: LogFields): void {
-    if (this.shared.threshold <= 2) this.line('INFO ', message, fields)
+    if (this.shared.threshold <= 2) this.line('INFO', message, fields)
   }
 
   warn(message: string, fields?: LogFields): void {
-    if (this.shared.threshold <= 3) this.line('WARN ', message, fields)
+    if (this.shared.threshold <= 3) this.line('WARN', message, fields)
   }
 
   error(message: string, fields?: LogFields): void {
     if (this.shared.threshold <= 4) this.line('ERROR', message, fields)
   }
 
-  /** The text between the time and the message of a warning; null if warnings are not written. */
-  get warningPrefix(): string | null {
-    return this.shared.threshold <= 3 ? this.prefix('WARN ', this.component) : null
+  /** How another thread must format a warning; null if warnings are not written. */
+  get warningLayout(): WarningLayout | null {
+    if (this.shared.threshold > 3) return null
+    if (this.format === 'text') return { prefix: this.prefix('WARN') }
+    return { members: this.members('WARN') }
   }
 
   /** Logs that the sink accepted `count` lines but could not write them. This ignores the log level. */
   linesLost(count: number): void {
     this.shared.lostLineCount += count
-    this.emit(this.shared.time.text(this.shared.clock.nowMs()), '')
+    this.emit('')
   }
 
-  private prefix(paddedLevel: string, component: string): string {
-    return ` [myid:${this.shared.myId}] - ${paddedLevel} [main:${component}] - `
+  /**
+   * Formats output that is not a log line, such as a launcher's message, but ends up in the log. The text format leaves it as it
+   * is. This ignores the log level.
+   */
+  wrap(level: LogLevel, text: string): string {
+    if (this.format === 'text') return text
+    return text.trim() === '' ? '' : this.formatLine(level, text.trimEnd(), undefined)
   }
 
-  private line(paddedLevel: string, message: string, fields: LogFields | undefined): void {
-    const time = this.shared.time.text(this.shared.clock.nowMs())
-    const text = `${escapeControls(boundedText(message))}${fields === undefined ? '' : fieldText(fields)}`
-    this.emit(time, `${time}${this.prefix(paddedLevel, this.component)}${text}\n`)
+  private prefix(level: LogLevel): string {
+    return ` [myid:${this.shared.myId ?? ''}] - ${level.padEnd(5)} [main:${this.component}] - `
   }
 
-  private emit(time: string, line: string): void {
+  private members(level: LogLevel): object {
+    return { level, myid: this.shared.myId ?? undefined, component: this.component }
+  }
+
+  private formatLine(level: LogLevel, message: string, fields: LogFields | undefined): string {
+    const nowMs = this.shared.clock.nowMs()
+    const bounded = boundedText(message)
+    if (this.format === 'text')
+      return `${this.shared.time.text(nowMs)}${this.prefix(level)}${escapeControls(bounded)}${fieldText(fields ?? {})}\n`
+    const line = { time: new Date(nowMs).toISOString(), ...this.members(level), message: bounded, ...jsonFields(fields ?? {}) }
+    // JSON leaves some characters unescaped that move a terminal's cursor or count as line breaks.
+    return `${shownText(JSON.stringify(line))}\n`
+  }
+
+  private line(level: LogLevel, message: string, fields: LogFields | undefined): void {
+    this.emit(this.formatLine(level, message, fields))
+  }
+
+  private emit(line: string): void {
     const { shared } = this
     const { lostLineCount } = shared
     shared.lostLineCount = 0
     const notice =
-      lostLineCount === 0 ? '' : `${time}${this.prefix('WARN ', 'log')}${lostLineCount} lines of this log could not be written\n`
+      lostLineCount === 0
+        ? ''
+        : this.forComponent('log').formatLine('WARN', `${lostLineCount} lines of this log could not be written`, undefined)
     try {
       shared.write(notice + line)
     } catch {
@@ -122,7 +166,8 @@ interface SharedState {
   readonly threshold: number
   readonly clock: Pick<Clock, 'nowMs'>
   readonly write: LogSink
-  myId: string
+  format: LogFormat
+  myId: number | null
   readonly time: LogTime
   lostLineCount: number
 }
@@ -132,6 +177,16 @@ export function parseLogLevel(text: string): LogLevel | null {
   const word = text.trim().toUpperCase()
   const level = word === 'WARNING' ? 'WARN' : word === 'ALL' ? 'TRACE' : word === 'FATAL' ? 'ERROR' : word
   return LEVELS.find((candidate) => candidate === level) ?? null
+}
+
+/** Numbers, booleans and null keep their type. Other values become strings, so that their length is bounded. */
+function jsonFields({ error, ...fields }: LogFields): object {
+  const values = Object.entries(fields).flatMap(([key, value]) => {
+    if (value === undefined) return []
+    if (value === null || typeof value === 'number' || typeof value === 'boolean') return [[key, value]]
+    return [[key, boundedText(typeof value === 'string' ? value : value instanceof Error ? value.message : valueText(value))]]
+  })
+  return { fields: values.length === 0 ? undefined : Object.fromEntries(values), error: errorText(error).slice(1) || undefined }
 }
 
 function fieldText(fields: LogFields): string {

@@ -36,7 +36,7 @@ export class HandshakeQueue {
    * Calls `begin` when the handshake may start, with the socket paused and its input unread. Closes a socket that is silent for
    * `timeoutMs`.
    */
-  add(socket: Socket, timeoutMs: number, begin: () => void): void {
+  add(socket: Socket, timeoutMs: number, begin: (input: Buffer) => void): void {
     const chunks: Buffer[] = []
     const timer = setTimeout(() => socket.destroy(new Error(`the client has sent nothing for ${timeoutMs} ms`)), timeoutMs)
     const hold = (chunk: Buffer): void => {
@@ -54,9 +54,10 @@ export class HandshakeQueue {
     const start = (): void => {
       leave()
       if (!socket.readable) return
-      socket.pause().unshift(Buffer.concat(chunks))
+      const input = Buffer.concat(chunks)
+      socket.pause().unshift(input)
       this.running.add(socket)
-      begin()
+      begin(input)
     }
     socket.on('data', hold).on('close', leave).resume()
   }

@@ -120,3 +120,8 @@ export function readOpenFilesMax(): number | null {
     return null
   }
 }
+
+/** False for a missing file, a pipe or a device. */
+export function isRegularFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true
+}

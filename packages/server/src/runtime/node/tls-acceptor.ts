@@ -6,6 +6,7 @@ import { isIP, type Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { SecureContextOptions, TLSSocket, Server as TlsServer } from 'node:tls'
 import { type CertificateRole, CertificateTrust } from '../certificates/certificate-trust.ts'
+import { insteadOfTls } from '../foreign-protocols.ts'
 import { peerAddress } from '../network.ts'
 import type { HandshakeGate, TlsOptions } from '../tls.ts'
 import { defaultAuthorities } from './default-authorities.ts'
@@ -123,7 +124,14 @@ export class TlsAcceptor {
     const gone = (): void => this.conclude(endpoint, socket.errored ?? new Error('the client has disconnected'))
     socket.once('close', gone)
     if (socket.destroyed) gone()
-    else this.queue.add(socket, this.parts.options.handshakeTimeoutMs, () => this.server.emit('connection', socket))
+    else this.queue.add(socket, this.parts.options.handshakeTimeoutMs, (input) => this.begin(socket, input))
+  }
+
+  private begin(socket: Socket, input: Buffer): void {
+    // OpenSSL would report every other protocol as a wrong version number.
+    const sent = insteadOfTls(input)
+    if (sent === null) this.server.emit('connection', socket)
+    else socket.destroy(new Error(`the client sent ${sent}, but this port expects TLS`))
   }
 
   /** Reports the end of a handshake. One failure can cause several calls, and only the first one counts. */

@@ -1,8 +1,8 @@
 // Sets up HTTPS for the admin and metrics ports. This module is loaded only if HTTPS is configured.
 
-import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { HttpTlsSettings } from '../../config/tls-settings.ts'
+import type { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { HttpTls } from '../../runtime/http.ts'
 import { readOwnKeys, type TlsPurpose } from './open-network.ts'
 
@@ -15,7 +15,7 @@ const PURPOSES: Readonly<Record<HttpUse, TlsPurpose>> = {
 }
 
 /** Throws a `StartupError` for unusable keys or certificates. */
-export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, logger: Logger): HttpTls {
+export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, warnings: CountedWarnings): HttpTls {
   return {
     options: readOwnKeys(settings, PURPOSES[use], disk),
     isPlainAccepted: settings.isPlainAccepted,
@@ -23,7 +23,7 @@ export function httpTls(use: HttpUse, settings: HttpTlsSettings, disk: Disk, log
       // The HTTP listener limits its connections itself.
       begin: () => true,
       end: (address, error) => {
-        if (error !== null) logger.warn(`No HTTPS with ${address}: ${error.message}`)
+        if (error !== null) warnings.warn(error.message, address, `No HTTPS with ${address}: ${error.message}`)
       },
     },
   }

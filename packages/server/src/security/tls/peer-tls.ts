@@ -9,6 +9,7 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import { outgoingTls, type PeerTlsSettings } from '../../config/tls-settings.ts'
+import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { Network } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
@@ -37,6 +38,7 @@ interface Side {
 interface PeerTlsParts {
   readonly runtime: Runtime
   readonly logger: Logger
+  readonly warnings: CountedWarnings
   /** Two if outgoing connections have their own stores, otherwise one. */
   readonly sides: readonly Side[]
 }
@@ -54,7 +56,8 @@ export class PeerTls {
 
   /** Rejects with a `StartupError` if the settings or files are unusable. */
   static async open(settings: PeerTlsSettings, runtime: Runtime, logger: Logger): Promise<PeerTls> {
-    const gate = new PeerHandshakes(logger)
+    const warnings = new CountedWarnings(logger, runtime.timers)
+    const gate = new PeerHandshakes(warnings)
     const openSide = async (use: CertificateUse, settings: PeerTlsSettings): Promise<Side> => ({
       use,
       settings,
@@ -68,7 +71,7 @@ export class PeerTls {
       listen: (options, accept, ready) => accepting.listen(options, accept, ready),
       connect: (options, handler, ready) => connecting.connect(options, handler, ready),
     }
-    return new PeerTls(network, { runtime, logger, sides: [...new Set([incoming, outgoing])] })
+    return new PeerTls(network, { runtime, logger, warnings, sides: [...new Set([incoming, outgoing])] })
   }
 
   /** Starts watching for certificate expiry and, if reloading is enabled, for changed files. */
@@ -85,20 +88,23 @@ export class PeerTls {
 
   stop(): void {
     for (const task of this.running.splice(0)) task.stop()
+    this.parts.warnings.stop()
   }
 }
 
 class PeerHandshakes implements HandshakeGate {
-  private readonly logger: Logger
+  private readonly warnings: CountedWarnings
   private count = 0
 
-  constructor(logger: Logger) {
-    this.logger = logger
+  constructor(warnings: CountedWarnings) {
+    this.warnings = warnings
   }
 
   begin(address: string): boolean {
     if (this.count >= HANDSHAKES_MAX) {
-      this.logger.warn(
+      this.warnings.warn(
+        'handshakes',
+        address,
         `A connection from ${address} to the ports for servers was closed: too many TLS handshakes are in progress`,
       )
       return false
@@ -109,6 +115,11 @@ class PeerHandshakes implements HandshakeGate {
 
   end(address: string, error: Error | null): void {
     this.count--
-    if (error !== null) this.logger.warn(`No TLS with ${address}, which connected to a port for servers: ${error.message}`)
+    if (error !== null)
+      this.warnings.warn(
+        error.message,
+        address,
+        `No TLS with ${address}, which connected to a port for servers: ${error.message}`,
+      )
   }
 }

@@ -149,3 +149,26 @@ test('no message, field or error can begin a line or send an escape sequence', (
   expect(second).toBe(`Error: ${shown}`)
   expect(frames.filter((frame) => !frame.startsWith('    at '))).toEqual([])
 })
+
+test('a JSON line is one object, with the fields, the stack trace and the causes', () => {
+  const { logger, lines } = makeLogger('INFO', Date.UTC(2026, 10, 20, 18, 6, 0, 123))
+  logger.format = 'json'
+  logger.setMyId(2)
+  const message = 'a "path"\n\u2028\u009b'
+  const error = new Error('outer', { cause: new TypeError('inner') })
+  logger.forComponent('config').error(message, { level: 5, session: 255n, path: '/a b', absent: undefined, error })
+  logger.linesLost(3)
+  expect(lines).toEqual([expect.stringMatching(/^[ -~]+\n$/), expect.stringMatching(/^[ -~]+\n$/)])
+  const common = { time: '2026-11-20T18:06:00.123Z', myid: 2 }
+  expect(lines.map((line): unknown => JSON.parse(line))).toEqual([
+    {
+      ...common,
+      level: 'ERROR',
+      component: 'config',
+      message,
+      fields: { level: 5, session: '0xff', path: '/a b' },
+      error: expect.stringMatching(/^Error: outer\n +at .*\nCaused by: TypeError: inner\n/s),
+    },
+    { ...common, level: 'WARN', component: 'log', message: '3 lines of this log could not be written' },
+  ])
+})

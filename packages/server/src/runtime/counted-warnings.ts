@@ -1,0 +1,69 @@
+// Warnings that a peer can cause as often as it can connect. The first of a kind is logged at once. Later ones are counted, and
+// logged as one line for each interval.
+
+import type { Logger } from '@tskeeper/protocol/basics'
+import type { TimerHandle, Timers } from './runtime.ts'
+
+const INTERVAL_MS = 10_000
+/** A kind may contain a peer's text, such as the name in a certificate. Kinds beyond this number share one count. */
+const KINDS_MAX = 32
+/** The most addresses that a line names. */
+const ADDRESSES_MAX = 5
+
+/** The warnings of one kind that have not been logged yet. */
+interface Tally {
+  count: number
+  lastMessage: string
+  /** Holds at most one more than `ADDRESSES_MAX`. */
+  readonly addresses: Set<string>
+  readonly timer: TimerHandle
+}
+
+export class CountedWarnings {
+  private readonly logger: Logger
+  private readonly timers: Timers
+  private readonly tallies = new Map<string, Tally>()
+  private isStopped = false
+
+  constructor(logger: Logger, timers: Timers) {
+    this.logger = logger
+    this.timers = timers
+  }
+
+  warn(kind: string, address: string, message: string): void {
+    if (this.isStopped) return
+    const key = this.tallies.has(kind) || this.tallies.size < KINDS_MAX ? kind : ''
+    const tally = this.tallies.get(key)
+    if (tally === undefined) {
+      this.logger.warn(message)
+      this.beginInterval(key)
+      return
+    }
+    tally.count++
+    tally.lastMessage = message
+    if (tally.addresses.size <= ADDRESSES_MAX) tally.addresses.add(address)
+  }
+
+  /** Logs the pending counts. Later warnings are dropped: they come from the connections that the server closes as it stops. */
+  stop(): void {
+    this.isStopped = true
+    for (const [key, tally] of this.tallies) this.endInterval(key, tally)
+  }
+
+  private beginInterval(key: string): void {
+    const timer = this.timers.after(INTERVAL_MS, () => {
+      this.endInterval(key, tally)
+      if (tally.count > 0) this.beginInterval(key)
+    })
+    const tally: Tally = { count: 0, lastMessage: '', addresses: new Set(), timer }
+    this.tallies.set(key, tally)
+  }
+
+  private endInterval(key: string, { count, lastMessage, addresses, timer }: Tally): void {
+    timer.cancel()
+    this.tallies.delete(key)
+    if (count === 0) return
+    const from = [...addresses].slice(0, ADDRESSES_MAX).join(', ') + (addresses.size > ADDRESSES_MAX ? ' and others' : '')
+    this.logger.warn(`${lastMessage} (${count} more of this kind in the last ${INTERVAL_MS / 1000} s, from ${from})`)
+  }
+}
