@@ -47,6 +47,11 @@ const commands: readonly Command[] = [
     load: async () => (await import('./shell/shell-command.ts')).runShell,
   },
   {
+    name: 'lock',
+    help: { usage: 'lock path [--server host:port,...] -- command...', purpose: 'run a command under a lock, on one machine at a time' },
+    load: async () => (await import('./lock/lock-command.ts')).runLock,
+  },
+  {
     name: 'init',
     help: { usage: 'init directory --members zk1,zk2,zk3', purpose: 'write the configuration and the secrets of a new ensemble' },
     load: async () => (await import('./init/init-command.ts')).runInit,

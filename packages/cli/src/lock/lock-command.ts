@@ -1,0 +1,255 @@
+// `tskeeper lock`: runs a command under a lock. This process holds the session; watchdog.ts starts and ends the command.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { hostname } from 'node:os'
+import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
+import { shownText, silentLogger } from '@tskeeper/protocol/basics'
+import { type Lease, Lock } from '@tskeeper/recipes'
+import { DEFAULT_CLIENT_ADDRESS, serverVariable } from '../admin-options.ts'
+import { CLIENT_CONFIGURATION_OPTION, clientOptions } from '../client-session.ts'
+import { CommandError } from '../command-error.ts'
+import { readCommandLine, type Values } from '../command-line.ts'
+import type { Environment } from '../environment.ts'
+import { programArguments } from '../program-file.ts'
+import { ShellError } from '../shell/shell-error.ts'
+import { ProcessGroup } from './process-group.ts'
+import {
+  EXIT_LOST,
+  EXIT_NOT_OBTAINED,
+  exitCodeOf,
+  FORWARDED_SIGNALS,
+  GROUP_POLL_MS,
+  type HolderMessage,
+  type Outcome,
+  runWatchdog,
+  type WatchdogMessage,
+} from './watchdog.ts'
+
+/** As in `env` and `timeout`, because 1 is a common exit code of the command itself. */
+const EXIT_FAILED = 125
+/** The first argument of the watchdog's process. */
+const WATCHDOG = '--watchdog'
+
+const CONNECT_MS_MAX = 15_000
+/** Even a command that does not wait for the lock needs time to find a server. */
+const CONNECT_MS_MIN = 5000
+/** For requests whose failure does not change the outcome. */
+const COURTESY_MS = 2000
+const PROBE_RETRY_MS = 50
+/** Other programs may store any data in their lock's node. */
+const NAME_BYTES_MAX = 200
+const UNITS_MS: Readonly<Record<string, number>> = { '': 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+/** Timers take 31 bits. */
+const DURATION_HOURS_MAX = 500
+
+export const SYNTAX = {
+  command: 'tskeeper lock',
+  operands: 'PATH -- COMMAND...',
+  description: `Runs a command while it holds the lock at PATH, and passes on signals, input and output. The variable TSKEEPER_FENCING_TOKEN has a number that grows with each holder. Options come before the two dashes.
+If no server confirms the lock, the command's process group gets SIGTERM after 3/4 of the session timeout, and SIGKILL after 7/8.
+Exit code: that of the command; 75 if the lock was not obtained, 76 if it was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
+  options: {
+    wait: {
+      value: 'TIME',
+      short: 'w',
+      help: 'wait at most this long, in seconds or as in 5m; 0 does not wait (default: no limit)',
+    },
+    'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
+    server: {
+      value: 'HOST:PORT,...',
+      help: 'the client ports of all members (default: TSKEEPER_SERVER, or else localhost:2181)',
+    },
+    auth: {
+      value: 'LOGIN',
+      multiple: true,
+      help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
+    },
+    'client-configuration': CLIENT_CONFIGURATION_OPTION as { readonly value: string; readonly help: string },
+  },
+} as const
+
+interface Job {
+  readonly path: string
+  readonly command: readonly string[]
+  readonly values: Values<typeof SYNTAX.options>
+  /** Null for no limit. */
+  readonly waitMs: number | null
+}
+
+export async function runLock(args: readonly string[], environment: Environment): Promise<number> {
+  if (args[0] === WATCHDOG && process.send !== undefined) return runWatchdog(args.slice(1), (text) => environment.error(text))
+  try {
+    const job = readJob(args, environment)
+    return job === null ? 0 : await runJob(job, environment)
+  } catch (error) {
+    if (isZooKeeperError(error)) environment.error(`${failureText(error)}\n`)
+    else if (error instanceof CommandError || error instanceof ShellError) environment.error(`${error.message}\n`)
+    else environment.error(`${String(error)}\n`)
+    return EXIT_FAILED
+  }
+}
+
+/** Returns null after printing the help. */
+function readJob(args: readonly string[], environment: Environment): Job | null {
+  const end = args.includes('--') ? args.indexOf('--') : args.length
+  const given = readCommandLine(SYNTAX, args.slice(0, end), environment)
+  if (given === null) return null
+  const { values, positionals } = given
+  const [path, ...more] = positionals
+  const command = args.slice(end + 1)
+  if (path === undefined || more.length > 0 || (command[0] ?? '') === '')
+    throw new CommandError('Expected a path, two dashes and a command, as in tskeeper lock /app/report -- ./report.sh')
+  // Node has already replaced the invalid bytes, so the command would get another argument.
+  const garbled = [path, ...command].find((word) => word.includes('\uFFFD'))
+  if (garbled !== undefined) throw new CommandError(`${garbled} is not UTF-8. Put such arguments into a script`)
+  if (process.platform === 'win32')
+    throw new CommandError('tskeeper lock needs process groups, which Windows lacks. Use WSL, or Lock of @tskeeper/recipes')
+  return { path, command, values, waitMs: values.wait === undefined ? null : durationMs('--wait', values.wait, 0) }
+}
+
+function durationMs(option: string, text: string, leastMs: number): number {
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text) ?? []
+  const timeMs = Math.ceil(Number(number) * (UNITS_MS[unit] ?? 0))
+  if (timeMs >= leastMs && timeMs <= DURATION_HOURS_MAX * 3_600_000) return timeMs
+  throw new CommandError(
+    `${option} must be a time from ${leastMs}ms to ${DURATION_HOURS_MAX}h, such as 30 (seconds), 500ms or 5m, not ${text}`,
+  )
+}
+
+async function runJob(job: Job, environment: Environment): Promise<number> {
+  const { values, waitMs } = job
+  const timeout = values['session-timeout']
+  const client = new ZooKeeper(values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS, {
+    ...(await clientOptions(values, environment)),
+    ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
+    // A waiting command joins the line again after an outage. A lease never continues in a new session.
+    renewSession: true,
+    logger: silentLogger,
+  })
+  const lock = new Lock(client, job.path, { data: `${hostname()}, process ${process.pid}` })
+  const signals = new Signals()
+  const { interrupted } = signals
+  try {
+    const deadlineMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, waitMs ?? CONNECT_MS_MAX))
+    await client.connect({ deadlineMs, signal: interrupted })
+    const lease = await acquire(lock, waitMs, interrupted)
+    interrupted.throwIfAborted()
+    const { exitCode, message } = await (lease === null
+      ? refusal(lock)
+      : supervise(client, lease, job.command, signals, environment))
+    if (message !== undefined) environment.error(`${message}\n`)
+    // Unlike `close`, this waits for a connection, so that a short outage does not keep the lock until the session expires.
+    if (lease !== null && exitCode !== EXIT_LOST && !interrupted.aborted)
+      await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
+    return exitCode
+  } catch (error) {
+    if (interrupted.aborted) return exitCodeOf(interrupted.reason as NodeJS.Signals)
+    throw error
+  } finally {
+    await client.close({ deadlineMs: COURTESY_MS })
+    signals.close()
+  }
+}
+
+/** Passes signals to the command while it runs. Before and after that they interrupt this process. */
+class Signals {
+  forward: ((signal: NodeJS.Signals) => void) | null = null
+  private readonly controller = new AbortController()
+  /** Its reason is the name of the signal. */
+  readonly interrupted: AbortSignal = this.controller.signal
+
+  private readonly receive = (signal: NodeJS.Signals): void => {
+    if (this.forward !== null) this.forward(signal)
+    else if (signal !== 'SIGWINCH') this.controller.abort(signal)
+  }
+
+  constructor() {
+    for (const signal of FORWARDED_SIGNALS) process.on(signal, this.receive)
+  }
+
+  close(): void {
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, this.receive)
+  }
+}
+
+/** Returns null if the lock is not free in time. */
+async function acquire(lock: Lock, waitMs: number | null, signal: AbortSignal): Promise<Lease | null> {
+  try {
+    if (waitMs === 0) return await lock.tryAcquire({ signal, deadlineMs: CONNECT_MS_MAX })
+    return await lock.acquire({ signal, ...(waitMs === null ? {} : { deadlineMs: waitMs }) })
+  } catch (error) {
+    if (isZooKeeperError(error, 'TIMEOUT')) return null
+    throw error
+  }
+}
+
+async function refusal(lock: Lock): Promise<Outcome> {
+  const reason = await lock.contenders({ deadlineMs: COURTESY_MS }).then(
+    ([holder]) => `it is held by ${new TextDecoder().decode(holder?.data.subarray(0, NAME_BYTES_MAX)) || 'another client'}`,
+    (error: Error) => error.message,
+  )
+  return { exitCode: EXIT_NOT_OBTAINED, message: shownText(`The lock ${lock.path} was not obtained: ${reason}`) }
+}
+
+/** Runs the command through a watchdog. Resolves only when no process of the command's group runs. */
+async function supervise(
+  client: ZooKeeper,
+  lease: Lease,
+  command: readonly string[],
+  signals: Signals,
+  environment: Environment,
+): Promise<Outcome> {
+  const watchdog = spawn(process.execPath, [...programArguments([]), 'lock', WATCHDOG, ...command], {
+    cwd: environment.workingDirectory,
+    env: { ...environment.variables, TSKEEPER_FENCING_TOKEN: `${lease.fencingToken}` },
+    // Signals for this process's group, such as Ctrl-Z, must not reach the watchdog.
+    detached: true,
+    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+  })
+  // Sending fails only if the watchdog has ended, which `close` reports.
+  const send = (message: HolderMessage): void => void watchdog.send(message, () => undefined)
+  const lose = (): void => send({ type: 'lost', reason: (lease.signal.reason as Error).message })
+  const known: { group?: ProcessGroup; outcome?: Outcome } = {}
+  watchdog.on('message', (message: WatchdogMessage) => {
+    if (message.type === 'started') known.group = new ProcessGroup(message.groupId)
+    else if (message.type === 'ended') known.outcome = message.outcome
+    else void confirm(client, lease, environment).then(send)
+  })
+  await once(watchdog, 'spawn')
+  signals.forward = (signal) => send({ type: 'signal', signal })
+  if (lease.signal.aborted) lose()
+  else lease.signal.addEventListener('abort', lose)
+  await once(watchdog, 'close')
+  signals.forward = null
+  const { group, outcome } = known
+  if (outcome !== undefined) return outcome
+  group?.signal('SIGKILL')
+  while (group?.hasEnded() === false) await environment.sleep(GROUP_POLL_MS)
+  return { exitCode: EXIT_LOST, message: "The lock's watchdog was killed, so the command was ended" }
+}
+
+/** Asks until a quorum confirms the lease, or until it is lost. A server that is cut off could answer an ordinary read. */
+async function confirm(
+  client: ZooKeeper,
+  { path, fencingToken, signal }: Lease,
+  environment: Environment,
+): Promise<HolderMessage> {
+  while (!signal.aborted) {
+    const stat = await client.exists(path, { linearizable: true, signal }).catch(() => undefined)
+    if (stat === undefined) await environment.sleep(PROBE_RETRY_MS)
+    else if (stat?.czxid === fencingToken) return { type: 'held', timeoutMs: client.negotiatedTimeoutMs }
+    else return { type: 'lost', reason: `another client deleted ${path}` }
+  }
+  return { type: 'lost', reason: (signal.reason as Error).message }
+}
+
+function failureText({ code, path, message }: ZooKeeperError): string {
+  const login = "set TSKEEPER_AUTH='digest user:password'"
+  if (code === 'NO_AUTH')
+    return `No permission for ${shownText(path ?? 'the lock')}: ${login}, or choose a path below a node in which you may create nodes`
+  const isLogin = code === 'AUTH_FAILED' || code === 'SESSION_CLOSED_REQUIRE_SASL_AUTH'
+  return isLogin
+    ? `The server requires another login: ${login} or 'sasl user:password' (${message})`
+    : `Cannot take the lock: ${message}`
+}

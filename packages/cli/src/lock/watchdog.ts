@@ -1,0 +1,167 @@
+// The process between `tskeeper lock` and its command. It ends the command before the session can expire, even if the holder of
+// the session is killed or stopped.
+//
+//   holder (session, lock) <-- IPC --> watchdog (clock) --> the command's process group
+//
+// The watchdog notes the time and sends `probe`. The holder then sends a request to the server, and answers `held` if a quorum
+// confirms the lock. The session therefore lives for at least one timeout after the noted time, however late the answer is, and
+// the two processes need no common clock. The command starts after the first answer.
+//
+// The watchdog writes nothing to stdout or stderr while the command runs, because a full pipe would block its timers.
+
+import { spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import { EXIT_NOT_FOUND } from '../command-error.ts'
+import { ProcessGroup } from './process-group.ts'
+
+/** The command has not run. This is EX_TEMPFAIL of sysexits.h. */
+export const EXIT_NOT_OBTAINED = 75
+/** The command was interrupted, and may have done a part of its work. */
+export const EXIT_LOST = 76
+const EXIT_NOT_EXECUTABLE = 126
+
+// Shares of the session timeout, counted from the last answered probe.
+const PROBE_SHARE = 1 / 20
+/** The client leaves a silent server after two thirds. The rest is its time to reach another one. */
+const TERM_SHARE = 3 / 4
+/** The margin covers late timers, and a follower that fails before it has reported the probe to the leader. */
+const KILL_SHARE = 7 / 8
+
+/** How often to look for processes that outlive the command. */
+export const GROUP_POLL_MS = 20
+
+export const FORWARDED_SIGNALS = ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2', 'SIGWINCH'] as const
+
+export type HolderMessage =
+  | { readonly type: 'held'; readonly timeoutMs: number }
+  /** Another client may have the lock already. */
+  | { readonly type: 'lost'; readonly reason: string }
+  | { readonly type: 'signal'; readonly signal: NodeJS.Signals }
+
+export type WatchdogMessage =
+  | { readonly type: 'probe' }
+  | { readonly type: 'started'; readonly groupId: number }
+  /** No process of the group runs. */
+  | { readonly type: 'ended'; readonly outcome: Outcome }
+
+export interface Outcome {
+  readonly exitCode: number
+  /** A line for stderr. */
+  readonly message?: string
+}
+
+/** The exit code with which shells report a signal. */
+export function exitCodeOf(signal: NodeJS.Signals): number {
+  return 128 + constants.signals[signal]
+}
+
+export async function runWatchdog(command: readonly string[], report: (text: string) => void): Promise<number> {
+  // `killall node` and `pkill -f tskeeper` must not end this process together with the holder.
+  process.title = 'lock-watchdog'
+  // Service managers signal every process of a service.
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, () => undefined)
+  const outcome = await new Promise<Outcome>((resolve) => new Watchdog(command, resolve).begin())
+  const isDelivered = await send({ type: 'ended', outcome })
+  if (!isDelivered && outcome.message !== undefined) report(`${outcome.message}\n`)
+  return outcome.exitCode
+}
+
+function send(message: WatchdogMessage): Promise<boolean> {
+  return new Promise((resolve) => process.send?.(message, (error: Error | null) => resolve(error === null)))
+}
+
+class Watchdog {
+  private readonly command: readonly string[]
+  private readonly end: (outcome: Outcome) => void
+  private group: ProcessGroup | null = null
+  private hasEnded = false
+  /** When the latest probe was sent. At most one is unanswered. */
+  private probedMs = 0
+  private killAtMs = 0
+  private timers: NodeJS.Timeout[] = []
+  /** Why the command is being ended. Once this is set, no answer moves the deadlines. */
+  private loss: string | null = null
+
+  constructor(command: readonly string[], end: (outcome: Outcome) => void) {
+    this.command = command
+    this.end = end
+  }
+
+  begin(): void {
+    const orphaned = (): void => this.lose('tskeeper lock was killed', 'SIGTERM')
+    process.on('message', (message: HolderMessage) => this.receive(message))
+    process.once('disconnect', orphaned)
+    if (process.connected) this.probe()
+    else orphaned()
+  }
+
+  private receive(message: HolderMessage): void {
+    if (this.hasEnded) return
+    if (message.type === 'held') this.extend(message.timeoutMs)
+    else if (message.type === 'lost') this.lose(message.reason, 'SIGKILL')
+    else if (this.group !== null) this.group.signal(message.signal)
+    else if (message.signal !== 'SIGWINCH') this.finish({ exitCode: exitCodeOf(message.signal) })
+  }
+
+  private probe(): void {
+    this.probedMs = performance.now()
+    void send({ type: 'probe' })
+  }
+
+  private extend(timeoutMs: number): void {
+    if (this.loss !== null) return
+    const timeOf = (share: number): number => this.probedMs + share * timeoutMs
+    if (this.group === null && performance.now() >= timeOf(TERM_SHARE / 2)) return this.probe()
+    this.killAtMs = timeOf(KILL_SHARE)
+    const reason = `no server has confirmed it for ${Math.round(TERM_SHARE * timeoutMs) / 1000} s`
+    const at = (timeMs: number, action: () => void): NodeJS.Timeout => setTimeout(action, Math.max(0, timeMs - performance.now()))
+    for (const timer of this.timers) clearTimeout(timer)
+    this.timers = [
+      at(timeOf(PROBE_SHARE), () => this.probe()),
+      at(timeOf(TERM_SHARE), () => this.lose(reason, 'SIGTERM')),
+      at(this.killAtMs, () => this.lose(reason, 'SIGKILL')),
+    ]
+    if (this.group === null) this.start()
+  }
+
+  private start(): void {
+    const [program = '', ...args] = this.command
+    const failed = ({ code, message }: NodeJS.ErrnoException): void => {
+      if (code === 'ENOENT') this.finish({ exitCode: EXIT_NOT_FOUND, message: `${program}: command not found` })
+      else this.finish({ exitCode: EXIT_NOT_EXECUTABLE, message: `${program} cannot be run: ${message}` })
+    }
+    try {
+      // `detached` is Node's only way to create a process group.
+      const child = spawn(program, args, { detached: true, stdio: 'inherit' }).once('error', failed)
+      if (child.pid === undefined) return
+      const group = new ProcessGroup(child.pid)
+      this.group = group
+      child.once('exit', (code, signal) => this.awaitGroup(group, signal === null ? (code ?? 0) : exitCodeOf(signal)))
+      void send({ type: 'started', groupId: group.id })
+    } catch (error) {
+      failed(error as NodeJS.ErrnoException)
+    }
+  }
+
+  private lose(reason: string, signal: 'SIGTERM' | 'SIGKILL'): void {
+    if (this.hasEnded) return
+    if (this.group === null)
+      return this.finish({ exitCode: EXIT_NOT_OBTAINED, message: `The lock was lost before the command started: ${reason}` })
+    if (signal === 'SIGKILL' || this.loss === null) this.group.signal(signal)
+    this.loss ??= reason
+  }
+
+  private awaitGroup(group: ProcessGroup, exitCode: number): void {
+    if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, exitCode), GROUP_POLL_MS)
+    // After a pause of this process, the exit may be reported before the timers run.
+    if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'
+    if (this.loss === null) this.finish({ exitCode })
+    else this.finish({ exitCode: EXIT_LOST, message: `The lock was lost, so the command was ended: ${this.loss}` })
+  }
+
+  private finish(outcome: Outcome): void {
+    this.hasEnded = true
+    for (const timer of this.timers) clearTimeout(timer)
+    this.end(outcome)
+  }
+}

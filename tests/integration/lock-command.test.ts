@@ -1,0 +1,212 @@
+// Tests `tskeeper lock` as a real process, with shell scripts as its commands.
+
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { connect, type ZooKeeper } from '@tskeeper/client'
+import { Lock } from '@tskeeper/recipes'
+import { startServer, type TestServer } from '@tskeeper/testing'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { bundleProgram } from '../../scripts/bundle.ts'
+import { freePort } from '../support/server-process.ts'
+import { TcpProxy } from '../support/tcp-proxy.ts'
+import { until } from '../support/waiting.ts'
+
+vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
+
+const INSTALLATION = mkdtempSync(join(tmpdir(), 'tskeeper-lock-'))
+const PROGRAM = join(INSTALLATION, 'packages/cli/dist/bundle/main.js')
+/** Prints its process id and its parent's, and ends only with SIGKILL, or by itself after two minutes. */
+const STUBBORN = 'trap "echo TERM" TERM; echo $$ $PPID; for i in $(seq 120); do sleep 1 & wait; done'
+
+let server: TestServer
+let zk: ZooKeeper
+
+beforeAll(async () => {
+  writeFileSync(join(INSTALLATION, 'package.json'), '{ "type": "module" }')
+  await bundleProgram('src', join(PROGRAM, '..'))
+  server = await startServer()
+  zk = await connect(server.connectString)
+})
+
+afterAll(async () => {
+  await zk.close()
+  await server[Symbol.asyncDispose]()
+  rmSync(INSTALLATION, { recursive: true, force: true })
+})
+
+function start(words: readonly string[], variables: Readonly<Record<string, string>> = {}) {
+  const env = { ...process.env, TSKEEPER_SERVER: server.connectString, ...variables }
+  const child = spawn(process.execPath, [PROGRAM, 'lock', ...words], { env })
+  const seen = { out: '', error: '' }
+  child.stdout.on('data', (text) => (seen.out += text))
+  child.stderr.on('data', (text) => (seen.error += text))
+  return {
+    child,
+    seen,
+    ended: once(child, 'close').then(([code]) => ({ code: code as number | null, ...seen })),
+    /** The numbers in the first line of the output. */
+    async started(): Promise<number[]> {
+      await until(
+        () => seen.out.includes('\n'),
+        () => `the command has not started: ${seen.error}`,
+      )
+      return (seen.out.split('\n')[0] ?? '').split(' ').map(Number)
+    },
+    [Symbol.dispose]: () => void child.kill('SIGKILL'),
+  }
+}
+
+function isRunning(pid: number | undefined): boolean {
+  return /^\s*[^Z\s]/.test(spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout)
+}
+
+test('the command gets its arguments, the input and a growing token, and its exit code is passed on', async () => {
+  const tokens: bigint[] = []
+  for (const code of [0, 7]) {
+    using run = start([
+      '/plain',
+      '--',
+      'sh',
+      '-c',
+      `echo $TSKEEPER_FENCING_TOKEN; echo "$@" >&2; cat; exit ${code}`,
+      'sh',
+      '--help',
+    ])
+    run.child.stdin.end('input')
+    expect(await run.ended).toEqual({ code, out: expect.stringMatching(/^\d+\ninput$/), error: '--help\n' })
+    tokens.push(BigInt(Number.parseInt(run.seen.out)))
+    expect(await new Lock(zk, '/plain').contenders()).toEqual([])
+  }
+  expect(tokens[1]).toBeGreaterThan(tokens[0] ?? 0n)
+})
+
+test.each([
+  [['no-such-program'], 127, 'no-such-program: command not found\n'],
+  [[tmpdir()], 126, expect.stringContaining('cannot be run')],
+  [['sh', '-c', 'kill -9 $$'], 137, ''],
+])('%j ends with %i', async (command, code, error) => {
+  using run = start(['/codes', '--', ...command])
+  expect(await run.ended).toEqual({ code, out: '', error })
+})
+
+test('a command waits for the lock without a limit, with one, or not at all, and a signal ends the wait', async () => {
+  const lock = new Lock(zk, '/busy', { data: 'the test' })
+  const lease = await lock.acquire()
+  for (const time of ['0', '100ms']) {
+    using run = start(['/busy', '--wait', time, '--', 'echo', 'ran'])
+    expect(await run.ended).toEqual({ code: 75, out: '', error: 'The lock /busy was not obtained: it is held by the test\n' })
+  }
+  using interrupted = start(['/busy', '--', 'echo', 'ran'])
+  using patient = start(['/busy', '--', 'echo', 'ran'])
+  await until(async () => (await lock.contenders()).length === 3)
+  interrupted.child.kill('SIGINT')
+  expect(await interrupted.ended).toEqual({ code: 130, out: '', error: '' })
+  expect([patient.seen.out, (await lock.contenders()).length]).toEqual(['', 2])
+  await lease.release()
+  expect(await patient.ended).toEqual({ code: 0, out: 'ran\n', error: '' })
+})
+
+test('a signal reaches the command, which keeps the lock until it ends', async () => {
+  using run = start([
+    '/signal',
+    '--',
+    'sh',
+    '-c',
+    'trap "echo TERM; read line; exit 3" TERM; sleep 100 & echo $$; while :; do wait; done',
+  ])
+  await run.started()
+  run.child.kill('SIGTERM')
+  await until(() => run.seen.out.includes('TERM'))
+  expect(await new Lock(zk, '/signal').tryAcquire()).toBeNull()
+  run.child.stdin.end()
+  expect((await run.ended).code).toBe(3)
+})
+
+test.each([
+  ['its group', 'sh', 'sleep 100'],
+  ...(process.platform === 'linux' ? [['another group', 'bash', 'set -m; sleep 100']] : []),
+])('the lock is held until a process has ended that the command has left in %s', async (_, shell, script) => {
+  using run = start(['/left', '--', shell, '-c', `${script} & echo $$ $!`])
+  const [command, left] = await run.started()
+  await until(() => !isRunning(command))
+  await expect(new Lock(zk, '/left').acquire({ deadlineMs: 300 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  run.child.kill('SIGTERM')
+  expect([(await run.ended).code, isRunning(left)]).toEqual([0, false])
+})
+
+test.concurrent('an unreachable server is named', async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  using run = start(['/job', '--wait', '0', '--', 'echo', 'ran'], { TSKEEPER_SERVER: address })
+  expect(await run.ended).toEqual({ code: 125, out: '', error: expect.stringContaining(address) })
+})
+
+test.concurrent('after a silent partition, SIGKILL or SIGSTOP the command gets SIGTERM, and is dead before the next holder begins', async () => {
+  const faults = ['partition', 'SIGKILL', 'SIGSTOP'] as const
+  const results = faults.map(async (fault) => {
+    await using proxy = await TcpProxy.start(server.port)
+    using run = start([`/${fault}`, '-server', proxy.address, '--session-timeout', '6', '--', 'sh', '-c', STUBBORN])
+    const [command] = await run.started()
+    if (fault === 'partition') {
+      proxy.isClosed = true
+      proxy.stall()
+    } else run.child.kill(fault)
+    await using _lease = await new Lock(zk, `/${fault}`).acquire()
+    const hasOverlap = isRunning(command)
+    run.child.kill('SIGCONT')
+    const { code, out, error } = await run.ended
+    return { hasOverlap, code, isWarned: out.includes('TERM'), error }
+  })
+  const lost = { hasOverlap: false, code: 76, isWarned: true, error: expect.stringContaining('The lock was lost') }
+  expect(await Promise.all(results)).toEqual([lost, { ...lost, code: null }, lost])
+})
+
+test.concurrent('the command survives a broken connection', async () => {
+  await using proxy = await TcpProxy.start(server.port)
+  using run = start(['/blink', '--server', proxy.address, '--', 'sh', '-c', 'echo $$; cat'])
+  await run.started()
+  proxy.cut()
+  await until(() => proxy.count > 1)
+  run.child.stdin.end()
+  expect(await run.ended).toMatchObject({ code: 0, error: '' })
+  expect(await new Lock(zk, '/blink').contenders()).toEqual([])
+})
+
+test.concurrent('a missing login is named, and TSKEEPER_AUTH provides it', async () => {
+  await using owner = await connect(server.connectString, { auth: [{ scheme: 'digest', auth: 'bob:secret' }] })
+  await owner.create('/private', '', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
+  using refused = start(['/private/job', '--', 'true'])
+  expect(await refused.ended).toMatchObject({ code: 125, error: expect.stringMatching(/^No permission.*TSKEEPER_AUTH/) })
+  using admitted = start(['/private/job', '--', 'true'], { TSKEEPER_AUTH: 'digest bob:secret' })
+  expect((await admitted.ended).code).toBe(0)
+})
+
+test.each(['node', 'watchdog'])('the command is killed at once when the lock loses its %s', async (part) => {
+  using run = start([`/${part}`, '--', 'sh', '-c', STUBBORN])
+  const [command, watchdog = Number.NaN] = await run.started()
+  // A signal that has passed the watchdog shows that it has reported the command's group.
+  run.child.kill('SIGTERM')
+  await until(() => run.seen.out.includes('TERM'))
+  if (part === 'node') await zk.delete('/node', { recursive: true })
+  else process.kill(watchdog, 'SIGKILL')
+  const error = expect.stringContaining(part === 'node' ? 'another client deleted /node/' : 'watchdog was killed')
+  expect(await run.ended).toMatchObject({ code: 76, error })
+  expect(isRunning(command)).toBe(false)
+})
+
+test.each([
+  ['/job true', 'Expected a path, two dashes and a command'],
+  ['/job --', 'Expected a path, two dashes and a command'],
+  ['job -- true', 'job'],
+  ['/job --wait soon -- true', '--wait must be a time'],
+  ['/job --session-timeout 0 -- true', '--session-timeout must be a time'],
+  ['/job --auth bob -- true', '--auth must be a scheme'],
+])('lock %s is refused', async (words, message) => {
+  const environment = new FakeEnvironment({ TSKEEPER_SERVER: server.connectString })
+  expect(await runCommand(['lock', ...words.split(' ')], environment)).toBe(125)
+  expect(environment.stderr).toContain(message)
+})
