@@ -3,6 +3,7 @@
 import * as certificates from '@kubernetes-models/cert-manager/cert-manager.io/v1'
 import * as monitoring from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1'
 import * as apps from 'kubernetes-models/apps/v1'
+import * as batch from 'kubernetes-models/batch/v1'
 import * as networking from 'kubernetes-models/networking.k8s.io/v1'
 import * as policy from 'kubernetes-models/policy/v1'
 import * as access from 'kubernetes-models/rbac.authorization.k8s.io/v1'
@@ -19,6 +20,7 @@ type Model = new (data: object) => { validate(): void }
 const MODELS: Readonly<Record<string, object>> = {
   v1: core,
   'apps/v1': apps,
+  'batch/v1': batch,
   'cert-manager.io/v1': certificates,
   'monitoring.coreos.com/v1': monitoring,
   'networking.k8s.io/v1': networking,

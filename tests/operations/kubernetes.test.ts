@@ -1,5 +1,6 @@
 // Renders the chart with several settings, and checks the output against Kubernetes' schemas and the pod's own parser.
 
+import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
@@ -14,7 +15,9 @@ import { renderChart } from './helm.ts'
 import { type KubernetesObject, problemsOf } from './kubernetes-schema.ts'
 
 const PROMETHEUS = 'networkPolicy.adminFrom[0].namespaceSelector.matchLabels.team=monitoring'
+const BACKUP = ['--set', 'backup.enabled=true,backup.existingClaim=mine']
 const EVERYTHING = [
+  BACKUP,
   ['--set', 'replicas=5,storage.logSize=10Gi,storage.className=fast,antiAffinity=preferred,image.tag=1.2.3'],
   ['--set', 'tls.clientIssuer.name=web,tls.clientIssuer.kind=ClusterIssuer,tls.memberIssuer.name=members'],
   ['--set', `monitoring.serviceMonitor=true,${PROMETHEUS}`],
@@ -106,7 +109,49 @@ test('the default image is never pulled, and an image from a registry is pulled 
   })
 })
 
-test.each(['image.tag=null', 'enabled=true'])('%s changes nothing', (value) => {
+interface BackupPod {
+  readonly metadata: { readonly labels: object }
+  readonly spec: { readonly containers: readonly { readonly command: readonly string[]; readonly args: readonly string[] }[] }
+}
+
+function backupPodOf(...words: string[]): BackupPod {
+  const job = objectOf('CronJob', ...BACKUP, ...words) as unknown as { spec: { jobTemplate: { spec: { template: BackupPod } } } }
+  return job.spec.jobTemplate.spec.template
+}
+
+test('backups are off by default, and pause while the ensemble sleeps', () => {
+  expect(objectOf('CronJob')).toBeUndefined()
+  expect(objectOf('CronJob', ...BACKUP)).toMatchObject({ spec: { suspend: false, concurrencyPolicy: 'Forbid' } })
+  expect(objectOf('CronJob', ...BACKUP, '--set', 'replicas=0')).toMatchObject({ spec: { suspend: true } })
+})
+
+test('the pod of a backup does not count as a member, but may reach the admin port', () => {
+  const matchLabels = { 'app.kubernetes.io/name': 'tskeeper-backup', 'app.kubernetes.io/instance': 'tskeeper' }
+  expect(backupPodOf().metadata.labels).toMatchObject(matchLabels)
+  expect(objectOf('NetworkPolicy', ...BACKUP)).toMatchObject({
+    spec: { ingress: expect.arrayContaining([{ ports: [{ port: 8080 }], from: [{ podSelector: { matchLabels } }] }]) },
+  })
+})
+
+test('the pod of a backup runs the command with all members and the login of the super user', () => {
+  const folder = mkdtempSync(join(homedir(), '.tskeeper-chart-'))
+  try {
+    writeFileSync(join(folder, 'tskeeper'), '#!/bin/sh\necho "$TSKEEPER_AUTH: $*"\n', { mode: 0o755 })
+    const [program = '', ...words] = backupPodOf('--set', 'backup.keep=7').spec.containers.flatMap((one) => [
+      ...one.command,
+      ...one.args,
+    ])
+    const env = { PATH: `${folder}:${process.env['PATH']}`, PASSWORD: 'a$b"c\n' }
+    const members = [0, 1, 2].map((index) => `tskeeper-${index}.tskeeper-members.default.svc.cluster.local:8080`)
+    expect(execFileSync(program, words, { env, encoding: 'utf8' })).toBe(
+      `digest super:a$b"c: backup /backups --keep 7 --admin ${members.join()}\n`,
+    )
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+})
+
+test.each(['image.tag=null', 'backup=null', 'enabled=true'])('%s changes nothing', (value) => {
   expect(objects('--set', value)).toEqual(objects())
 })
 
@@ -156,6 +201,7 @@ test.each(['123', 'no', 'a: "b" #c\n---\n{{ .Release.Name }}'])(
       priorityClassName: text,
       storage: { className: text },
       admin: { existingSecret: text },
+      backup: { enabled: true, existingClaim: text, schedule: text },
       tls: { clientIssuer: issuer, memberIssuer: issuer },
       podLabels: { [text]: text },
       monitoring: { dashboard: text },
@@ -178,6 +224,7 @@ test.each([
   ['storage.size=big', 'does not match pattern'],
   ['monitoring.serviceMonitor=true', 'name Prometheus in networkPolicy.adminFrom'],
   ['monitoring.alerts=alerts.yaml', 'use --set-file monitoring.alerts='],
+  ['backup.enabled=true', 'name a PersistentVolumeClaim of yours in backup.existingClaim'],
   ['podLabels.version=1', 'want string'],
   ['settings=clientPort=2182', 'settings contains clientPort, which the chart decides: take the line away'],
 ])('%s is refused with the reason', (value, reason) => {

@@ -24,8 +24,8 @@ test('the program and its configuration are installed at the expected paths', ()
   try {
     run('dpkg-deb', '--extract', packageOf('.deb'), folder)
     const units = readdirSync(join(folder, 'usr/lib/systemd/system'))
-    expect(units).toEqual(['tskeeper.service', 'tskeeper@.service'])
-    for (const unit of units) {
+    expect(units).toEqual(['tskeeper-backup.service', 'tskeeper-backup.timer', 'tskeeper.service', 'tskeeper@.service'])
+    for (const unit of units.filter((name) => name.endsWith('.service'))) {
       const text = readFileSync(join(folder, 'usr/lib/systemd/system', unit), 'utf8')
       expect(existsSync(join(folder, /^ExecStart=(\S+)/m.exec(text)?.[1] ?? 'nothing')), unit).toBe(true)
     }
@@ -68,15 +68,16 @@ test('other users cannot read the files that may contain passwords', () => {
   expect(run('dpkg-deb', '--info', deb, 'postinst')).toContain('install -T -m 640 -g tskeeper /dev/null')
 })
 
-test('removing the package also disables the instances of the template unit', () => {
+test('removing the package also disables the timer and the instances of the template unit', () => {
   const root = mkdtempSync(join(tmpdir(), 'tskeeper-deb-'))
   try {
     run('dpkg-deb', '--extract', packageOf('.deb'), root)
     const systemctl = (...words: string[]): string => run('systemctl', '--quiet', `--root=${root}`, ...words)
     const enabled = (): string[] =>
-      readdirSync(join(root, 'etc'), { recursive: true, encoding: 'utf8' }).filter((path) => path.endsWith('.service'))
-    systemctl('enable', 'tskeeper', 'tskeeper@a')
-    expect(enabled()).toHaveLength(2)
+      readdirSync(join(root, 'etc'), { recursive: true, encoding: 'utf8' }).filter((path) => /\.(service|timer)$/.test(path))
+    expect(enabled()).toEqual([])
+    systemctl('enable', 'tskeeper', 'tskeeper@a', 'tskeeper-backup.timer')
+    expect(enabled()).toHaveLength(3)
     // Extract the unit names, because running the whole script would affect this machine's services.
     const [, units = ''] = /systemctl disable (.*) \|\|/.exec(run('dpkg-deb', '--info', packageOf('.deb'), 'prerm')) ?? []
     systemctl('disable', ...units.split(' '))

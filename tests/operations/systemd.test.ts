@@ -27,7 +27,7 @@ while True:
 test('systemd accepts the units, and rates their exposure as low', () => {
   const folder = mkdtempSync(join(tmpdir(), 'tskeeper-units-'))
   try {
-    const paths = UNITS.map((name) => {
+    const paths = [...UNITS, 'tskeeper-backup.service', 'tskeeper-backup.timer'].map((name) => {
       const text = readFileSync(join(REPOSITORY, 'conf', 'systemd', name), 'utf8')
       const path = join(folder, name)
       // Point the units at the checkout, because the package is not installed.
@@ -37,8 +37,10 @@ test('systemd accepts the units, and rates their exposure as low', () => {
     // `systemd-analyze verify` prints nothing for valid units.
     expect(execFileSync('systemd-analyze', ['verify', '--man=no', ...paths], { encoding: 'utf8', stdio: 'pipe' })).toBe('')
     // Fails if the exposure is above 2.5 of 10.
-    const security = ['security', '--offline=true', '--threshold=25', '--no-pager', paths[0] ?? '']
-    expect(execFileSync('systemd-analyze', security, { encoding: 'utf8' })).toContain('Overall exposure level')
+    for (const name of ['tskeeper.service', 'tskeeper-backup.service']) {
+      const security = ['security', '--offline=true', '--threshold=25', '--no-pager', join(folder, name)]
+      expect(execFileSync('systemd-analyze', security, { encoding: 'utf8' })).toContain('Overall exposure level')
+    }
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }
@@ -47,6 +49,13 @@ test('systemd accepts the units, and rates their exposure as low', () => {
 test.each(UNITS)('%s puts the audit log into a directory that systemd makes writable', (name) => {
   const text = readFileSync(join(REPOSITORY, 'conf', 'systemd', name), 'utf8')
   expect(text).toContain(`\nEnvironment=ZOO_LOG_DIR=/var/log/${/^LogsDirectory=(.+)$/m.exec(text)?.[1]}\n`)
+})
+
+test("backups go into a directory that systemd makes writable, outside the server's own", () => {
+  const text = readFileSync(join(REPOSITORY, 'conf', 'systemd', 'tskeeper-backup.service'), 'utf8')
+  const directory = /^StateDirectory=(.+)$/m.exec(text)?.[1]
+  expect(text).toContain(` BACKUP_DIRECTORY=/var/lib/${directory} `)
+  expect(directory).not.toMatch(/^tskeeper(\/|$)/)
 })
 
 test('a server notifies systemd that it is ready when its ports are open, even without a quorum', async () => {

@@ -103,6 +103,17 @@ networkPolicy:
   # Peers that may reach the admin port, which needs no password, as `from` entries of a NetworkPolicy. Include Prometheus.
   adminFrom: []
 
+# A CronJob that runs `tskeeper backup` as the user `super`.
+backup:
+  enabled: false
+  # Your PersistentVolumeClaim for the backups. It is not part of the release, so `helm uninstall` keeps it.
+  existingClaim: ""
+  schedule: "0 * * * *"
+  # The number of backups that stay.
+  keep: 48
+  # Defaults to the resources of a server.
+  resources: {}
+
 monitoring:
   # serviceMonitor and alerts need the Prometheus operator.
   serviceMonitor: false

@@ -57,6 +57,10 @@ contents:
     dst: /usr/lib/systemd/system/tskeeper.service
   - src: conf/systemd/tskeeper@.service
     dst: /usr/lib/systemd/system/tskeeper@.service
+  - src: conf/systemd/tskeeper-backup.service
+    dst: /usr/lib/systemd/system/tskeeper-backup.service
+  - src: conf/systemd/tskeeper-backup.timer
+    dst: /usr/lib/systemd/system/tskeeper-backup.timer
   - src: conf/systemd/tskeeper.sysusers
     dst: /usr/lib/sysusers.d/tskeeper.conf
 

@@ -7,6 +7,12 @@ app.kubernetes.io/name: tskeeper
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
+{{- /* The pods of backups have another name, or the services and the disruption budget would count them as members. */ -}}
+{{- define "tskeeper.backupSelector" -}}
+app.kubernetes.io/name: tskeeper-backup
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end -}}
+
 {{- define "tskeeper.labels" -}}
 {{ include "tskeeper.labelsWith" (list . dict) }}
 {{- end -}}

@@ -13,6 +13,13 @@ Defaults that matter are therefore in the templates.
 {{ toYaml $fields }}
 {{- end -}}
 
+{{- define "tskeeper.image" -}}
+image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
+{{- /* No registry has the local image. With Never, the pod's status says that the image is missing on the machine. */}}
+{{- $isLocal := and (eq .Values.image.repository "localhost/tskeeper") (eq .Values.image.pullPolicy "IfNotPresent") }}
+imagePullPolicy: {{ ternary "Never" .Values.image.pullPolicy $isLocal }}
+{{- end -}}
+
 {{- define "tskeeper.podSecurityContext" -}}
 {{- $fields := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
 {{- if not .Values.openShift }}{{ $fields = merge $fields (dict "runAsUser" 1000 "runAsGroup" 1000 "fsGroup" 1000) }}{{ end -}}

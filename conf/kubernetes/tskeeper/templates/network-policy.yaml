@@ -18,6 +18,13 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "tskeeper.selector" . | nindent 14 }}
+    {{- if (.Values.backup | default dict).enabled }}
+    - ports:
+        - port: 8080
+      from:
+        - podSelector:
+            matchLabels: {{- include "tskeeper.backupSelector" . | nindent 14 }}
+    {{- end }}
     {{- with .Values.networkPolicy.adminFrom }}
     - ports:
         - port: 8080

@@ -50,10 +50,7 @@ spec:
       {{- end }}
       containers:
         - name: server
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          {{- /* No registry has the local image. With Never, the pod's status says that the image is missing on the machine. */}}
-          {{- $isLocal := and (eq .Values.image.repository "localhost/tskeeper") (eq .Values.image.pullPolicy "IfNotPresent") }}
-          imagePullPolicy: {{ ternary "Never" .Values.image.pullPolicy $isLocal }}
+          {{- include "tskeeper.image" . | nindent 10 }}
           command: [tskeeper, pod, start]
           {{- if regexMatch `^0\.[12]\.` (.Values.image.tag | default "") }}
           # Images before 0.3.0 need this hook to leave the ensemble. The chart of 0.2.0 tagged its image 0.1.0.
