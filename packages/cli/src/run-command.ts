@@ -48,7 +48,10 @@ const commands: readonly Command[] = [
   },
   {
     name: 'lock',
-    help: { usage: 'lock path [--server host:port,...] -- command...', purpose: 'run a command under a lock, on one machine at a time' },
+    help: {
+      usage: 'lock path [--server host:port,...] -- command...',
+      purpose: 'run a command under a lock, on one machine at a time',
+    },
     load: async () => (await import('./lock/lock-command.ts')).runLock,
   },
   {
