@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { Locator } from 'playwright-core'
 import { RawCreateMode } from '../support/raw-records.ts'
@@ -18,8 +19,8 @@ export async function overview(stage: Stage): Promise<void> {
       .waitFor()
   await client.set('/app/config', '{"round":1}')
   const others = await Promise.all(Array.from({ length: 5 }, () => ensemble.connect(3)))
-  // The connection that polls a member's status may be counted, too.
-  await page.getByRole('img', { name: /^Connections: server 1 \d, server 2 \d, server 3 [56];/ }).waitFor()
+  await page.getByRole('img', { name: /^Connections: server 1 1, server 2 0, server 3 5;/ }).waitFor()
+  await page.getByRole('row', { name: 'Server 3' }).locator('[data-label=Connections]').getByText('5', { exact: true }).waitFor()
   await Promise.all(others.map((other) => other.close()))
   await stage.tabTo(page.getByRole('radio', { name: 'All' }))
   await page.keyboard.press('ArrowRight')
@@ -53,6 +54,31 @@ export async function clientsElsewhere(stage: Stage): Promise<void> {
   await stage.open('#/log')
   await page.getByLabel('Find').fill('Started AdminServer')
   assert.deepEqual((await page.locator('.log .tag').allTextContents()).sort(), ['server 1', 'server 2', 'server 3'])
+}
+
+export async function top(stage: Stage): Promise<void> {
+  const { page, ensemble } = stage
+  const writer = await ensemble.connect(3)
+  await writer.auth('digest', 'importer:secret')
+  await writer.create('/app/imports', '')
+  const paths: string[] = []
+  let isFound = false
+  const write = async (): Promise<void> => {
+    while (!isFound) {
+      paths.push(await writer.create('/app/imports/row-', 'data', RawCreateMode.persistentSequential))
+      await setTimeout(20)
+    }
+  }
+  const look = async (): Promise<void> => {
+    await page.getByRole('link', { name: 'Top', exact: true }).click()
+    await page.getByRole('row', { name: 'digest:importer' }).getByText(hexText(writer.sessionId)).waitFor()
+    for (const name of ['Busiest subtrees', 'Growing'])
+      await page.getByRole('region', { name }).getByRole('link', { name: '/app/imports', exact: true }).waitFor()
+    await stage.checkWidths('top')
+  }
+  await Promise.all([write(), look().finally(() => (isFound = true))])
+  await writer.multi([...paths, '/app/imports'].map((path) => ({ op: 'delete', path })))
+  await writer.close()
 }
 
 export async function makeLeader(stage: Stage): Promise<void> {

@@ -10,7 +10,7 @@ import { connect } from '@tskeeper/client'
 import { type Browser, chromium } from 'playwright-core'
 import { readCommandLine } from '../../packages/bench/src/command-line.ts'
 import { deletedNode, versions } from './history-steps.ts'
-import { clientsElsewhere, loss, makeLeader, overview, sessions } from './member-steps.ts'
+import { clientsElsewhere, loss, makeLeader, overview, sessions, top } from './member-steps.ts'
 import { planEnsemble, Stage, WIDE } from './stage.ts'
 import { edit, fillTree, find, lockedNode, tree } from './tree-steps.ts'
 import { enter, leave, otherMember, restart, views } from './visit-steps.ts'
@@ -36,6 +36,7 @@ const STEPS: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
   ['a session links to its ephemeral nodes, and a node to its owner', sessions],
   ['the link to another member opens its console without asking for the password', otherMember],
   ['sessions, watches and logs of other members are shown', clientsElsewhere],
+  ['top finds the busy client of another member, and the subtree that it fills', top],
   ['any two versions are compared and one is restored, by keyboard alone', versions],
   ['a deletion appears live, is explained, and can be undone', deletedNode],
   ['a follower becomes the leader after a confirmation, and a refusal is explained', makeLeader],

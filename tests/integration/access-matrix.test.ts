@@ -46,6 +46,8 @@ interface Stage {
   /** The first version of each path. */
   readonly created: ReadonlyMap<string, number>
   readonly sessions: readonly string[]
+  /** Reads protected nodes, as a user whose name is secret, too. */
+  readClosed(): Promise<unknown>
   close(): Promise<void>
 }
 
@@ -101,7 +103,9 @@ async function plant(requiresSasl: boolean): Promise<Stage> {
     await Promise.all(clients.map((client) => client.close()))
     await server[Symbol.asyncDispose]()
   }
-  return { server, zxid, created, sessions: clients.map(({ sessionId }) => hexText(sessionId ?? 0n)), close }
+  const readClosed = (): Promise<unknown> =>
+    Promise.all(['/closed/name-open-child', '/deleted/name-in-deleted', '/open/name-in-open'].map((path) => author.exists(path)))
+  return { server, zxid, created, sessions: clients.map(({ sessionId }) => hexText(sessionId ?? 0n)), readClosed, close }
 }
 
 let addressCount = 0
@@ -135,7 +139,7 @@ async function readAdminPort(stage: Stage, authorization: string): Promise<strin
   ]
   const paths = [
     ...questions.map((question) => `/history?question=${encodeURIComponent(JSON.stringify(question))}`),
-    ...Array.from(COMMAND_RULES.keys(), ({ name }) => `/commands/${name}`),
+    ...[...COMMAND_RULES.keys()].flatMap(({ name }) => (name === 'top' ? [] : `/commands/${name}`)),
     ...['/commands/restore?forecast=true', '/health/ready', '/console/', '/console/api/export'],
   ]
   const texts: string[] = []
@@ -143,8 +147,8 @@ async function readAdminPort(stage: Stage, authorization: string): Promise<strin
   return texts
 }
 
-/** The console calls that reveal nothing about nodes, and the streams, which have their own tests. */
-const OTHER_CALLS = ['visit', 'pass', 'configuration', 'log', 'members/log', 'members/samples', 'live', 'changes']
+/** The console calls that reveal nothing about nodes, and the streams and `top`, which have their own tests. */
+const OTHER_CALLS = ['visit', 'pass', 'configuration', 'log', 'members/log', 'members/samples', 'live', 'changes', 'members/top']
 
 function consoleReads({ sessions, created }: Stage): [name: string, query: Record<string, string>][] {
   const each = (names: string[], queries: Record<string, string>[]) =>
@@ -237,6 +241,30 @@ describe.each([
     },
     60_000,
   )
+
+  // A measurement takes two seconds, so all callers share one.
+  test('top names only the paths and users that each caller may see', async () => {
+    const asked = (callers as { digest?: string; sasl?: string; sees: string[] }[]).map(async ({ digest, sasl, sees }) => {
+      const authorization = [sasl && `sasl ${sasl}`, digest && `digest ${digest}`].filter(Boolean).join(' ') || 'ip'
+      const visitor = await visit(
+        stage,
+        [sasl, digest].filter((login) => login !== undefined),
+      )
+      const [[, atPort], inConsole] = await Promise.all([
+        get(stage, '/commands/top', authorization),
+        visitor.ask('api/members/top'),
+      ])
+      // The tree is so small that every node is among the largest. The path of a missing node is never shown.
+      const names = sees.filter((word) => ['name-open-child', 'name-ephemeral', 'name-in-open'].includes(word))
+      for (const text of [atPort, inConsole.text])
+        expect(foundIn([text], [...ALL, AUTHOR, ...PASSWORDS])).toEqual(sees === ALL ? [...names, AUTHOR] : names)
+    })
+    let isOver = false
+    const load = async (): Promise<void> => {
+      while (!isOver) await stage.readClosed()
+    }
+    await Promise.all([Promise.all(asked).finally(() => (isOver = true)), load()])
+  })
 
   test('no four-letter word reveals a protected node, even if the word is whitelisted', async () => {
     const texts: string[] = []

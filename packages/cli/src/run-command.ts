@@ -81,6 +81,14 @@ const commands: readonly Command[] = [
     load: async () => (await import('./doctor/doctor-command.ts')).runDoctor,
   },
   {
+    name: 'top',
+    help: {
+      usage: 'top [host:port] [--once] [--json]',
+      purpose: 'show the busiest clients, and the busiest and largest subtrees',
+    },
+    load: async () => (await import('./top/top-command.ts')).runTop,
+  },
+  {
     name: 'history',
     help: {
       usage: 'history path [-R] [--since 14:00] [--until 15:00] [--data directory]',

@@ -11,6 +11,7 @@ import { parseRoute, type Route } from './route.ts'
 import { SessionPage } from './sessions/session-page.tsx'
 import { SessionsPage } from './sessions/sessions-page.tsx'
 import { TimelinePage } from './timeline/timeline-page.tsx'
+import { TopPage } from './top/top-page.tsx'
 import { TreePage } from './tree/tree-page.tsx'
 import { signIn, SignInPage } from './visit/sign-in-page.tsx'
 
@@ -92,6 +93,8 @@ function Page({ route, live, visit }: { readonly route: Route; readonly live: Li
       return <TreePage key={JSON.stringify(visit.identities)} route={route} editing={visit.editing} />
     case 'sessions':
       return route.id === null ? <SessionsPage /> : <SessionPage key={route.id} id={route.id} />
+    case 'top':
+      return <TopPage key={JSON.stringify(visit.identities)} />
     case 'timeline':
       return <TimelinePage live={live} />
     case 'log':

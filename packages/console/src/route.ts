@@ -8,6 +8,7 @@ export type Route =
   | { readonly page: NodePage; readonly path: string }
   | { readonly page: 'search'; readonly text: string }
   | { readonly page: 'sessions'; readonly id: string | null }
+  | { readonly page: 'top' }
   | { readonly page: 'timeline' }
   | { readonly page: 'log' }
   | { readonly page: 'configuration' }
@@ -24,6 +25,7 @@ export function parseRoute(hash: string): Route {
       return { page, text: decoded(names.join('/')) }
     case 'sessions':
       return { page, id: names[0] === undefined || names[0] === '' ? null : decoded(names[0]) }
+    case 'top':
     case 'timeline':
     case 'log':
     case 'configuration':
@@ -45,6 +47,7 @@ export function routeHash(route: Route): string {
       return `#/search/${encodeURIComponent(route.text)}`
     case 'sessions':
       return route.id === null ? '#/sessions' : `#/sessions/${encodeURIComponent(route.id)}`
+    case 'top':
     case 'timeline':
     case 'log':
     case 'configuration':

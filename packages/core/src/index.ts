@@ -75,7 +75,7 @@ export {
 export { SessionIdSource, type SessionIdsInUse } from './session/session-id.ts'
 export { passwordMatches, SESSION_PASSWORD_LENGTH, sessionPassword } from './session/session-password.ts'
 export { SessionCheck, SessionTracker } from './session/session-tracker.ts'
-export { DataTree } from './tree/data-tree.ts'
+export { DataTree, type TreeCursor } from './tree/data-tree.ts'
 export { FrozenWalk, type NodeRange, nodesBelow, nodesOwnedBy } from './tree/frozen-walk.ts'
 export { NewNode } from './tree/new-node.ts'
 export type { PathReader } from './tree/path-readers.ts'

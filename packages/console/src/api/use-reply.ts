@@ -10,12 +10,14 @@ export interface ReplyState<Reply> {
 
 /**
  * Polls the server `intervalMs` after each reply while the page is visible. An interval of null sends one request. When the query
- * changes, the old reply is kept until the new one arrives; give the component a key to prevent that.
+ * changes, the old reply is kept until the new one arrives; give the component a key to prevent that. With `since: 'request'` the
+ * interval includes the time that the server takes.
  */
 export function useReply<Reply>(
   name: string,
   query: Readonly<Record<string, string | number>>,
   intervalMs: number | null,
+  since: 'reply' | 'request' = 'reply',
 ): ReplyState<Reply> {
   const [reply, setReply] = useState<Reply | null>(null)
   const [error, setError] = useState<RequestError | null>(null)
@@ -27,11 +29,12 @@ export function useReply<Reply>(
     const leaving = new AbortController()
     const { signal } = leaving
     let timer: ReturnType<typeof setTimeout> | undefined
-    const askLater = (): void => {
+    const askLater = (passedMs = 0): void => {
       if (intervalMs === null || signal.aborted) return
-      timer = setTimeout(() => (document.visibilityState === 'visible' ? ask() : askLater()), intervalMs)
+      timer = setTimeout(() => (document.visibilityState === 'visible' ? ask() : askLater()), intervalMs - passedMs)
     }
     const ask = (): void => {
+      const askedMs = performance.now()
       read<Reply>(name, query, signal)
         .then(
           (value) => {
@@ -43,7 +46,7 @@ export function useReply<Reply>(
             if (!signal.aborted && failure instanceof RequestError) setError(failure)
           },
         )
-        .finally(askLater)
+        .finally(() => askLater(since === 'request' ? performance.now() - askedMs : 0))
     }
     ask()
     return () => {

@@ -16,6 +16,7 @@ const PAGES: readonly (readonly [name: string, start: Route])[] = [
   ['Overview', { page: 'overview' }],
   ['Tree', { page: 'tree', path: '/' }],
   ['Sessions', { page: 'sessions', id: null }],
+  ['Top', { page: 'top' }],
   ['Timeline', { page: 'timeline' }],
   ['Log', { page: 'log' }],
   ['Configuration', { page: 'configuration' }],

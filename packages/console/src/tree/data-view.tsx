@@ -1,3 +1,4 @@
+import type { VisitReply } from '@tskeeper/server/console-api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { DataEditor } from '../edit/data-editor.tsx'
@@ -22,12 +23,12 @@ interface DataViewProps {
   /** The length of the node's whole data. `data` may be only a prefix. */
   readonly length: number
   readonly version: number
-  readonly canEdit: boolean
+  readonly editing: VisitReply['editing']
   readonly onWantAll: () => void
   readonly onChanged: () => void
 }
 
-export function DataView({ path, data, length, version, canEdit, onWantAll, onChanged }: DataViewProps): JSX.Element {
+export function DataView({ path, data, length, version, editing, onWantAll, onChanged }: DataViewProps): JSX.Element {
   const [chosen, setChosen] = useState<Form | null>(null)
   const [isEditing, setEditing] = useState(false)
   const bytes = useMemo(() => bytesOfBase64(data ?? ''), [data])
@@ -36,6 +37,7 @@ export function DataView({ path, data, length, version, canEdit, onWantAll, onCh
   const json = useMemo(() => (text === null || !isWhole ? null : layOutJson(text)), [text, isWhole])
   const forms: Form[] = [...(json === null ? [] : ['json' as const]), ...(text === null ? [] : ['text' as const]), 'hex']
   const form = chosen !== null && forms.includes(chosen) ? chosen : (forms[0] ?? 'hex')
+  const obstacle = whyNotEditable(editing, isWhole, text !== null)
   return (
     <section class="data" aria-label="Data">
       <header>
@@ -49,7 +51,7 @@ export function DataView({ path, data, length, version, canEdit, onWantAll, onCh
             </button>
           </>
         )}
-        {canEdit && isWhole && text !== null && !isEditing && (
+        {obstacle === null && !isEditing && (
           <button type="button" onClick={() => setEditing(true)}>
             Edit
           </button>
@@ -83,8 +85,18 @@ export function DataView({ path, data, length, version, canEdit, onWantAll, onCh
           </button>
         </p>
       )}
+      {obstacle !== null && <p class="hint">{obstacle}</p>}
     </section>
   )
+}
+
+/** Why there is no Edit button; null if there is one. */
+function whyNotEditable(editing: VisitReply['editing'], isWhole: boolean, isText: boolean): string | null {
+  if (editing === 'off') return 'Editing is turned off: console.edit.enabled is false on this server.'
+  if (editing === 'unknown')
+    return 'To edit, add the super user or a user that an ACL names under “Reading as”, with the right password. The console’s password alone changes nothing.'
+  if (!isText) return 'Only UTF-8 text can be edited here, and this data is binary.'
+  return isWhole ? null : 'To edit the data, show all of it first.'
 }
 
 function Json({ tokens }: { readonly tokens: readonly JsonToken[] }): JSX.Element {

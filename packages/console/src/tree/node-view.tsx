@@ -58,7 +58,7 @@ export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Elem
         data={data}
         length={stat.dataLength}
         version={stat.version}
-        canEdit={editing === 'on'}
+        editing={editing}
         onWantAll={() => setDataBytes(stat.dataLength)}
         onChanged={refresh}
       />

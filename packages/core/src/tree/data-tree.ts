@@ -91,6 +91,8 @@ export class DataTree {
   readonly ttlNodes: Set<number> = new Set()
   /** Called for each TTL node that is inserted or removed. */
   onTtlNode: ((isCreated: boolean) => void) | null = null
+  /** Called with the change in nodes and bytes of data: after a node is inserted or changed, and before it is removed. */
+  onResize: ((node: number, nodes: number, bytes: number) => void) | null = null
   /** The number of nodes, including the root. */
   nodeCount = 0
   /** Bytes of all paths and data. */
@@ -324,6 +326,7 @@ export class DataTree {
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeAdded?.(created)
     this.nodeCount++
     this.dataBytes += node.pathLength + (node.dataLength > 0 ? node.dataLength : 0)
+    if (this.onResize !== null) this.onResize(created, 1, Math.max(node.dataLength, 0))
     return created
   }
 
@@ -375,6 +378,7 @@ export class DataTree {
     const node = this.expand(place, false)
     nodes.setData(node, source, start, length)
     if (nodes.hasFlag(node, FLAG_IN_DIGEST)) this.checksums.refreshContentCrc(node, source, start, length)
+    if (this.onResize !== null && growth !== 0) this.onResize(node, 0, growth)
     return node
   }
 
@@ -478,6 +482,7 @@ export class DataTree {
     this.dataBytes -= nodes.pathLength(node) + nodes.getInt(node, DATA_LENGTH)
     this.nodeCount--
     assert(this.nodeCount > 0 && node !== this.root, 'the root must not be removed')
+    if (this.onResize !== null) this.onResize(node, -1, 0 - nodes.getInt(node, DATA_LENGTH))
     this.sequences.nodeDeleted(node)
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeRemoved?.(node)
     unlinkChild(nodes, node, nodes.getInt(node, PARENT))

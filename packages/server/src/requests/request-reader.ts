@@ -98,12 +98,15 @@ export class RequestReader {
   }
 
   /** Records reads that an I/O thread has answered. They also keep the session alive. */
-  readElsewhere(connection: ClientConnection, { count, receivedBytes, op, xid, zxid }: ServedReads): void {
+  readElsewhere(connection: ClientConnection, { count, receivedBytes, sentBytes = 0, op, xid, zxid }: ServedReads): void {
     if (!connection.isOpen) return
     this.begin(connection)
     const { statistics } = connection
     const { connections } = this.parts.metrics
     statistics.received += count
+    statistics.measuredRequests += count
+    statistics.measuredBytesIn += receivedBytes
+    statistics.measuredBytesOut += sentBytes
     statistics.sent += count - 1
     statistics.replied(op, xid, zxid, 0, this.times.nowMs)
     connections.packetsReceived += count
@@ -260,6 +263,8 @@ export class RequestReader {
     connections.packetsReceived += count
     connections.bytesReceived += bytes
     statistics.received += count
+    statistics.measuredRequests += count
+    statistics.measuredBytesIn += bytes
   }
 
   private bytesOfWord(connection: ClientConnection, word: number): number {

@@ -81,7 +81,9 @@ export class RequestRouter {
       return
     }
     const { op } = request
-    this.parts.metrics.requests.operations.count(op)
+    const { metrics } = this.parts
+    metrics.requests.operations.count(op)
+    if (metrics.pathSampler !== null) metrics.pathSampler.count(request)
     if (this.times.waitedMs > this.lateAfterMs && mayBeLate(op)) this.refuseLate(connection, request)
     else if (isWriteOp(op) || !isClientOp(op)) this.handleWrite(connection, request)
     else if (connection.queue.size === 0 && op !== Op.auth && op !== Op.sasl && op !== this.forwardedSync) {

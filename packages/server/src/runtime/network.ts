@@ -78,6 +78,7 @@ export interface Listener {
 export interface ServedReads {
   readonly count: number
   readonly receivedBytes: number
+  readonly sentBytes?: number
   /** `op`, `xid` and `zxid` describe the last of these reads. */
   readonly op: number
   readonly xid: number

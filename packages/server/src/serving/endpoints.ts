@@ -7,6 +7,7 @@ import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/con
 import { answer, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
 import type { MoveLeader } from '../admin/leader-control.ts'
+import type { LoadMeter } from '../admin/load-meter.ts'
 import { RecentLog } from '../admin/recent-log.ts'
 import { hasClientTls, type ServerConfig } from '../config/server-config.ts'
 import type { ClientTls } from '../connections/client-tls.ts'
@@ -74,6 +75,7 @@ export class Endpoints implements WordService {
   private tls: ClientTls | null = null
   /** The current TLS client address, in the format of the ensemble's configuration. */
   private secureAddress = ''
+  private loadMeter: Promise<LoadMeter> | null = null
 
   constructor(parts: EndpointsParts) {
     this.parts = parts
@@ -118,6 +120,7 @@ export class Endpoints implements WordService {
         data,
         moveLeader: parts.moveLeader,
         console: this.console,
+        loadMeter: () => (this.loadMeter ??= this.openLoadMeter()),
         scheduler: Scheduler.of(runtime),
         memory: replica.memory,
       },
@@ -166,6 +169,12 @@ export class Endpoints implements WordService {
       connections: () => this.listener.connections,
       takeClient: (connection, identities) => this.listener.take(connection, identities),
     }
+  }
+
+  private async openLoadMeter(): Promise<LoadMeter> {
+    const { LoadMeter } = await import('../admin/load-meter.ts')
+    const { view, accessControl, threads, listener } = this
+    return new LoadMeter({ runtime: this.parts.runtime, view, accessControl, threads, listener })
   }
 
   get clientPort(): number {
@@ -290,6 +299,7 @@ export class Endpoints implements WordService {
     this.console?.series.stop()
     this.pauses?.stop()
     this.diskWatch.stop()
+    void this.loadMeter?.then((meter) => meter.stop())
   }
 
   // --- four-letter words -----------------------------------------------------------------------
@@ -308,6 +318,7 @@ export class Endpoints implements WordService {
       return null
     }
     this.parts.logger.debug(`Processing ${word.name} command from ${connection.name}`)
+    connection.statistics.isProbe = word.name === 'srvr'
     this.view.asking = connection
     const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
     const text = typeof said === 'string' ? said : new SlicedText(said)

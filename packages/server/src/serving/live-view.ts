@@ -183,6 +183,13 @@ export class LiveView implements ServerView, MetricReadings {
     return this.servingState !== 'not serving'
   }
 
+  get sessionConnectionCount(): number {
+    let count = 0
+    for (let each = this.parts.listener().connections.oldest(); each !== null; each = each.nextInList)
+      if (each.session !== null) count++
+    return count
+  }
+
   get aliveConnectionCount(): number {
     return this.parts.listener().connections.size
   }

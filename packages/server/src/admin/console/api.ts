@@ -4,6 +4,7 @@
 // are in milliseconds, and timestamps count from 1970.
 
 export { HistoryField } from '../../telemetry/metrics/series-fields.ts'
+export { type ClientLoad, type SubtreeSize, type TopReport, type TopView, TopViewer } from '../../telemetry/top/top-view.ts'
 export type * from './api/edits.ts'
 export type * from './api/history.ts'
 export type * from './api/members.ts'

@@ -10,6 +10,7 @@ import type { AccessControl } from '../../security/auth/access.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
 import type { HistoryQueue } from '../history-queue.ts'
 import type { MoveLeader } from '../leader-control.ts'
+import type { LoadMeter } from '../load-meter.ts'
 import type { WrongPasswords } from '../wrong-passwords.ts'
 import type { ConsoleAccess } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
@@ -24,6 +25,7 @@ export interface ConsoleParts extends ConsoleAccess {
   readonly view: ServerView
   readonly scheduler: Scheduler
   readonly historyQueue: HistoryQueue
+  readonly loadMeter: () => Promise<LoadMeter>
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl

@@ -122,9 +122,12 @@ async function askOther(place: PortAddress, outside: Outside): Promise<Answer> {
   }
   const answer = parseSrvrAnswer(text)
   switch (answer.kind) {
-    case 'report':
+    case 'report': {
+      // `srvr` counts the connection that asks.
+      const report = { ...answer.report, connections: Math.max(answer.report.connections - 1, 0) }
       // A read-only server is cut off from the ensemble and does not count towards the quorum.
-      return { state: answer.report.mode === 'read-only' ? 'not serving' : 'up', problem: null, report: answer.report }
+      return { state: report.mode === 'read-only' ? 'not serving' : 'up', problem: null, report }
+    }
     case 'not serving':
       return { state: 'not serving', problem: 'it is looking for a leader or still starting', report: null }
     case 'refused':
@@ -159,7 +162,7 @@ function askSelf(view: ServerView): Answer {
     mode: view.servingState === 'read-only' ? 'read-only' : view.mode,
     zxid: view.lastZxid,
     latencyMs: { min: Math.floor(latency.minimumMs), average: latency.averageMs, max: Math.ceil(latency.maxMs) },
-    connections: readings.aliveConnectionCount,
+    connections: readings.sessionConnectionCount,
     outstanding: readings.outstandingRequestCount,
     nodeCount: readings.znodeCount,
   }

@@ -8,6 +8,7 @@ import type { ServerView } from '../../telemetry/server-view.ts'
 import type { ConsoleAccess } from '../console/console-access.ts'
 import type { DataControl } from '../data-control.ts'
 import type { MoveLeader } from '../leader-control.ts'
+import type { LoadMeter } from '../load-meter.ts'
 
 /** The parts of the server that admin routes may use. The context stays the same when a member changes its role. */
 export interface AdminContext {
@@ -21,6 +22,8 @@ export interface AdminContext {
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null
   readonly accessControl: AccessControl
+  /** Loads the code of `top` at the first call. */
+  readonly loadMeter: () => Promise<LoadMeter>
   readonly memory: RequestMemory
   /** For long answers. */
   readonly scheduler: Scheduler

@@ -22,6 +22,7 @@ import {
 import { moveLeader } from './commands/move-leader.ts'
 import { shedConnections } from './commands/shed-connections.ts'
 import { restore, snapshot } from './commands/snapshot-commands.ts'
+import { top } from './commands/top.ts'
 import { connectionStatReset, connections, monitor, serverStats, statReset, stats } from './commands/traffic-commands.ts'
 import { RateLimit } from './rate-limit.ts'
 import { refuse } from './router.ts'
@@ -55,6 +56,7 @@ export const COMMAND_RULES: ReadonlyMap<Command, Rule> = new Map([
   [statReset, 'open'],
   [stats, 'open'],
   [systemProperties, 'open'],
+  [top, 'reader'],
   [votingView, 'open'],
   [watchSummary, 'public'],
   [watches, 'filtered'],

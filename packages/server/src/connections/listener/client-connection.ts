@@ -98,8 +98,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     this.socket = socket
     this.identities = identities
     this.clock = clock
-    this.output = new ClientOutput(service.flusher, socket)
     this.statistics = new ConnectionStatistics(clock.nowMs())
+    this.output = new ClientOutput(service.flusher, socket, this.statistics)
     this.lastHeardMs = clock.monotonicMs()
     socket.handler = this
   }

@@ -43,6 +43,8 @@ export class ClientListener {
   readonly connections: ConnectionList = new ConnectionList()
   /** The service for new connections. */
   service: ConnectionService
+  /** Null unless `top` is measuring. */
+  onClosed: ((connection: ClientConnection) => void) | null = null
   /** Closing connections, and surplus ones that may only send a four-letter word. They do not count against the client limits. */
   private readonly ending: ConnectionList = new ConnectionList()
   private readonly parts: ClientListenerParts
@@ -224,6 +226,7 @@ export class ClientListener {
 
   /** Called when a connection has closed. */
   closed(connection: ClientConnection): void {
+    this.onClosed?.(connection)
     if (!this.ending.delete(connection)) this.release(connection)
   }
 

@@ -3,6 +3,7 @@
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '../../runtime/network.ts'
+import type { ConnectionStatistics } from './connection-statistics.ts'
 import type { ReplyFlusher } from './reply-flusher.ts'
 
 /** A connection is closed when an event would bring its unsent output above this size. */
@@ -37,8 +38,10 @@ export class ClientOutput {
   private lastLength = 0
   private readonly flusher: ReplyFlusher
   private readonly socket: NetworkConnection
+  private readonly statistics: ConnectionStatistics
 
-  constructor(flusher: ReplyFlusher, socket: NetworkConnection) {
+  constructor(flusher: ReplyFlusher, socket: NetworkConnection, statistics: ConnectionStatistics) {
+    this.statistics = statistics
     this.flusher = flusher
     this.socket = socket
   }
@@ -74,6 +77,7 @@ export class ClientOutput {
   }
 
   private write(gathered: ByteWriter): boolean {
+    this.statistics.measuredBytesOut += gathered.position
     const isTaken = gathered.position === 0 || this.socket.write(gathered.bytes, gathered.position)
     if (isTaken) this.flusher.buffers.give(gathered)
     else this.sent = gathered
@@ -129,6 +133,7 @@ export class ClientOutput {
 
   private writePiece({ pieces }: OutputSlot): void {
     const piece = pieces.shift() as Uint8Array
+    this.statistics.measuredBytesOut += piece.length
     this.isSendingAhead = !this.socket.write(piece, piece.length)
   }
 

@@ -20,6 +20,12 @@ export class ConnectionStatistics {
   maxLatencyMs = 0
   latencySumMs = 0
   latencyCount = 0
+  /** The traffic since `top` last began to measure. `crst` does not clear it. */
+  measuredRequests = 0
+  measuredBytesIn = 0
+  measuredBytesOut = 0
+  /** The connection has sent `srvr`, as the console does to see whether a member is up. */
+  isProbe = false
 
   constructor(nowMs: number) {
     this.establishedMs = nowMs
@@ -37,6 +43,12 @@ export class ConnectionStatistics {
     if (latencyMs > this.maxLatencyMs) this.maxLatencyMs = latencyMs
     this.latencySumMs += latencyMs
     this.latencyCount++
+  }
+
+  beginMeasurement(): void {
+    this.measuredRequests = 0
+    this.measuredBytesIn = 0
+    this.measuredBytesOut = 0
   }
 
   reset(): void {

@@ -96,6 +96,7 @@ export class SharedEvent {
     )
     for (const [index, connection] of connections.entries()) {
       const count = taken[index] as number
+      connection.statistics.measuredBytesOut += count
       connection.sharedEvents = count < bytes.length ? bytes.subarray(count) : null
     }
     for (const connection of connections) connection.sharedEventsOffered()

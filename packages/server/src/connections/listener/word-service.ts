@@ -25,6 +25,7 @@ export function answerWord(
 ): void {
   connections.packetsReceived++
   connection.statistics.received++
+  connection.statistics.measuredRequests++
   const answer = words.answer(connection, word, rest)
   if (answer === null) {
     connection.destroy()

@@ -205,7 +205,7 @@ export class IoConnection implements ConnectionHandler {
       return false
     }
     if (this.reads.count === 0) answered(this)
-    this.reads.add(request, 4 + request.frameLength, reads.lastZxid)
+    this.reads.add(request, 4 + request.frameLength, reads.lastReplyBytes, reads.lastZxid)
     share.handled(request.op, request.frameLength)
     if (out.position > GATHERED_BYTES_MAX) {
       this.output.flush()

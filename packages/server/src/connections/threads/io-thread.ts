@@ -1,10 +1,12 @@
 // An I/O thread: it owns client sockets, answers reads from the shared tree, and carries out the main thread's messages.
 
 import type { ByteArea, StructureChange } from '@tskeeper/core'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import type { NetworkConnection } from '../../runtime/network.ts'
 import type { Timers } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { ThreadEngine } from '../../runtime/threads.ts'
+import { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { FairShare } from '../fair-share.ts'
 import { OutputPool } from '../listener/output-pool.ts'
 import { IoConnection, type IoConnectionParts } from './io-connection.ts'
@@ -83,9 +85,21 @@ export class IoThread {
     else if (message.kind === 'spare') this.records.reuse(message)
     else if (message.kind === 'tree') this.reads.replaceTree(message.seed)
     else if (message.kind === 'no-tree') this.dropTree()
+    else if (message.kind === 'sampling') this.setSampling(message.isOn)
     else if (message.kind === 'tls') this.listeners.encrypt(message.options)
     else if (message.kind === 'listen') this.listeners.listen(message.order)
     else this.listeners.close(message.listener)
+  }
+
+  private setSampling(isOn: boolean): void {
+    // A message for each sample would be expensive, so samples wait for the next report.
+    const sink = (path: string, reads: number): void => this.records.add(reads, ToMain.SAMPLE, utf8Bytes(path))
+    // `catchUp` may be running inside a read, whose connection must not be reported until the read is counted.
+    this.parts.timers.soon(() => {
+      this.reads.pathSampler = isOn ? new PathSampler(sink) : null
+      this.report()
+      this.tell(0, ToMain.SAMPLING)
+    })
   }
 
   private catchUp(): void {
@@ -143,7 +157,7 @@ export class IoThread {
     for (const connection of this.connections.values()) connection.destroy()
   }
 
-  private tell(id: number, kind: number, bytes: Uint8Array): void {
+  private tell(id: number, kind: number, bytes?: Uint8Array): void {
     this.records.add(id, kind, bytes)
     this.postSoon()
   }

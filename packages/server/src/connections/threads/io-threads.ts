@@ -3,6 +3,7 @@
 
 import { type Database, NodeField, type StructureChange } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import { utf8Read } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type {
   ConnectionAttempt,
@@ -17,6 +18,7 @@ import type { Clock, Runtime, TimerHandle, Timers } from '../../runtime/runtime.
 import { Scheduler } from '../../runtime/scheduler.ts'
 import type { Thread, ThreadLauncher } from '../../runtime/threads.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions, TlsRuntime } from '../../runtime/tls.ts'
+import type { SampleSink } from '../../telemetry/top/path-sampler.ts'
 import type { IoThreadData } from './io-thread.ts'
 import { SharedGarbage } from './shared-garbage.ts'
 import { SharedListeners } from './shared-listeners.ts'
@@ -60,6 +62,8 @@ interface ThreadState {
   structure: StructureChange[]
   /** The timer that terminates the thread; set when the server stops. */
   farewell: TimerHandle | null
+  /** Called when the thread acknowledges the message `sampling`. */
+  onSampling: () => void
 }
 
 export class IoThreads implements Network {
@@ -80,6 +84,7 @@ export class IoThreads implements Network {
   /** Null while the threads have no tree to read. */
   private database: Database | null = null
   private gate: HandshakeGate | null = null
+  private sampleSink: SampleSink | null = null
   /** Receives a thread's encoded `ServedTotals`, which begin at `start`. */
   onTotals: (records: Uint8Array, start: number) => void = () => {}
 
@@ -100,6 +105,7 @@ export class IoThreads implements Network {
         records: new RecordWriter(),
         structure: [],
         farewell: null,
+        onSampling: () => {},
       }
       return thread
     })
@@ -145,6 +151,21 @@ export class IoThreads implements Network {
     if (this.database === null) return
     this.postAll()
     if (this.database.isSettled) this.version.end(this.database.lastZxid)
+  }
+
+  /**
+   * Sends samples of the threads' reads to `sink`; null ends that. Resolves when the threads have reported all earlier reads. The
+   * next call must wait for that.
+   */
+  async samplePaths(sink: SampleSink | null): Promise<void> {
+    this.sampleSink = sink ?? this.sampleSink
+    this.tellAll({ kind: 'sampling', isOn: sink !== null })
+    const acknowledgement = (thread: ThreadState): Promise<void> =>
+      new Promise((resolve) => {
+        thread.onSampling = resolve
+      })
+    await Promise.all(this.threads.map(acknowledgement))
+    this.sampleSink = sink
   }
 
   // --- connections -----------------------------------------------------------------------------
@@ -198,6 +219,8 @@ export class IoThreads implements Network {
       if (kind === ToMain.ASK_HANDSHAKE) void this.decideHandshake(from, id, readHandshake(records, start).address)
       else if (kind === ToMain.HANDSHAKE) this.handshakeEnded(records, start)
       else if (kind === ToMain.TOTALS) this.onTotals(records, start)
+      else if (kind === ToMain.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
+      else if (kind === ToMain.SAMPLING) from.onSampling()
       else if (kind === ToMain.OPENED) this.open(from, id, records, start)
       else if (kind === ToMain.ASK_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
       else from.connections.get(id)?.take(kind, batch, start, end)

@@ -3,6 +3,7 @@
 
 import { hasNul, NodeField, SLICE_NODES, TreeReader } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'
+import type { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
 import { beginReply, endReply, REPLY_HEADER_SIZE } from '../listener/reply-frame.ts'
 import type { RequestCursor } from '../listener/request-cursor.ts'
@@ -33,6 +34,9 @@ export class SharedReads {
   readonly totals: ServedTotals = new ServedTotals()
   /** Zxid of the last reply. */
   lastZxid = 0
+  lastReplyBytes = 0
+  /** Null unless `top` is measuring. */
+  pathSampler: PathSampler | null = null
   /** The position and length of the last request's path. */
   pathStart = 0
   pathLength = 0
@@ -79,6 +83,8 @@ export class SharedReads {
       if (code === SPOILT) this.children.forget(this.cachedNode)
       if (code <= ErrorCode.OK) {
         const size = endReply(out, start, request.op === Op.ping ? Xid.ping : request.xid, this.lastZxid, code)
+        this.lastReplyBytes = out.position - start
+        if (this.pathSampler !== null) this.pathSampler.count(request)
         this.count(request, size, code, out, start)
         return true
       }

@@ -54,6 +54,10 @@ export const ToMain = {
   ASK_HANDSHAKE: 10,
   /** The memory that the thread holds for the connection has changed. Payload: bytes, as a double. */
   HOLDS: 11,
+  /** A sample for `top`. The number of reads that it stands for replaces the connection id. Payload: the path. */
+  SAMPLE: 12,
+  /** Acknowledges the message `sampling`. All earlier reads and samples have been reported. */
+  SAMPLING: 13,
 } as const
 
 export interface ListenOrder extends ListenOptions {
@@ -74,6 +78,8 @@ export type MainMessage =
   | { readonly kind: 'close'; readonly listener: number }
   /** The TLS options for new connections. */
   | { readonly kind: 'tls'; readonly options: TlsOptions }
+  /** Starts or ends the sampling of paths for `top`. */
+  | { readonly kind: 'sampling'; readonly isOn: boolean }
   /** The tree is not served any more. */
   | { readonly kind: 'no-tree' }
   /** A new tree is served. Its memory layout follows in a batch. */

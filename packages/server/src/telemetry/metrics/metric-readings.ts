@@ -9,6 +9,8 @@ export interface MetricReadings {
   readonly isServing: boolean
   /** Open client connections, including those without a session and those of four-letter words. */
   readonly aliveConnectionCount: number
+  /** The connections that have a session. This leaves out probes, such as those of the console. */
+  readonly sessionConnectionCount: number
   /** Requests that were admitted and are not yet answered. */
   readonly outstandingRequestCount: number
   /** Nodes of the tree, counted as Apache's server does: a fresh tree has 5. */

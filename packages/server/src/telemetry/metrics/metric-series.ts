@@ -73,7 +73,7 @@ export class MetricSeries {
     point[HistoryField.READS] = this.reads.measure(point, HistoryField.READ_P50_MS) / seconds
     point[HistoryField.WRITES] = this.writes.measure(point, HistoryField.WRITE_P50_MS) / seconds
     point[HistoryField.OUTSTANDING] = this.readings.outstandingRequestCount
-    point[HistoryField.CONNECTIONS] = this.readings.aliveConnectionCount
+    point[HistoryField.CONNECTIONS] = this.readings.sessionConnectionCount
     this.syncs.measure(point, HistoryField.SYNC_P50_MS)
     this.onPoint?.(point)
   }

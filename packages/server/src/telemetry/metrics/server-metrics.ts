@@ -6,6 +6,7 @@
 
 import { EventType } from '@tskeeper/protocol/server'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
+import type { PathSampler } from '../top/path-sampler.ts'
 import type { SlowRequests } from '../tracing/slow-requests.ts'
 import { CounterSet, SummarySet } from './keyed-set.ts'
 import { NamespaceTraffic } from './namespace-traffic.ts'
@@ -299,6 +300,8 @@ export class ServerMetrics {
   readonly slowRequests: SlowRequests | null
   /** Null except in the simulator. */
   readonly stateObserver: StateObserver | null
+  /** Null unless `top` is measuring. */
+  pathSampler: PathSampler | null = null
 
   constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests

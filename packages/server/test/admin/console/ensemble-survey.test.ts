@@ -71,6 +71,8 @@ test("A116: our and Apache's members are queried at their configured addresses a
     [3, 'c-clients:2183', 'up', false, 'follower', null],
     [4, 'd:2184', 'up', false, 'observer', 0],
   ])
+  // The survey's own connection does not count.
+  expect(members.map((member) => member.report?.connections)).toEqual([0, 1, 1, 1])
   expect(members[1]?.report?.software).toBe('ZooKeeper 3.9.3')
   expect(quorum).toMatchObject({ voterCount: 3, upCount: 3 })
 })

@@ -6,6 +6,7 @@ import type { DataControl, DataDescription, SnapshotFile } from '../../../src/ad
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
 import { Router, type RouteTable } from '../../../src/admin/http/router.ts'
 import { adminRoutes } from '../../../src/admin/http/routes.ts'
+import type { LoadMeter } from '../../../src/admin/load-meter.ts'
 import type { HttpRequest } from '../../../src/runtime/http.ts'
 import { nodeRuntime } from '../../../src/runtime/node/node-runtime.ts'
 import type { Runtime } from '../../../src/runtime/runtime.ts'
@@ -87,6 +88,7 @@ export class FakeAdmin {
       view: this.view,
       data: this.data,
       moveLeader: null,
+      loadMeter: async () => ({ report: async () => null }) as unknown as LoadMeter,
       accessControl: accessControlOf(database, config),
       console: null,
       memory: unlimitedMemory(),

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ClientOutput } from '../../../src/connections/listener/client-output.ts'
+import { ConnectionStatistics } from '../../../src/connections/listener/connection-statistics.ts'
 import { ReplyFlusher } from '../../../src/connections/listener/reply-flusher.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
 
@@ -16,7 +17,7 @@ function blockedOutput() {
     },
   }
   const flusher = new ReplyFlusher(null as never, {} as never, null)
-  const output = new ClientOutput(flusher, socket as NetworkConnection)
+  const output = new ClientOutput(flusher, socket as NetworkConnection, new ConnectionStatistics(0))
   const addEvent = (number: number) => {
     output.extendBacklog(EVENT_BYTES)
     const frame = new Uint8Array(EVENT_BYTES).fill(number)

@@ -5,6 +5,7 @@ import type { LeaderReadings, MetricReadings, NamespaceQuota } from '../../../sr
 export class FakeReadings implements MetricReadings {
   isServing: boolean = true
   aliveConnectionCount: number = 1
+  sessionConnectionCount: number = 0
   outstandingRequestCount: number = 0
   znodeCount: number = 5
   watchCount: number = 0

@@ -43,7 +43,7 @@ test('a point covers the time since the previous point', () => {
   requests.updateLatencyMs.recordMany(64, 1)
   log.syncTimeMs.record(2)
   stage.readings.outstandingRequestCount = 3
-  stage.readings.aliveConnectionCount = 12
+  stage.readings.sessionConnectionCount = 12
   stage.tick()
   const nowMs = stage.clock.nowMs()
   expect([...stage.series.all()].map((point) => [...point])).toEqual([[nowMs, 200, 50, 1, 1, 8, 8, 3, 12, 2, 2]])
@@ -80,7 +80,7 @@ test('a point is correct if the percentiles rotated since the previous point', (
 test('ten minutes of points are kept, oldest first, and the listener gets each new one', () => {
   const stage = new Stage()
   for (let i = 0; i < 310; i++) {
-    stage.readings.aliveConnectionCount = i
+    stage.readings.sessionConnectionCount = i
     stage.tick()
   }
   const told: number[] = []

@@ -1,5 +1,6 @@
 // The replies of all members to one query.
 
+import type { TopReport } from '../../../telemetry/top/top-view.ts'
 import type { Sample } from './overview.ts'
 import type { LogReply } from './server.ts'
 import type { SessionReply, SessionsReply } from './sessions.ts'
@@ -13,6 +14,7 @@ export interface MemberReplies {
   readonly session: SessionReply | null
   readonly watches: WatchesView
   readonly log: LogReply
+  readonly top: TopReport
 }
 
 /** Each member is in exactly one of the two lists. Both are sorted by server id. */

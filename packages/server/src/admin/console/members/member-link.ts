@@ -38,8 +38,8 @@ type Outcome<Reply> = { readonly reply: Reply } | { readonly refusal: string }
 const QUESTION_BYTES_MAX = 64 * 1024
 const ANSWER_BYTES_MAX = 8 << 20
 const TIMEOUT_MS = 3000
-/** History queries read from disk and may wait behind other history queries. */
-const HISTORY_TIMEOUT_MS = 10_000
+/** History queries read from disk and may wait behind other history queries. `top` measures for two seconds. */
+const SLOW_TIMEOUT_MS = 10_000
 /** Limits the time in which a recorded query can be replayed. A replay only causes work: the attacker cannot read the reply. */
 const AGE_MS_MAX = 5 * 60_000
 
@@ -70,7 +70,7 @@ export class MemberLink {
     // With HTTP/1.0 the response is not chunked, and ends when the connection closes.
     const head = `POST /console/api/member HTTP/1.0\r\nHost: ${addressText(address)}\r\nContent-Type: application/json\r\nContent-Length: ${body.length}`
     const limits = {
-      timeoutMs: ['journal', 'past'].includes(question.name) ? HISTORY_TIMEOUT_MS : TIMEOUT_MS,
+      timeoutMs: ['journal', 'past', 'top'].includes(question.name) ? SLOW_TIMEOUT_MS : TIMEOUT_MS,
       answerBytesMax: ANSWER_BYTES_MAX,
       ended,
     }

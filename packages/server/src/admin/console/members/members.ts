@@ -17,7 +17,7 @@ import { OWN_REPLIES, type Replies } from './own-replies.ts'
  */
 const SURVEY_AGE_MS_MAX = 6000
 /** The queries whose replies depend on ACLs. Credentials are sent only with these. */
-const PERSONAL: ReadonlySet<keyof Replies> = new Set(['sessions', 'session', 'watches', 'past'])
+const PERSONAL: ReadonlySet<keyof Replies> = new Set(['sessions', 'session', 'watches', 'past', 'top'])
 
 type Result<Name extends keyof Replies> = MemberAnswer<Replies[Name]> | AbsentMember
 

@@ -7,7 +7,7 @@ import { answerMember, askHistory } from '../history/ask-history.ts'
 import { sampleOf } from '../live-feed.ts'
 import { Refused } from '../refused.ts'
 import { describeSession, listSessions, type SessionListParts } from '../session-list.ts'
-import { findReadable, treeOf } from '../visible-tree.ts'
+import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
 
 export interface Replies extends MemberReplies {
   readonly journal: readonly ServerEntry[]
@@ -39,6 +39,13 @@ export const OWN_REPLIES: {
     const path = pathOf(inquiry.query)
     findReadable(tree, path)
     return tree.watches(path)
+  },
+  async top(parts, inquiry) {
+    const { access } = treeOf(parts, inquiry)
+    requireLogin(access)
+    const report = await (await parts.loadMeter()).report(access)
+    if (report === null) throw new Refused('not serving', 'It lost its leader, or replaced its data, while it measured.')
+    return report
   },
   past: answerMember,
   async journal(parts, inquiry) {

@@ -1,0 +1,227 @@
+// Measures one member's load for `top`. A measurement starts when somebody asks, and lasts two seconds. Callers that ask meanwhile
+// share it, so its cost does not depend on their number. Each caller gets the part that it may see.
+
+import { type Database, type DataTree, type Identity, whoAmI } from '@tskeeper/core'
+import { hexText } from '@tskeeper/protocol/basics'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { ClientListener } from '../connections/listener/client-listener.ts'
+import type { IoThreads } from '../connections/threads/io-threads.ts'
+import type { Runtime } from '../runtime/runtime.ts'
+import { Scheduler } from '../runtime/scheduler.ts'
+import type { Access, AccessControl } from '../security/auth/access.ts'
+import { withoutSecretNames } from '../security/auth/digest-provider.ts'
+import type { ServerView } from '../telemetry/server-view.ts'
+import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
+import { byRequests, type SubtreeFigures, SubtreeTally } from '../telemetry/top/subtree-tally.ts'
+import { ClientTally, type TopReport } from '../telemetry/top/top-view.ts'
+import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-sizes.ts'
+
+const MEASUREMENT_MS = 2000
+const CLIENTS_MAX = 100
+const CONNECTIONS_PER_STEP = 512
+const PATHS_PER_STEP = 32
+/** A client chooses its logins, so their number and length are cut. */
+const USERS_MAX = 8
+const USER_LENGTH_MAX = 200
+/** After a walk of the tree, its sizes are reused for this multiple of its working time. So walks take 0.5 % of the time. */
+const REST_FACTOR = 200
+/** Sizes that are overdue for longer than this are not shown while the next walk runs. */
+const OVERDUE_MS_MAX = 10_000
+
+export interface LoadMeterParts {
+  readonly runtime: Runtime
+  readonly view: ServerView
+  readonly accessControl: AccessControl
+  readonly listener: ClientListener
+  readonly threads: IoThreads | null
+}
+
+export class LoadMeter {
+  private readonly parts: LoadMeterParts
+  private readonly scheduler: Scheduler
+  private running: Promise<TopReport | null> | null = null
+  private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number } | null = null
+  private isWalking = false
+  private isStopped = false
+  private wake = (): void => {}
+
+  constructor(parts: LoadMeterParts) {
+    this.parts = parts
+    this.scheduler = Scheduler.of(parts.runtime)
+  }
+
+  /** Returns null if the server does not serve at the end, or has replaced its tree. */
+  async report(access: Access): Promise<TopReport | null> {
+    this.running ??= this.measure().finally(() => {
+      this.running = null
+    })
+    const report = await this.running
+    await this.scheduler.pause()
+    if (report === null || this.parts.view.servingState === 'not serving') return null
+    // The history names a session's users only to callers who may read its changes. Here that could be any node.
+    const seesUsers = access.mayReadAll()
+    const ownUser = this.userOf(access.identities)
+    return {
+      ...report,
+      clients: report.clients.map((client) =>
+        seesUsers || client.user === '' || client.user === ownUser ? client : { ...client, user: null },
+      ),
+      busy: this.visible(report.busy, access),
+      growth: this.visible(report.growth, access),
+      sizes: report.sizes === null ? null : this.visible(report.sizes, access),
+    }
+  }
+
+  /** Ends the measurement early, so that its timer does not outlive the server. */
+  stop(): void {
+    this.isStopped = true
+    this.wake()
+  }
+
+  private visible(figures: readonly SubtreeFigures[], access: Access): SubtreeFigures[] {
+    const database = this.parts.accessControl.database()
+    const shown: SubtreeFigures[] = []
+    let hidden: SubtreeFigures | null = null
+    for (const entry of figures) {
+      const [path, first, second] = entry
+      // The ACL of a node that has been deleted since the measurement is unknown.
+      const isThere = path !== null && database.find(path) !== 0
+      if (isThere && access.maySee(path, '/')) shown.push(entry)
+      else if (isThere) hidden = [null, first + (hidden?.[1] ?? 0), second + (hidden?.[2] ?? 0)]
+    }
+    return hidden === null ? shown : [...shown, hidden]
+  }
+
+  private async measure(): Promise<TopReport | null> {
+    const { runtime, view, accessControl, listener, threads } = this.parts
+    const { metrics } = view
+    const database = accessControl.database()
+    const busy = SubtreeTally.ofPaths(byRequests)
+    const sink: SampleSink = (path, reads, writes) => busy.add(path, reads, writes)
+    await threads?.samplePaths(sink)
+    metrics.pathSampler = new PathSampler(sink)
+    const endGrowth = countGrowth(database.tree)
+    const startMs = runtime.clock.monotonicMs()
+    const clients = new ClientTally()
+    let requests = 0
+    /** The connections that were open at the start, until they are counted. */
+    const older = new Set<ClientConnection>()
+    const counted = new WeakSet<ClientConnection>()
+    const count = (connection: ClientConnection): void => {
+      const { statistics, socket, session, isOpen } = connection
+      const isClosedBefore = connection.closingSinceMs >= 0 && connection.closingSinceMs < startMs
+      if (statistics.isProbe || isClosedBefore || counted.has(connection)) return
+      if (isOpen) counted.add(connection)
+      requests += statistics.measuredRequests
+      clients.add({
+        address: socket.remoteAddress,
+        user: this.userOf(connection.identities),
+        requests: statistics.measuredRequests,
+        bytes_in: statistics.measuredBytesIn,
+        bytes_out: statistics.measuredBytesOut,
+        new_connections: older.delete(connection) ? 0 : 1,
+        connections: isOpen ? 1 : 0,
+        watches: isOpen ? database.watches.listing.countPathsOf(connection) : 0,
+        busiest_session:
+          isOpen && session !== null
+            ? { id: hexText(session.id), port: socket.remotePort, requests: statistics.measuredRequests }
+            : null,
+      })
+    }
+    await this.eachConnection((connection) => {
+      connection.statistics.beginMeasurement()
+      older.add(connection)
+    })
+    listener.onClosed = count
+    void this.refreshSizes(database.tree)
+
+    await this.sleep(MEASUREMENT_MS)
+    await threads?.samplePaths(null)
+    metrics.pathSampler = null
+    const growth = endGrowth()
+    const seconds = Math.max(runtime.clock.monotonicMs() - startMs, 1) / 1000
+    // An open connection without a session may be a probe that has not yet sent its word.
+    await this.eachConnection((connection) => connection.session !== null && connection.isOpen && count(connection))
+    listener.onClosed = null
+    const report = {
+      seconds,
+      zxid: view.lastZxid,
+      requests,
+      clients: clients.busiest(CLIENTS_MAX),
+      busy: await this.existing(busy.list(SUBTREES_MAX), database),
+      growth,
+      sizes: this.sizes === null ? null : await this.existing(this.sizes.list, database),
+    }
+    if (database === accessControl.database()) return report
+    this.sizes = null
+    return null
+  }
+
+  private sleep(timeMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.parts.runtime.timers.after(this.isStopped ? 0 : timeMs, resolve)
+      this.wake = (): void => {
+        timer.cancel()
+        resolve()
+      }
+    })
+  }
+
+  private async eachConnection(visit: (connection: ClientConnection) => void): Promise<void> {
+    let count = 0
+    for (const connection of this.parts.listener.connections) {
+      visit(connection)
+      if (++count % CONNECTIONS_PER_STEP === 0) await this.scheduler.pause()
+    }
+  }
+
+  private userOf(identities: readonly Identity[]): string {
+    const logins = identities.slice(0, USERS_MAX).filter(({ scheme }) => scheme !== 'ip' && scheme !== 'super')
+    const users = whoAmI(withoutSecretNames(logins), this.parts.accessControl.authentication.schemes)
+    return users.map(({ authScheme, user }) => `${authScheme}:${user?.slice(0, USER_LENGTH_MAX)}`).join(' ')
+  }
+
+  /** Replaces each path by its nearest existing ancestor, because only an existing node has an ACL that says who may see it. */
+  private async existing(figures: readonly SubtreeFigures[], database: Database): Promise<SubtreeFigures[]> {
+    const tally = SubtreeTally.ofPaths(byRequests)
+    for (const [index, [path, first, second]] of figures.entries()) {
+      tally.add(deepestExisting(path ?? '/', database), first, second)
+      if (index % PATHS_PER_STEP === PATHS_PER_STEP - 1) await this.scheduler.pause()
+    }
+    return tally.list(SUBTREES_MAX)
+  }
+
+  /** The walk of a large tree outlasts the measurement that starts it, and serves a later one. */
+  private async refreshSizes(tree: DataTree): Promise<void> {
+    const { clock } = this.parts.runtime
+    const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
+    if (this.isWalking || overdueMs < 0) return
+    if (overdueMs > OVERDUE_MS_MAX) this.sizes = null
+    this.isWalking = true
+    let workMs = 0
+    const steps = countSizes(tree, (list) => {
+      this.sizes = { list, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
+    })
+    for (let isDone = false; !isDone; ) {
+      await this.scheduler.pause()
+      const startMs = clock.monotonicMs()
+      const isWanted = !this.isStopped && tree === this.parts.accessControl.database().tree
+      isDone = (isWanted ? steps.next(false) : steps.return()).done === true
+      workMs += clock.monotonicMs() - startMs
+    }
+    this.isWalking = false
+  }
+}
+
+/** A binary search, because a request may name a missing path with thousands of levels. */
+function deepestExisting(path: string, database: Database): string {
+  const names = path.split('/')
+  const prefix = (depth: number): string => names.slice(0, depth + 1).join('/') || '/'
+  let found = 0
+  for (let missing = names[0] === '' ? names.length : 0; missing - found > 1; ) {
+    const depth = (found + missing) >> 1
+    if (database.find(prefix(depth)) === 0) missing = depth
+    else found = depth
+  }
+  return found === 0 ? '/' : prefix(found)
+}

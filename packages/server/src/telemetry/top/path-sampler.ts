@@ -1,0 +1,75 @@
+// Samples the paths of requests for `top`. The first thousand requests are all taken, and later ones with growing gaps, so a
+// million requests give about 8,000 samples. The gaps are random, because clients repeat their requests in cycles.
+
+import { type ByteReader, isWriteOp, Op, utf8Read } from '@tskeeper/protocol/server'
+
+/** A longer path counts for its deepest ancestor that fits. */
+export const PATH_BYTES_MAX = 4096
+/** The average gap grows by one after this many requests. */
+const REQUESTS_PER_GAP = 1024
+/** A part of a multi begins with int type, boolean done and int error. */
+const PART_HEADER_BYTES = 9
+/** The checks at the start of a multi are only its conditions. Up to this many are skipped. */
+const CHECKS_MAX = 16
+
+const BEGINS_WITH_PATH: ReadonlySet<number> = new Set([
+  ...[Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.setACL, Op.sync],
+  ...[Op.exists, Op.getData, Op.getACL, Op.getChildren, Op.getChildren2, Op.getAllChildrenNumber, Op.getEphemerals],
+  ...[Op.addWatch, Op.checkWatches, Op.removeWatches],
+])
+
+/** A request whose frame begins at `frameStart` and ends with `record`. It may be malformed. */
+interface SampledRequest {
+  readonly op: number
+  readonly frameStart: number
+  readonly record: ByteReader
+}
+
+/** Receives a sample and the numbers of requests that it stands for. The path is not validated. */
+export type SampleSink = (path: string, reads: number, writes: number) => void
+
+export class PathSampler {
+  private readonly sink: SampleSink
+  private seenCount = 0
+  private gap = 1
+  private untilSample = 1
+  private random = 1
+
+  constructor(sink: SampleSink) {
+    this.sink = sink
+  }
+
+  count(request: SampledRequest): void {
+    if (--this.untilSample === 0) this.sample(request)
+  }
+
+  private sample(request: SampledRequest): void {
+    const { gap } = this
+    this.seenCount += gap
+    this.random = (Math.imul(this.random, 1_664_525) + 1_013_904_223) | 0
+    this.gap = 1 + ((this.random >>> 8) % (1 + 2 * Math.floor(this.seenCount / REQUESTS_PER_GAP)))
+    this.untilSample = this.gap
+    const path = pathOf(request)
+    if (path === null) return
+    if (isWriteOp(request.op)) this.sink(path, 0, gap)
+    else this.sink(path, gap, 0)
+  }
+}
+
+/** A multi counts for the path of its first operation. Returns null for a request without a path. */
+function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest): string | null {
+  const intAt = (at: number): number => (at + 4 <= end ? view.getInt32(at) : -1)
+  let at = frameStart + 8
+  if (op === Op.multi || op === Op.multiRead) {
+    for (let left = CHECKS_MAX; left > 0 && intAt(at) === Op.check; left--) {
+      const next = at + PART_HEADER_BYTES + 4 + Math.max(intAt(at + PART_HEADER_BYTES), 0) + 4
+      if (intAt(next) < 0) break
+      at = next
+    }
+    at += PART_HEADER_BYTES
+  } else if (!BEGINS_WITH_PATH.has(op)) return null
+  const length = intAt(at)
+  if (length < 0 || at + 4 + length > end) return null
+  const path = utf8Read(bytes, at + 4, at + 4 + Math.min(length, PATH_BYTES_MAX))
+  return length > PATH_BYTES_MAX ? path.slice(0, Math.max(path.lastIndexOf('/'), 1)) : path
+}
