@@ -68,6 +68,18 @@ export const codecRule: Rule = rules.rule('a codec such as textCodec, integerCod
   ['encode', 'decode'].some((name) => typeof Reflect.get(Object(value), name) === 'function'),
 )
 
+const REASON_LENGTH_MAX = 1_000
+
+/** Any thrown value as text of a limited length. Never throws. */
+export function reasonOf(thrown: unknown): string {
+  try {
+    const isPlain = typeof thrown === 'object' && thrown !== null && String(thrown).startsWith('[object ')
+    return (isPlain ? JSON.stringify(thrown) : String(thrown)).slice(0, REASON_LENGTH_MAX)
+  } catch {
+    return 'a value that has no text'
+  }
+}
+
 // ---- options
 
 export const ACCESS_TABLE: Table<AccessOptions> = { acl: checks.acl }

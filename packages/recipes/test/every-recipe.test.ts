@@ -73,9 +73,17 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   },
   DoubleBarrier: (zk) =>
     Promise.all([1, 2].map(async () => (await new recipes.DoubleBarrier(zk, PATH, { participants: 2 }).enter()).leave())),
-  FifoQueue: (zk) => {
+  FifoQueue: async (zk) => {
     const queue = new recipes.FifoQueue(zk, PATH)
-    return delivers(queue, () => queue.put('job'))
+    await delivers(queue, () => queue.put('job'))
+    await Promise.all([1, 2, 3].map(() => queue.put('keyed', { deduplicationKey: 'key' })))
+    await (await queue.take()).fail({ reason: 'why' })
+    const failures = await queue.failures()
+    expect(failures.map(({ reason }) => reason)).toEqual([null, 'why'])
+    await failures[1]?.requeue()
+    const stop = new AbortController()
+    await queue.process(() => stop.abort(), { signal: stop.signal })
+    expect(await queue.size()).toBe(0)
   },
   Group: async (zk) => {
     const group = new recipes.Group(zk, PATH)
@@ -150,6 +158,12 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   ReentrantLock: async (zk) => {
     const lock = new recipes.ReentrantLock(zk, PATH)
     expect((await lock.acquire('me')).path).toBe((await lock.acquire('me')).path)
+  },
+  ScheduledJob: async (zk) => {
+    const [stop, times] = [new AbortController(), [] as number[]]
+    const job = new recipes.ScheduledJob(zk, PATH, { schedule: 10, missed: 'make-up' })
+    await job.run(({ time }) => times.push(time.getTime()) === 3 && stop.abort(), { signal: stop.signal })
+    expect(times.map((time) => time - (times[0] ?? 0))).toEqual([0, 10, 20])
   },
   Semaphore: (zk) =>
     excludes(new recipes.Semaphore(zk, PATH, { permitsMax: 1 }), new recipes.Semaphore(zk, PATH, { permitsMax: 1 })),

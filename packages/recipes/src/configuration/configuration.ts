@@ -15,6 +15,7 @@ import {
   checks,
   codecRule,
   ITERATES_UNTIL_SIGNAL,
+  reasonOf,
   rules,
   settled,
   WAITS,
@@ -28,7 +29,7 @@ import { Cancellation, unlessAborted, type WaitOptions, within } from '../sessio
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
-import type { Codec } from '../value/codec.ts'
+import { type Codec, encodeFor } from '../value/codec.ts'
 
 /** A configuration as a subscriber sees it. */
 export interface ConfigurationState<T> {
@@ -45,7 +46,10 @@ export interface ConfigurationSubscription<T> extends AsyncDisposable {
   /** The newest value that could be decoded. Null until there is one. */
   readonly value: T | null
   readonly state: ConfigurationState<T>
-  /** Waits for a value that can be decoded. */
+  /**
+   * Waits for a value that can be decoded. If the node has an invalid one, the call logs an error. If it then gives up, its
+   * message says so, and its `cause` is the codec's error; only `ABORTED` keeps the signal's reason as its cause.
+   */
   ready(options?: WaitOptions): Promise<T>
   /** Yields the current state and each later one. A slow reader may skip states, but always gets the last. */
   states(signal?: AbortSignal): AsyncIterable<ConfigurationState<T>>
@@ -115,7 +119,7 @@ export class Configuration<T> {
   /** Writes a value and returns the new version. Without `version`, creates the node if it is missing. */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
-    const data = this.#codec.encode(value)
+    const data = encodeFor(this.#zk, this.path, this.#codec, value)
     using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, options)
     const { signal } = cancellation
     return await Changes.reported(this.path, async (changes) => {
@@ -217,11 +221,19 @@ class Subscription<T> implements ConfigurationSubscription<T> {
   async ready(options?: WaitOptions): Promise<T> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.#path}`, options)
     const { signal } = cancellation
-    for await (const { good } of this.#follower.states(signal)) if (good !== null) return good.value
-    signal.throwIfAborted()
-    throw new ZooKeeperError('CLOSED', `the subscription of ${this.#path} has ended before it received a valid value`, {
-      path: this.#path,
-    })
+    const path = this.#path
+    for await (const { good, problem } of this.#follower.states(signal)) {
+      if (good !== null) return good.value
+      if (problem !== null)
+        this.#zk.logger.error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
+    }
+    const ending: ZooKeeperError = signal.aborted
+      ? signal.reason
+      : new ZooKeeperError('CLOSED', `the subscription of ${path} has ended before it received a valid value`, { path })
+    const { problem } = this.state
+    if (problem === null) throw ending
+    const message = `${ending.message}. The value of ${path} is invalid: ${reasonOf(problem)}`
+    throw new ZooKeeperError(ending.code, message, { path, cause: ending.cause ?? problem })
   }
 
   states(signal?: AbortSignal): AsyncIterable<ConfigurationState<T>> {

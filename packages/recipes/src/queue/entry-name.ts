@@ -3,6 +3,9 @@
 //
 // An entry that waits for another attempt has `retry-<attempts>-<due time>-` before that name. Earlier releases and kazoo do not read this
 // prefix, and take the entry like any other.
+//
+// A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
+// queue, whichever library renames or deletes the entry.
 
 import { compareSequence, parseSequence } from '../line/sequence.ts'
 
@@ -30,6 +33,21 @@ export function entryKind(rank: number): string {
   return `entry-${String(rank).padStart(RANK_DIGITS, '0')}-`
 }
 
+/** The text before `entryKind` in the name of an entry with this key. Different keys give different texts. */
+export function keyMark(key: string): string {
+  return `key=${key.replace(/[^\w.:@-]/g, (unit) => `%${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)}=`
+}
+
+/** The `keyMark` in a name, or null. */
+export function keyMarkOf(name: string): string | null {
+  return /key=[^=]*=/.exec(name)?.[0] ?? null
+}
+
+/** The `firstName` that an entry of a dead-letter queue had in its own queue. Null if it was put there directly. */
+export function nameBeforeFailure({ firstName }: EntryName): string | null {
+  return /^(.*entry-\d+--?\d+)-entry-0{15}--?\d+$/.exec(firstName)?.[1] ?? null
+}
+
 /** Three digits match the entries of kazoo's LockingQueue, which uses the same directories for entries and claims. */
 const KIND = /entry-(\d{15}|\d{3})-/g
 
@@ -39,7 +57,7 @@ const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
  * The new name of a requeued entry. It differs from all of the entry's earlier names, so after a lost reply the client can check
  * whether the requeue succeeded.
  */
-export function retryName(entry: EntryName, attempts: number, atMs: number): string {
+export function retryName(entry: Pick<EntryName, 'firstName' | 'retryAtMs'>, attempts: number, atMs: number): string {
   return `retry-${attempts}-${Math.max(Math.ceil(atMs), entry.retryAtMs + 1)}-${entry.firstName}`
 }
 

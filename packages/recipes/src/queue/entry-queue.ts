@@ -11,6 +11,7 @@ import {
   TransactionError,
   type ZooKeeper,
 } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, nameOf, readNode } from '../line/directory.ts'
 import { forThisBlock, NodeLease, untilGivenBack } from '../lock/lease.ts'
@@ -19,15 +20,21 @@ import { Cancellation, pause, unlessAborted, type WaitOptions, within } from '..
 import { isSessionOver, isTransient, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchChildren } from '../session/shared-watch.ts'
+import { type Codec, encodeFor } from '../value/codec.ts'
 import { ATTEMPT, countAttempt } from './attempts.ts'
-import { compareEntries, type EntryName, entryKind, parseEntryName } from './entry-name.ts'
+import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
+import { compareEntries, type EntryName, entryKind, keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
+import { type FailedJob, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
 import { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const LOOK_AGAIN_MS = 60_000
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
+
+/** The most jobs that `failures` returns, because it reads their data. */
+const FAILURES_MAX = 1_000
 
 /** What to wait for before listing the entries again: any of the changes, or the end of the delay. */
 interface NextLook {
@@ -38,13 +45,27 @@ interface NextLook {
 const KINDLESS = { kind: 'taken', kinds: ['taken'], data: '' } as const
 
 /** Options of a queue. */
-export interface QueueOptions extends AccessOptions {
+export interface QueueOptions<T = never> extends AccessOptions {
   /** How often consumers may take an entry. After that, this object moves it to the queue `failed`. No limit by default. */
   readonly attemptsMax?: number
+  /** Encodes the jobs of `put`, and decodes them for `process`. `take`, `poll` and the queue `failed` still give bytes. */
+  readonly codec?: Codec<T>
 }
 
+/** Options of `put`. */
+export interface PutOptions extends WaitOptions {
+  /**
+   * While an entry with this key waits or runs, `put` adds none and returns that entry's path. The key is any string of 1 to 200
+   * characters, and is visible in the entry's name. Such a `put` lists the queue, as `take` does.
+   */
+  readonly deduplicationKey?: string
+}
+
+/** The type of a queue's jobs: that of its codec, or `Plain` without one. */
+export type Job<T, Plain> = [T] extends [never] ? Plain : T
+
 /** A directory of entries, the claims on them, and a line of waiting clients. */
-export class EntryQueue {
+export class EntryQueue<T = never> {
   readonly path: string
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
@@ -53,10 +74,11 @@ export class EntryQueue {
   readonly #claims: string
   readonly #line: Lock
   readonly #acl: readonly Acl[]
+  readonly #codec: Codec<T> | undefined
   #hasWarned = false
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions, isRankTime = false) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#isRankTime = isRankTime
@@ -64,6 +86,7 @@ export class EntryQueue {
     this.#entries = `${path}/entries`
     this.#claims = `${path}/taken`
     this.#acl = aclOf(options)
+    this.#codec = options.codec
     this.#line = new Lock(zk, `${path}/waiting`, { acl: this.#acl })
   }
 
@@ -72,12 +95,52 @@ export class EntryQueue {
     return [this.#zk, `${this.path}/failed`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
-  /** Adds an entry: see `EntryWriter`. */
-  put(data: DataInput, rank: number, options: WaitOptions | undefined): Promise<string | null> {
-    const entry = { kind: entryKind(rank), data, acl: this.#acl }
-    return within(this.#zk, `putting into ${this.path}`, options, (signal) =>
+  /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
+  async put(call: string, job: unknown, rank: number, options: PutOptions | undefined): Promise<string | null> {
+    const key = options?.deduplicationKey
+    const encoded = this.#codec === undefined ? job : encodeFor(this.#zk, this.path, this.#codec, job as T)
+    const [data] = checks.checkArguments(call, { data: checks.data }, [encoded as DataInput])
+    const entry = { kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
+    return await within(this.#zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.#zk, this.path).add(entry, signal),
     )
+  }
+
+  /** Runs a handler for each entry: see `Consumer`. */
+  async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
+    const codec = this.#codec
+    const source = {
+      path: this.path,
+      take: (signal: AbortSignal) => this.take({ signal }),
+      giveBack: (entry: TakenEntry) => this.#giveBack(entry.path, entry),
+      decode: (data: Uint8Array) => (codec === undefined ? data : codec.decode(data)) as Job<T, Uint8Array>,
+    }
+    await new Consumer(this.#zk, source, handler, options).run()
+  }
+
+  /** The oldest jobs of the queue `failed`. */
+  failures(options: WaitOptions | undefined): Promise<FailedJob[]> {
+    const failed = new EntryQueue(...this.failed)
+    return within(this.#zk, `reading ${failed.path}`, options, async (signal) => {
+      await unlessAborted(signal, sweepReasons(this.#zk, failed.path))
+      const names = this.#sorted(await listDirectory(this.#zk, failed.#entries, signal)).slice(0, FAILURES_MAX)
+      const jobs = await unlessAborted(signal, Promise.all(names.map((name) => failed.#readFailed(name))))
+      return jobs.filter((job) => job !== null)
+    })
+  }
+
+  async #readFailed(name: EntryName): Promise<FailedJob | null> {
+    const path = childPath(this.#entries, name.name)
+    const node = await readNode(this.#zk, path, null)
+    if (node === null) return null
+    const requeue = (options?: WaitOptions): Promise<boolean> =>
+      within(this.#zk, `requeuing ${path}`, options, async (signal) => {
+        const entry = await this.#takeFirst([{ ...name, retryAtMs: 0 }], signal)
+        if (entry === null) return false
+        await entry.requeue({ signal }).finally(() => untilGivenBack(signal, entry.release()))
+        return true
+      })
+    return { path, data: node.data, ...(await readFailure(this.#zk, reasonPathOf(this.path, name), node.stat)), requeue }
   }
 
   /** The first entry that may be taken; null if there is none. */
@@ -232,7 +295,9 @@ export class EntryQueue {
   async #unlessExhausted(entry: TakenEntry | null): Promise<TakenEntry | null> {
     if (entry === null || entry.attempt <= this.#attemptsMax) return entry
     try {
-      await entry.fail()
+      await entry.fail({
+        reason: `attempt ${entry.attempt - 1} had no result: its consumer released the job or lost its session`,
+      })
     } catch (error) {
       if (entry.signal.aborted) await entry.release()
       // The claim stays until the session ends, so that the entry does not block the others.
@@ -313,7 +378,10 @@ export class EntryQueue {
     if (entry !== null) {
       const { count, undo } = countAttempt(this.#zk, path, entry.stat, isCounted)
       const queue = { path: this.path, acl: this.#acl, attemptsMax: this.#attemptsMax }
-      return new TakenEntry(this.#zk, queue, { name, path, data: entry.data, attempt: name.attempts + count, undo }, lease)
+      const reasonPath = reasonPathOf(this.path, name)
+      const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
+      const attempt = name.attempts + count
+      return new TakenEntry(this.#zk, queue, { name, path, data: entry.data, attempt, failure, undo }, lease)
     }
     await lease.release()
     return null

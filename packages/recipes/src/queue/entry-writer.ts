@@ -5,6 +5,10 @@
 // client repeats the same transaction. It succeeds if the first one was not applied, and fails with BAD_VERSION if it was.
 //
 // The receipt allows only one transaction at a time. Entries that are put meanwhile are batched into the next one.
+//
+// An entry with a deduplication key is added only if a list of the entries lacks that key. The transaction raises the version of the
+// receipts' directory, so it fails if another client has added a key since the list. The client's own receipt keeps that directory
+// from being deleted and created again with the same version.
 
 import {
   type Acl,
@@ -16,17 +20,20 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { childPath, ensureDirectory } from '../line/directory.ts'
+import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
-import { unlessAborted } from '../session/cancellation.ts'
+import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { keyMarkOf } from './entry-name.ts'
 
 /** A new entry. */
 export interface NewEntry {
   /** The text between the entry's unique prefix and its number. */
   readonly kind: string
+  /** The `keyMark` of its deduplication key, or null. */
+  readonly key: string | null
   readonly data: DataInput
   readonly acl: readonly Acl[]
 }
@@ -42,6 +49,15 @@ interface PendingEntry extends NewEntry {
   readonly reject: (error: unknown) => void
 }
 
+/** The entries that a transaction adds. */
+interface Plan {
+  readonly added: readonly PendingEntry[]
+  /** The paths of the queue's entries, by their keys. */
+  readonly present: ReadonlyMap<string | null, string>
+  /** The version of the receipts' directory before the entries were listed. Null for a batch without keys. */
+  readonly keysVersion: number | null
+}
+
 interface Receipt {
   readonly path: string
   readonly sessionId: bigint
@@ -51,6 +67,8 @@ interface Receipt {
 /** The limits of one transaction, far below the servers' request size limit. */
 const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
+/** The longest pause after another producer was faster. It is short, because a producer that waits longer keeps losing. */
+const OVERTAKEN_MS_MAX = 20
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
 const WRITERS_MAX = 64
 
@@ -95,7 +113,7 @@ export class EntryWriter {
    */
   async add(entry: NewEntry, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
-    const prefix = `_c_${makeUuid(this.#zk.runtime.random)}-${entry.kind}`
+    const prefix = `_c_${makeUuid(this.#zk.runtime.random)}-${entry.key ?? ''}${entry.kind}`
     const adding = new Promise<string | null>((resolve, reject) => {
       this.#pending.push({ ...entry, prefix, signal, resolve, reject })
       if (!this.#isWriting) void this.#writePending()
@@ -125,13 +143,13 @@ export class EntryWriter {
     this.#isWriting = false
   }
 
-  /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. */
+  /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. All or none have keys. */
   #takeBatch(): PendingEntry[] {
-    const acl = this.#pending[0]?.acl
+    const [first] = this.#pending
     let count = 0
     for (let byteCount = 0; count < BATCH_ENTRIES_MAX; count += 1) {
       const entry = this.#pending[count]
-      if (entry === undefined || entry.acl !== acl) break
+      if (entry === undefined || entry.acl !== first?.acl || (entry.key === null) !== (first.key === null)) break
       byteCount += byteCountMax(entry.data)
       if (count > 0 && byteCount > BATCH_BYTES_MAX) break
     }
@@ -140,18 +158,23 @@ export class EntryWriter {
 
   async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
     let isLost = false
+    let plan: Plan | null = null
     try {
       for (let failures = 1; ; failures += 1) {
         // Stop retrying if all callers have cancelled and the batch was certainly not added.
         if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
+        // After a lost reply, the same transaction must be repeated.
+        if (!isLost || plan === null) plan = await this.#plan(batch)
         try {
-          return await this.#commit(batch, receipt)
+          return pathsOf(batch, plan, plan.added.length === 0 ? [] : await this.#commit(plan, receipt))
         } catch (error) {
           isLost ||= isZooKeeperError(error) && error.mayHaveBeenApplied
+          // The receipt has passed its check, so no earlier attempt was applied.
+          if (isOvertaken(error)) isLost = false
           if (!isRefusedByReceipt(error)) await this.#prepareNextAttempt(batch, error, failures)
           else if (!isLost) this.#receipt = null
-          else return await this.#lookFor(batch, receipt, error)
+          else return pathsOf(batch, plan, await this.#lookFor(plan.added, receipt, error))
         }
       }
     } catch (error) {
@@ -169,14 +192,28 @@ export class EntryWriter {
     }
   }
 
-  async #commit(batch: readonly PendingEntry[], receipt: Receipt): Promise<(string | null)[]> {
+  /** Leaves out the entries whose keys are in the queue, or earlier in the batch. */
+  async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
+    if (batch[0]?.key === null) return { added: batch, present: new Map(), keysVersion: null }
+    // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
+    const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
+      Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
+    )
+    const names = await listDirectory(this.#zk, this.#entries, null)
+    const present = new Map(names.map((name) => [keyMarkOf(name), childPath(this.#entries, name)]))
+    const added = batch.filter((entry) => !present.has(entry.key) && entry === batch.find(({ key }) => key === entry.key))
+    return { added, present, keysVersion: stat?.version ?? 0 }
+  }
+
+  async #commit({ added, keysVersion }: Plan, receipt: Receipt): Promise<(string | null)[]> {
     const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
-    for (const { prefix, data, acl } of batch) {
+    if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
+    for (const { prefix, data, acl } of added) {
       transaction.create(childPath(this.#entries, prefix), data, { mode: 'persistent-sequential', acl })
     }
     const results = await transaction.commit({ retry: retries.none })
     receipt.version = (receipt.version + 1) | 0
-    return results.slice(1).map((result) => (result.type === 'create' ? result.path : null))
+    return results.slice(-added.length).map((result) => (result.type === 'create' ? result.path : null))
   }
 
   /** Finds the paths of a batch whose reply was lost, after the receipt check has refused the retry. */
@@ -197,6 +234,8 @@ export class EntryWriter {
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
+    else if (isOvertaken(error))
+      await pause(this.#zk, this.#zk.runtime.random.next() * Math.min(failures, OVERTAKEN_MS_MAX), null)
     else if (isTransient(error)) await recover(this.#zk, null, failures)
     else if (isSessionOver(error)) await untilConnected(this.#zk, null)
     else throw error
@@ -208,6 +247,17 @@ export class EntryWriter {
     this.#receipt = null
     if (receipt !== null) deleteInSession(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)
   }
+}
+
+/** The path for each entry of a batch. `paths` are those of `plan.added`. A duplicate gets the path of the entry with its key. */
+function pathsOf(batch: readonly PendingEntry[], plan: Plan, paths: readonly (string | null)[]): (string | null)[] {
+  if (plan.keysVersion === null) return [...paths]
+  return batch.map(({ key }) => plan.present.get(key) ?? paths[plan.added.findIndex((entry) => entry.key === key)] ?? null)
+}
+
+/** Whether a transaction failed because another client has added a key meanwhile. */
+function isOvertaken(error: unknown): boolean {
+  return error instanceof TransactionError && error.failedIndex === 1 && error.code === 'BAD_VERSION'
 }
 
 /** An upper bound of the data's size in bytes. */

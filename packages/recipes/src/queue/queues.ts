@@ -1,8 +1,11 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACCESS_TABLE, ASKS, BLOCKING, checkRecipe, checks, count, type Rule, rules, waitingWith } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
+import type { JobHandler, ProcessOptions } from './consumer.ts'
+import { PROCESS_OPTIONS } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { EntryQueue, type QueueOptions } from './entry-queue.ts'
+import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
+import type { FailedJob } from './failures.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -28,6 +31,7 @@ const ATTEMPTS_MAX = rules.rule(
 const OPTIONS = rules.options<QueueOptions>(
   {
     attemptsMax: rules.lenient('attemptsMax', rules.numeric(ATTEMPTS_MAX)),
+    codec: rules.implementing('a codec such as textCodec or schemaCodec(schema)', 'encode', 'decode'),
     ...ACCESS_TABLE,
   },
   { instead: rules.each(ATTEMPTS, 'attemptsMax') },
@@ -37,6 +41,8 @@ const TAKE_METHODS = {
   take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }) } },
   poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS) } },
   size: ASKS,
+  process: { rejects: { handler: rules.callback, options: PROCESS_OPTIONS } },
+  failures: ASKS,
 }
 
 /** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
@@ -48,10 +54,22 @@ const NO_PRIORITY = needs('PriorityQueue', 'priority')
 const NO_DELAY = { ...needs('DelayQueue', 'delayMs'), ...needs('DelayQueue', 'dueMs') }
 const TIME = rules.numeric(rules.rule('a number of milliseconds', (value) => typeof value === 'number'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-const PUT = waitingWith({}, { ...NO_PRIORITY, ...NO_DELAY, ...NO_ATTEMPTS })
-const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count) }, { ...NO_DELAY, ...NO_ATTEMPTS })
-const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME) }, { ...NO_PRIORITY, ...NO_ATTEMPTS })
-const PUT_AT = waitingWith({ dueMs: rules.required(DUE) }, { ...NO_PRIORITY, ...NO_ATTEMPTS })
+/** Keys are part of the entries' names, and every `take` lists those. */
+const KEY_LENGTH_MAX = 200
+const KEY = {
+  deduplicationKey: rules.rule(
+    `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
+    (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
+  ),
+}
+const PUT_ADVICE = {
+  ...NO_ATTEMPTS,
+  ...rules.each('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
+}
+const PUT = waitingWith(KEY, { ...NO_PRIORITY, ...NO_DELAY, ...PUT_ADVICE })
+const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count), ...KEY }, { ...NO_DELAY, ...PUT_ADVICE })
+const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
+const PUT_AT = waitingWith({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 
 /**
  * A first-in, first-out work queue.
@@ -70,35 +88,34 @@ const PUT_AT = waitingWith({ dueMs: rules.required(DUE) }, { ...NO_PRIORITY, ...
  * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits thousands of entries, not millions, because each `take`
  * lists all of them.
  *
- * An entry that fails each time blocks a consumer that only releases it. Set `attemptsMax`, or call `entry.retry` or `entry.fail`.
+ * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
  * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue.
+ * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
+ * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
  *
  * ```ts
  * const queue = new FifoQueue(zk, '/mails')
  * await queue.put('to the printer')
- * await using entry = await queue.take()
- * await print(entry.data)
- * await entry.acknowledge()
+ * await queue.process((data) => print(data), { concurrency: 4, signal: shutdown })
  * ```
  */
-export class FifoQueue implements TakeSide {
+export class FifoQueue<T = never> implements TakeSide {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #entries: EntryQueue
+  readonly #entries: EntryQueue<T>
 
   static {
     checks.checkMethods(
       FifoQueue.prototype,
       'FifoQueue.',
-      { put: { rejects: { data: checks.data, options: PUT } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT } }, ...TAKE_METHODS },
       (self) => self.#zk,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions = {}) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
     ;[options = {}] = checkRecipe('FifoQueue', { options: OPTIONS }, [zk, path, options])
     this.#entries = new EntryQueue(zk, path, options)
     this.path = path
@@ -121,8 +138,28 @@ export class FifoQueue implements TakeSide {
    * if the calls are not awaited. A cancelled call (signal, deadline) may still add the entry if its error has
    * `mayHaveBeenApplied`.
    */
-  put(data: DataInput, options?: WaitOptions): Promise<string | null> {
-    return this.#entries.put(data, 0, options)
+  put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
+    return this.#entries.put('FifoQueue.put', data, 0, options)
+  }
+
+  /**
+   * Takes entries and calls the handler for each, until the signal is aborted or the client is closed. Then resolves when the
+   * running jobs have finished.
+   *
+   * An entry is acknowledged when the handler returns. If the handler throws or its time is up, the error is logged and the entry
+   * is retried after `backoff`, until `attemptsMax` moves it to `failed`. An entry that the codec cannot decode moves there at
+   * once. If the claim is lost, the entry runs again, even if the handler returns.
+   *
+   * The call survives lost connections, and expired sessions if the client has `renewSession`. It rejects if the client has no more
+   * sessions, or if the servers refuse to hand out or delete an entry, for example with `NO_AUTH`. No job is lost then.
+   */
+  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
+    return this.#entries.process(handler, options)
+  }
+
+  /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time and `requeue`. */
+  failures(options?: PollOptions): Promise<FailedJob[]> {
+    return this.#entries.failures(options)
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {
@@ -148,21 +185,21 @@ export class FifoQueue implements TakeSide {
  * await new PriorityQueue(zk, '/jobs').put('restart', { priority: 1 })
  * ```
  */
-export class PriorityQueue implements TakeSide {
+export class PriorityQueue<T = never> implements TakeSide {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #entries: EntryQueue
+  readonly #entries: EntryQueue<T>
 
   static {
     checks.checkMethods(
       PriorityQueue.prototype,
       'PriorityQueue.',
-      { put: { rejects: { data: checks.data, options: PUT_WITH_PRIORITY } }, ...TAKE_METHODS },
+      { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY } }, ...TAKE_METHODS },
       (self) => self.#zk,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions = {}) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
     ;[options = {}] = checkRecipe('PriorityQueue', { options: OPTIONS }, [zk, path, options])
     this.#entries = new EntryQueue(zk, path, options)
     this.path = path
@@ -180,8 +217,18 @@ export class PriorityQueue implements TakeSide {
   }
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
-  put(data: DataInput, options: WaitOptions & { readonly priority: number }): Promise<string | null> {
-    return this.#entries.put(data, checkRank(options.priority, 'priority'), options)
+  put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
+    return this.#entries.put('PriorityQueue.put', data, checkRank(options.priority, 'priority'), options)
+  }
+
+  /** As `FifoQueue.process`. */
+  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
+    return this.#entries.process(handler, options)
+  }
+
+  /** As `FifoQueue.failures`. */
+  failures(options?: PollOptions): Promise<FailedJob[]> {
+    return this.#entries.failures(options)
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {
@@ -208,25 +255,25 @@ export class PriorityQueue implements TakeSide {
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })
  * ```
  */
-export class DelayQueue implements TakeSide {
+export class DelayQueue<T = never> implements TakeSide {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #entries: EntryQueue
+  readonly #entries: EntryQueue<T>
 
   static {
     checks.checkMethods(
       DelayQueue.prototype,
       'DelayQueue.',
       {
-        put: { rejects: { data: checks.data, options: PUT_WITH_DELAY } },
-        putAt: { rejects: { data: checks.data, options: PUT_AT } },
+        put: { rejects: { data: rules.anything, options: PUT_WITH_DELAY } },
+        putAt: { rejects: { data: rules.anything, options: PUT_AT } },
         ...TAKE_METHODS,
       },
       (self) => self.#zk,
     )
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions = {}) {
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
     ;[options = {}] = checkRecipe('DelayQueue', { options: OPTIONS }, [zk, path, options])
     this.#entries = new EntryQueue(zk, path, options, true)
     this.path = path
@@ -244,14 +291,24 @@ export class DelayQueue implements TakeSide {
   }
 
   /** Adds an entry that is due after `delayMs` milliseconds. */
-  put(data: DataInput, options: WaitOptions & { readonly delayMs: number }): Promise<string | null> {
+  put(data: Job<T, DataInput>, options: PutOptions & { readonly delayMs: number }): Promise<string | null> {
     const { delayMs, ...wait } = options
     return this.putAt(data, { ...wait, dueMs: this.#zk.runtime.clock.nowMs() + delayMs })
   }
 
   /** Adds an entry that is due at `dueMs`, in milliseconds since 1970. */
-  putAt(data: DataInput, options: WaitOptions & { readonly dueMs: number }): Promise<string | null> {
-    return this.#entries.put(data, checkRank(Math.ceil(options.dueMs), 'dueMs'), options)
+  putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
+    return this.#entries.put('DelayQueue.put', data, checkRank(Math.ceil(options.dueMs), 'dueMs'), options)
+  }
+
+  /** As `FifoQueue.process`. */
+  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
+    return this.#entries.process(handler, options)
+  }
+
+  /** As `FifoQueue.failures`. */
+  failures(options?: PollOptions): Promise<FailedJob[]> {
+    return this.#entries.failures(options)
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {

@@ -1,14 +1,5 @@
-import {
-  type Acl,
-  type DataInput,
-  isZooKeeperError,
-  OPEN_ACL,
-  retries,
-  TransactionError,
-  type ZooKeeper,
-  ZooKeeperError,
-} from '@tskeeper/client'
-import { ASKS, checks, type Rule, rules, waitingWith } from '../arguments.ts'
+import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { ASKS, checks, type Rule, reasonOf, rules, waitingWith } from '../arguments.ts'
 import { childPath, ensureDirectory, parentOf } from '../line/directory.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
@@ -16,7 +7,8 @@ import { asUncertain, Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, recover } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
-import { type EntryName, entryKind, RANK_MAX, retryName } from './entry-name.ts'
+import { type EntryName, entryKind, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
+import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
 
 /** The queue of an entry. */
 interface Origin {
@@ -25,15 +17,21 @@ interface Origin {
   readonly attemptsMax: number
 }
 
-/** The node that replaces an entry after `retry` or `fail`. */
+/** The node that replaces an entry after `retry`, `fail` or `requeue`. */
 interface Successor {
   readonly path: string
   readonly mode: 'persistent' | 'persistent-sequential'
+  /** The node with the reason of a failure. */
+  readonly reason?: { readonly path: string; readonly text: string }
 }
 
-type Ending = 'acknowledging' | 'retrying' | 'failing'
+type Ending = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
-const RETRY = waitingWith({ delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)) })
+const FAIL = waitingWith({ reason: rules.anything }, { error: 'reason' })
+const RETRY = waitingWith({
+  reason: rules.anything,
+  delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)),
+})
 const NO_DELAY: Rule = rules.lenient(
   'the argument',
   rules.rule(
@@ -55,6 +53,8 @@ export class TakenEntry implements AsyncDisposable {
   readonly path: string
   /** How often consumers have taken the entry, including this time: 1 at first. Attempts of earlier releases and of kazoo do not count. */
   readonly attempt: number
+  /** Why and when the job failed, for an entry of the queue `failed`. Otherwise null. */
+  readonly failure: Failure | null
   readonly #zk: ZooKeeper
   readonly #claim: NodeLease
   readonly #queue: Origin
@@ -69,7 +69,8 @@ export class TakenEntry implements AsyncDisposable {
       {
         acknowledge: ASKS,
         retry: { rejects: { options: RETRY } },
-        fail: ASKS,
+        fail: { rejects: { options: FAIL } },
+        requeue: ASKS,
         release: { rejects: { options: NO_DELAY } },
         giveBackUnseen: null,
         toJSON: null,
@@ -82,15 +83,16 @@ export class TakenEntry implements AsyncDisposable {
   constructor(
     zk: ZooKeeper,
     queue: Origin,
-    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt'> & Pick<Attempt, 'undo'> & { readonly name: EntryName },
+    entry: Pick<TakenEntry, 'path' | 'data' | 'attempt' | 'failure'> & Pick<Attempt, 'undo'> & { readonly name: EntryName },
     claim: NodeLease,
   ) {
     this.#zk = zk
     this.path = entry.path
     this.data = entry.data
     this.attempt = entry.attempt
+    this.failure = entry.failure
     // Not enumerable, so that test snapshots written with earlier releases still match.
-    Object.defineProperty(this, 'attempt', { enumerable: false })
+    Object.defineProperties(this, { attempt: { enumerable: false }, failure: { enumerable: false } })
     this.#name = entry.name
     this.#undoAttempt = entry.undo
     this.#queue = queue
@@ -128,14 +130,31 @@ export class TakenEntry implements AsyncDisposable {
    * Puts the entry back, to be taken again after `delayMs`. Consumers take the entries behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the entry is never lost or doubled.
    */
-  async retry(options: WaitOptions & { readonly delayMs: number }): Promise<void> {
+  async retry(options: WaitOptions & { readonly delayMs: number; readonly reason?: unknown }): Promise<void> {
     const isLast = this.attempt >= this.#queue.attemptsMax
-    await this.#end('retrying', options, isLast ? this.#putAside() : this.#putBack(this.attempt, options.delayMs))
+    await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, options.delayMs))
   }
 
-  /** Moves the entry to the end of the queue `failed`, regardless of its attempt count. Rejects as `acknowledge` does. */
-  fail(options?: WaitOptions): Promise<void> {
-    return this.#end('failing', options, this.#putAside())
+  /**
+   * Moves the entry to the end of the queue `failed`, regardless of its attempt count. `reason`, such as an error, is kept as
+   * text. Rejects as `acknowledge` does.
+   */
+  fail(options?: WaitOptions & { readonly reason?: unknown }): Promise<void> {
+    return this.#end('failing', options, this.#putAside(options?.reason))
+  }
+
+  /**
+   * Moves an entry of the queue `failed` back to its old place in its own queue, where its attempts start at 1 again. It does so even
+   * if another entry has the same deduplication key by now. Rejects as `acknowledge` does.
+   */
+  async requeue(options?: WaitOptions): Promise<void> {
+    const firstName = this.failure === null ? null : nameBeforeFailure(this.#name)
+    if (firstName === null) {
+      const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
+      throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
+    }
+    const name = retryName({ firstName, retryAtMs: 0 }, 0, 0)
+    await this.#end('requeuing', options, { path: `${parentOf(this.#queue.path)}/entries/${name}`, mode: 'persistent' })
   }
 
   /** @internal Releases a claim that was never delivered to a caller, without counting it as an attempt. */
@@ -187,6 +206,7 @@ export class TakenEntry implements AsyncDisposable {
           throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
         }
         await this.#replace(successor, changes)
+        if (successor?.reason !== undefined) void sweepSometimes(this.#zk, `${this.#queue.path}/failed`)
       })
     this.#endings.set(ending, ended)
     await within(this.#zk, `${ending} ${this.path}`, options, (signal) =>
@@ -198,28 +218,45 @@ export class TakenEntry implements AsyncDisposable {
 
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
   async #replace(successor: Successor | null, changes: Changes): Promise<void> {
-    for (let failures = 1, isAmbiguous = false, needsDirectory = false; ; failures += 1) {
+    let hasReasons = successor?.reason !== undefined || typeof this.failure?.reason === 'string'
+    /** A node of the transaction whose directory is missing. */
+    let homeless: string | undefined
+    for (let failures = 1, isAmbiguous = false; ; failures += 1) {
       try {
-        if (needsDirectory && successor !== null) await this.#createDirectory(successor)
-        const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
-        this.#checkClaim()
-        if (successor !== null) {
-          transaction.create(successor.path, ...(await this.#copy(successor)))
-          this.#checkClaim()
-        }
-        await changes.track(transaction.commit({ retry: retries.none }))
+        if (homeless !== undefined) await this.#createDirectory(homeless)
+        await this.#commit(successor, hasReasons, changes)
         break
       } catch (error) {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
-        needsDirectory = isMissing && error instanceof TransactionError && error.failedIndex === 2
-        if (needsDirectory) continue
+        homeless = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
+        if (homeless !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
-        if (!isTransient(error)) throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        await recover(this.#zk, null, failures)
+        if (isTransient(error)) await recover(this.#zk, null, failures)
+        // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
+        else if (hasReasons) hasReasons = false
+        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
       }
     }
     await this.#claim.release()
+  }
+
+  async #commit(successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
+    const reason = hasReasons ? successor?.reason : undefined
+    const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
+    this.#checkClaim()
+    if (successor !== null) {
+      const [[data, options], leftover] = await Promise.all([this.#copy(successor), reason && this.#zk.exists(reason.path)])
+      transaction.create(successor.path, data, options)
+      if (reason !== undefined && leftover !== null) transaction.delete(reason.path)
+      // The reason may quote the data, so it gets the same ACL.
+      if (reason !== undefined) transaction.create(reason.path, reason.text, { acl: options.acl })
+      this.#checkClaim()
+    }
+    const ownReason = hasReasons ? reasonPathOf(this.#queue.path, this.#name) : null
+    const staysInQueue = successor !== null && parentOf(successor.path) === parentOf(this.path)
+    if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
+    await changes.track(transaction.commit({ retry: retries.none }))
   }
 
   /**
@@ -232,12 +269,12 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   /**
-   * Creates the directory for the successor. Without the option `acl`, it copies the ACL of the entries' directory, so that the
+   * Creates the directory for a node. Without the option `acl`, it copies the ACL of the entries' directory, so that the
    * same clients may delete entries.
    */
-  async #createDirectory(successor: Successor): Promise<void> {
+  async #createDirectory(path: string): Promise<void> {
     const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentOf(this.path)) : this.#queue.acl
-    await ensureDirectory(this.#zk, parentOf(successor.path), acl, null)
+    await ensureDirectory(this.#zk, parentOf(path), acl, null)
   }
 
   async #copyAcl(path: string): Promise<readonly Acl[]> {
@@ -256,8 +293,14 @@ export class TakenEntry implements AsyncDisposable {
     return { path: childPath(parentOf(this.path), name), mode: 'persistent' }
   }
 
-  #putAside(): Successor {
-    return { path: `${this.#queue.path}/failed/entries/${this.#name.firstName}-${entryKind(0)}`, mode: 'persistent-sequential' }
+  #putAside(reason: unknown): Successor {
+    const failed = `${this.#queue.path}/failed`
+    const { firstName } = this.#name
+    return {
+      path: `${failed}/entries/${firstName}-${entryKind(0)}`,
+      mode: 'persistent-sequential',
+      ...(reason !== undefined && { reason: { path: `${failed}/reasons/${firstName}`, text: reasonOf(reason) } }),
+    }
   }
 
   /**

@@ -19,7 +19,7 @@ import { Cancellation, unlessAborted, type WaitOptions, within } from '../sessio
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
-import { type Codec, textCodec } from './codec.ts'
+import { type Codec, encodeFor, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
 
@@ -200,7 +200,7 @@ export class AtomicValue<T> implements AsyncDisposable {
    * it looks like a container.
    */
   async #write(version: number, value: T, signal: AbortSignal, changes: Changes): Promise<Versioned<T> | null> {
-    const data = this.#codec.encode(value)
+    const data = encodeFor(this.#zk, this.path, this.#codec, value)
     const isFirstValue = version === 0 && isBlank(await this.#stat(signal))
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
@@ -295,7 +295,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {
-    const data = this.#codec.encode(this.#initial)
+    const data = encodeFor(this.#zk, this.path, this.#codec, this.#initial)
     await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)
   }
 }

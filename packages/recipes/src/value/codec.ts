@@ -1,5 +1,5 @@
-import { decodeJson, decodeText, encodeJson, encodeText } from '@tskeeper/client'
-import { checks, printable, type Rule, rules } from '../arguments.ts'
+import { decodeJson, decodeText, encodeJson, encodeText, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, printable, type Rule, reasonOf, rules } from '../arguments.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -42,10 +42,89 @@ export const integerCodec: Codec<bigint> = {
 checks.checkMethods(textCodec, 'textCodec.', { encode: { throws: { value: printable } }, decode: null })
 checks.checkMethods(integerCodec, 'integerCodec.', { encode: { throws: { value: wholeOrDigits } }, decode: null })
 
+/** The codecs of `jsonCodec`, which encode values that they cannot decode. */
+const lenientCodecs = new WeakSet<object>()
+
 /**
  * JSON in UTF-8. `check` gets the parsed value and gives it back as a `T`, or throws: other programs can write to the node, too.
+ * A recipe that writes a value which fails the check only logs an error. `schemaCodec` refuses such a value.
  */
 export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
   ;[check = (value) => value as T] = checks.checkArguments('jsonCodec', { check: rules.optional(rules.callback) }, [check])
-  return { encode: encodeJson, decode: (data) => check(decodeJson(data)) }
+  const codec: Codec<T> = { encode: encodeJson, decode: (data) => check(decodeJson(data)) }
+  lenientCodecs.add(codec)
+  return codec
+}
+
+/** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
+export function encodeFor<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
+  const data = codec.encode(value)
+  const report = (error: unknown): void =>
+    zk.logger.error(
+      `a value for ${path} fails the check of its codec, so readers will refuse it; schemaCodec would not write it`,
+      {
+        error,
+      },
+    )
+  try {
+    if (lenientCodecs.has(codec)) Promise.resolve(codec.decode(data)).catch(report)
+  } catch (error) {
+    report(error)
+  }
+  return data
+}
+
+/** A [Standard Schema](https://standardschema.dev) for values of type `T`, such as a schema of zod, Valibot or ArkType. */
+export interface StandardSchema<T> {
+  readonly '~standard': { readonly validate: (value: unknown) => SchemaResult<T> | Promise<SchemaResult<T>> }
+}
+
+type SchemaResult<T> = { readonly value: T; readonly issues?: undefined } | { readonly issues: readonly SchemaIssue[] }
+
+interface SchemaIssue {
+  readonly message: string
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
+}
+
+const SCHEMA = rules.rule(
+  'a Standard Schema such as z.object({ ... }); jsonCodec takes a function',
+  (value) => typeof Object(value)['~standard']?.validate === 'function',
+)
+
+/**
+ * JSON in UTF-8, checked by a schema in both directions. `encode` checks the value as readers will parse it, and throws
+ * `BAD_ARGUMENTS` if they would refuse it, so nothing is written. The schema must be synchronous. If it transforms values, it must
+ * accept the JSON of its own output, as `z.coerce.date()` does.
+ *
+ * ```ts
+ * import { z } from 'zod'
+ *
+ * const pool = new Configuration(zk, '/config/pool', schemaCodec(z.object({ workers: z.number().min(1) })))
+ * await pool.publish({ workers: -1 }) // rejects
+ * ```
+ */
+export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
+  checks.checkArguments('schemaCodec', { schema: SCHEMA }, [schema])
+  const read = (data: Uint8Array, refusal: (message: string) => Error): T => {
+    const result = schema['~standard'].validate(decodeJson(data))
+    if ('then' in result) {
+      result.then(undefined, () => undefined)
+      throw refusal('schemaCodec does not support asynchronous schemas')
+    }
+    if (result.issues === undefined) return result.value
+    throw refusal(reasonOf(`the value does not match its schema: ${result.issues.map(describeIssue).join('; ')}`))
+  }
+  return {
+    encode(value) {
+      const data = encodeJson(value)
+      read(data, (message) => new ZooKeeperError('BAD_ARGUMENTS', message))
+      return data
+    },
+    decode: (data) => read(data, (message) => new TypeError(message)),
+  }
+}
+
+function describeIssue({ message, path = [] }: SchemaIssue): string {
+  const place = Array.from(path, (part) => String(typeof part === 'object' ? part.key : part)).join('.')
+  return place === '' ? message : `${place}: ${message}`
 }

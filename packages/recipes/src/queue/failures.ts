@@ -1,0 +1,63 @@
+// The reasons of failed entries. Each is a node `<queue>/failed/reasons/<name before the failure>`, because an entry's data belongs to
+// the program, and a child would keep earlier releases and kazoo from deleting the entry.
+
+import { decodeText, isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { childPath, listDirectory, readNode } from '../line/directory.ts'
+import type { WaitOptions } from '../session/cancellation.ts'
+import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
+
+/** The last failure of a job. */
+export interface Failure {
+  /** The error as text, cut to 1,000 characters. Null if the consumer gave no reason, or the servers refused to store it. */
+  readonly reason: string | null
+  /** When the job moved to `failed`, in milliseconds since 1970 by the servers' clock. */
+  readonly failedAtMs: number
+}
+
+/** A job in the queue `failed`. */
+export interface FailedJob extends Failure {
+  readonly path: string
+  readonly data: Uint8Array
+  /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
+  requeue(options?: WaitOptions): Promise<boolean>
+}
+
+/** A sweep lists all failed entries. So it follows only one failure in this many, on average. */
+const FAILURES_PER_SWEEP = 16
+
+/** The node with the reason of an entry. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
+export function reasonPathOf(queuePath: string, entry: EntryName): string | null {
+  const name = queuePath.endsWith('/failed') ? nameBeforeFailure(entry) : null
+  return name === null ? null : `${queuePath}/reasons/${name}`
+}
+
+/** `stat` is that of the failed entry. */
+export async function readFailure(zk: ZooKeeper, reasonPath: string | null, stat: Stat): Promise<Failure> {
+  const node = reasonPath === null ? null : await readNode(zk, reasonPath, null).catch(unlessForbidden)
+  return { reason: node === null ? null : decodeText(node.data), failedAtMs: Number((node?.stat ?? stat).ctime) }
+}
+
+function unlessForbidden(error: unknown): null {
+  if (isZooKeeperError(error, 'NO_AUTH')) return null
+  throw error
+}
+
+/** Sweeps now and then. Only failures add reasons, so calling this after each of them bounds the leftovers. */
+export async function sweepSometimes(zk: ZooKeeper, failedPath: string): Promise<void> {
+  if (zk.runtime.random.next() * FAILURES_PER_SWEEP < 1) await sweepReasons(zk, failedPath)
+}
+
+/** Deletes the reasons whose entries are gone: earlier releases and kazoo leave them behind. Never rejects. */
+export async function sweepReasons(zk: ZooKeeper, failedPath: string): Promise<void> {
+  try {
+    // A reason is created together with its entry. So the entries must be listed second.
+    const reasons = await listDirectory(zk, `${failedPath}/reasons`, null)
+    const entries = (await listDirectory(zk, `${failedPath}/entries`, null)).flatMap((name) => parseEntryName(name) ?? [])
+    const needed = new Set(entries.map(nameBeforeFailure))
+    await Promise.all(
+      reasons.filter((name) => !needed.has(name)).map((name) => zk.delete(childPath(`${failedPath}/reasons`, name))),
+    )
+  } catch (error) {
+    zk.logger.debug('could not delete the reasons of finished entries', { path: failedPath, error })
+  }
+}

@@ -1,0 +1,260 @@
+import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { ACCESS_TABLE, checkRecipe, checks, ONLY_SIGNAL, rules } from '../arguments.ts'
+import { type AccessOptions, aclOf } from '../line/access.ts'
+import { checkDirectory, readNode } from '../line/directory.ts'
+import type { Lease } from '../lock/lease.ts'
+import { Lock } from '../lock/lock.ts'
+import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
+import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
+import { backoffMs, keepRunning } from '../session/keep-running.ts'
+import { persevere } from '../session/persevere.ts'
+
+/** Options of a scheduled job. */
+export interface ScheduledJobOptions extends AccessOptions {
+  /**
+   * An interval in milliseconds, whose periods begin at its multiples since 1970 (UTC). Or a function that returns the first time
+   * later than `after`, and null if there is none.
+   */
+  readonly schedule: number | ((after: Date) => Date | number | null)
+  /**
+   * What becomes of periods that were missed or interrupted, or whose handler threw. With `'skip'`, the default, a period starts at
+   * most once. It is missed when the next one is due, or after a minute plus the session timeout. With `'make-up'`, all periods
+   * run in order, each until it succeeds. The delay after an error doubles from a second up to a minute.
+   */
+  readonly missed?: 'skip' | 'make-up'
+}
+
+/** One run of a scheduled job. */
+export interface Period {
+  /** The time at which the period was due. It identifies the period in all instances. */
+  readonly time: Date
+  /** Aborted when the lock is lost. The period then counts as interrupted, even if the handler returns. A shutdown does not abort it. */
+  readonly signal: AbortSignal
+  /** The token of the lock. It grows whenever the lock changes hands. */
+  readonly fencingToken: bigint
+}
+
+/** The data of `<path>/record`. */
+interface PeriodRecord {
+  /** No period up to this time runs again. */
+  readonly timeMs: number
+  /** The next period in the writer's schedule. It lets a successor notice that the schedule has changed. */
+  readonly nextMs: number | null
+}
+
+/** The longest sleep. The wall clock may be adjusted, and timers cannot wait longer than 24 days. */
+const LOOK_AGAIN_MS = 60_000
+/** How late a period may start with `'skip'`, in addition to the session timeout that a takeover needs. */
+const LATE_MS = 60_000
+
+const OPTIONS = rules.options<ScheduledJobOptions>(
+  {
+    schedule: rules.required(
+      rules.rule(
+        'a whole number of milliseconds above 0, or a function such as (after) => cron.nextRun(after)',
+        (value) => typeof value === 'function' || (isTime(value) && value > 0),
+      ),
+    ),
+    missed: rules.vital(rules.oneOf('skip', 'make-up')),
+    ...ACCESS_TABLE,
+  },
+  { example: '{ schedule: 60_000 }', instead: rules.each('makeUp catchUp', "missed: 'make-up'") },
+)
+const RUN = rules.options({ signal: checks.signal }, ONLY_SIGNAL)
+
+/**
+ * A job that runs on one instance of a program for each period of a schedule.
+ *
+ * **Guarantees.** The instance that holds a lock runs the periods, one at a time. It records each period in a transaction that
+ * checks the lock: before the run with `'skip'`, and after it with `'make-up'`. A period runs only if it is later than the record,
+ * so clocks that differ or jump never repeat one. The first period is the first after the job's very first start. A changed
+ * schedule continues after the record, and makes up no period that precedes the old schedule's next one.
+ *
+ * **Failure modes.** A handler that ignores its signal, or was paused, may overlap with its successor: use `fencingToken`. With
+ * `'make-up'`, a period runs again if the lock is lost before the record is written, so make the work idempotent. A handler that
+ * never returns keeps the lock. A clock that is far ahead runs periods early, and the others then wait for the period after the
+ * record and log an error. To start afresh, stop all instances and delete the record.
+ *
+ * **Layout**: `<path>/lock/...`, a `Lock`; `<path>/record`, persistent, JSON `{"timeMs","nextMs"}`.
+ *
+ * ```ts
+ * const hourly = new ScheduledJob(zk, '/reports', { schedule: 3_600_000, missed: 'make-up' })
+ * await hourly.run(({ signal, fencingToken }) => writeReport({ signal, token: fencingToken }), { signal: shutdown })
+ * ```
+ */
+export class ScheduledJob {
+  readonly path: string
+  readonly #zk: ZooKeeper
+  readonly #schedule: ScheduledJobOptions['schedule']
+  readonly #makesUp: boolean
+  readonly #acl: readonly Acl[]
+  readonly #recordPath: string
+  #failures = 0
+
+  static {
+    const run = { rejects: { handler: rules.callback, options: RUN } }
+    checks.checkMethods(ScheduledJob.prototype, 'ScheduledJob.', { run }, (self) => self.#zk)
+  }
+
+  constructor(zk: ZooKeeper, path: string, options: ScheduledJobOptions) {
+    ;[options] = checkRecipe('ScheduledJob', { options: OPTIONS }, [zk, path, options])
+    this.path = checkDirectory(path)
+    this.#zk = zk
+    this.#schedule = options.schedule
+    this.#makesUp = options.missed === 'make-up'
+    this.#acl = aclOf(options)
+    this.#recordPath = `${path}/record`
+  }
+
+  /**
+   * Takes part until the signal is aborted, the client is closed or the schedule ends. Then resolves when a running handler has
+   * finished. Errors of the handler go to the client's logger. Rejects if the schedule throws or returns an invalid time, if the
+   * servers refuse a request, and with `SESSION_EXPIRED` if the client lacks `renewSession`.
+   */
+  async run(handler: (period: Period) => unknown, options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    using shutdown = new Cancellation(this.#zk, `running ${this.path}`, options)
+    const lock = new Lock(this.#zk, `${this.path}/lock`, { acl: this.#acl })
+    await keepRunning(this.#zk, shutdown.signal, async () => {
+      await using lease = await lock.acquire({ signal: shutdown.signal })
+      return await this.#lead(handler, lease, shutdown.signal)
+    })
+  }
+
+  /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */
+  async #lead(handler: (period: Period) => unknown, lease: Lease, shutdown: AbortSignal): Promise<boolean> {
+    using ending = eitherSignal(lease.signal, shutdown)
+    const record = (timeMs: number): Promise<void> => this.#write(timeMs, lease, shutdown)
+    try {
+      for (;;) {
+        const timeMs = await this.#untilDue(record, ending.signal)
+        if (timeMs === null) return false
+        ending.signal.throwIfAborted()
+        if (!this.#makesUp) await record(timeMs)
+        lease.signal.throwIfAborted()
+        const isDone = await this.#runPeriod(handler, timeMs, lease)
+        if (!this.#makesUp) continue
+        if (!isDone) break
+        await record(timeMs)
+      }
+      // Release the lock after the delay, because another instance may succeed.
+      await pause(this.#zk, backoffMs(this.#zk, this.#failures), ending.signal)
+    } catch (error) {
+      const isFencedOff = error instanceof TransactionError && error.failedIndex === 0 && error.code === 'NO_NODE'
+      if (!isFencedOff && !isConsequence(error, ending.signal)) throw error
+    }
+    return true
+  }
+
+  /** Returns whether the period is done. */
+  async #runPeriod(handler: (period: Period) => unknown, timeMs: number, { signal, fencingToken }: Lease): Promise<boolean> {
+    try {
+      await handler({ time: new Date(timeMs), signal, fencingToken })
+      this.#failures = 0
+      return !signal.aborted
+    } catch (error) {
+      this.#failures += 1
+      const message = `the period ${new Date(timeMs).toISOString()} of ${this.path} failed`
+      if (!isConsequence(error, signal)) this.#zk.logger.error(message, { error })
+      return false
+    }
+  }
+
+  /** Waits for the next period to run and returns its time, or null if the schedule has ended. */
+  async #untilDue(record: (timeMs: number) => Promise<void>, signal: AbortSignal): Promise<number | null> {
+    const { clock } = this.#zk.runtime
+    for (;;) {
+      const last = await this.#read(signal)
+      let dueMs = last === null ? Number.NEGATIVE_INFINITY : this.#next(last.timeMs)
+      if (dueMs === null) return null
+      // A new job or a changed schedule owes no periods from the time before it existed.
+      const beginMs = Math.min(Math.floor(clock.nowMs()), (last?.nextMs ?? Number.POSITIVE_INFINITY) - 1)
+      if (dueMs < beginMs) {
+        await record(beginMs)
+        continue
+      }
+      while (clock.nowMs() < dueMs) await pause(this.#zk, Math.min(LOOK_AGAIN_MS, Math.ceil(dueMs - clock.nowMs())), signal)
+      if (this.#makesUp) return dueMs
+      const nowMs = clock.nowMs()
+      const missedMs = Math.floor(nowMs - LATE_MS - this.#zk.negotiatedTimeoutMs)
+      if (dueMs < missedMs) dueMs = this.#next(missedMs)
+      if (dueMs === null || dueMs <= nowMs) return dueMs === null ? null : this.#latest(dueMs, nowMs)
+      await record(missedMs)
+    }
+  }
+
+  /** The last period from `dueMs` on that is due at `nowMs`. */
+  #latest(dueMs: number, nowMs: number): number {
+    for (let latestMs = dueMs; ; ) {
+      const nextMs = this.#peek(latestMs)
+      if (nextMs === null || nextMs > nowMs) return latestMs
+      latestMs = nextMs
+    }
+  }
+
+  #next(afterMs: number): number | null {
+    const schedule = this.#schedule
+    if (typeof schedule === 'number') return (Math.floor(afterMs / schedule) + 1) * schedule
+    const next = schedule(new Date(afterMs))
+    if (next === null) return null
+    if (rules.isPromise(next)) Promise.resolve(next).catch(() => undefined)
+    const nextMs = Math.ceil(Number(next))
+    if (isTime(nextMs) && nextMs > afterMs) return nextMs
+    const result = isTime(nextMs) ? new Date(nextMs).toISOString() : rules.shown(next)
+    const message = `the schedule of ${this.path} returned ${result} for ${new Date(afterMs).toISOString()}; it must return a later time, or null to end`
+    throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
+  }
+
+  /** Looks ahead. An error there must not keep the current period from running or being recorded; `#next` reports it afterwards. */
+  #peek(afterMs: number): number | null {
+    try {
+      return this.#next(afterMs)
+    } catch {
+      return null
+    }
+  }
+
+  async #read(signal: AbortSignal): Promise<PeriodRecord | null> {
+    const path = this.#recordPath
+    const node = await readNode(this.#zk, path, signal)
+    if (node === null) return null
+    const { timeMs, nextMs } = parseFields(decodeText(node.data))
+    if (!isTime(timeMs)) {
+      throw new ZooKeeperError('BAD_ARGUMENTS', `${path} is not the record of a scheduled job: delete it, or use another path`, {
+        path,
+      })
+    }
+    if (timeMs > this.#zk.runtime.clock.nowMs() + LATE_MS) {
+      this.#zk.logger.error(`${path} is ahead of this clock: no period runs until after ${new Date(timeMs).toISOString()}`)
+    }
+    return { timeMs, nextMs: isTime(nextMs) ? nextMs : null }
+  }
+
+  /** Writes the record if the lease's node still exists. Repeating that after a lost reply is harmless. */
+  async #write(timeMs: number, lease: Lease, shutdown: AbortSignal): Promise<void> {
+    const data = encodeJson({ timeMs, nextMs: this.#peek(timeMs) } satisfies PeriodRecord)
+    const fenced = () => this.#zk.transaction().check(lease.path, -1)
+    const writing = persevere(this.#zk, null, async () => {
+      try {
+        await fenced().set(this.#recordPath, data).commit()
+      } catch (error) {
+        if (!(error instanceof TransactionError && error.failedIndex === 1 && error.code === 'NO_NODE')) throw error
+        await fenced().create(this.#recordPath, data, { acl: this.#acl }).commit()
+      }
+    })
+    // A session in doubt may be alive, and the write then saves a finished period from running again. Only a shutdown gives up.
+    await unlessAborted(lease.signal, writing).catch(() => unlessAborted(shutdown, writing))
+  }
+}
+
+/** Whether a value is a whole number of milliseconds that a `Date` can hold. */
+function isTime(value: unknown): value is number {
+  return Number.isInteger(value) && !Number.isNaN(new Date(value as number).getTime())
+}
+
+function parseFields(text: string): Readonly<Record<string, unknown>> {
+  try {
+    return Object(JSON.parse(text))
+  } catch {
+    return {}
+  }
+}

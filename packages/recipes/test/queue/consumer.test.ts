@@ -1,0 +1,201 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
+import { expect, expectTypeOf, test } from 'vitest'
+import { z } from 'zod'
+import { FifoQueue, type JobContext, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
+import { untilAborted } from '../../src/session/cancellation.ts'
+import { latch, Opcode, until, World } from '../support/test-world.ts'
+
+const PATH = '/jobs'
+const TEXT = { codec: textCodec }
+const anybodyMay = (perms: number) => [{ perms, scheme: 'world', id: 'anyone' }]
+
+function collect(errors: string[]): { logger: Logger } {
+  return { logger: { ...silentLogger, error: (message) => errors.push(message) } }
+}
+
+/** Processes jobs until the queue is empty. */
+async function drain<T>(queue: FifoQueue<T>, ...[handler, options]: Parameters<FifoQueue<T>['process']>): Promise<void> {
+  const stop = new AbortController()
+  const processing = queue.process(handler, { ...options, signal: stop.signal })
+  await Promise.race([processing, until(async () => (await queue.size()) === 0)])
+  stop.abort()
+  await processing
+}
+
+test('no more jobs run at once than concurrency allows, and a shutdown finishes them and leaves the others untouched', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH, TEXT)
+  for (const job of 'abcde') await queue.put(job)
+  const [stop, finish, started] = [new AbortController(), latch(), new Map<string, AbortSignal>()]
+  const handler = (job: string, { signal }: JobContext) => started.set(job, signal) && finish.opened
+  const processing = queue.process(handler, { concurrency: 3, signal: stop.signal })
+  await until(() => started.size === 3)
+  await queue.put('f')
+  stop.abort()
+  expect([...started.values()].map(({ aborted }) => aborted)).toEqual([false, false, false])
+  finish.open()
+  await processing
+  expect([[...started.keys()], await queue.size(), (await queue.take()).attempt]).toEqual([['a', 'b', 'c'], 3, 1])
+})
+
+test('a shutdown during a claim uses up no attempt', async () => {
+  await using world = await World.start()
+  const [zk, stop] = [await world.client(), new AbortController()]
+  const queue = new FifoQueue(zk, PATH, { attemptsMax: 1 })
+  await queue.put('job')
+  await zk.create(`${PATH}/taken`)
+  await zk.children(`${PATH}/taken`, { watch: () => stop.abort() })
+  await queue.process(() => expect.unreachable(), { signal: stop.signal })
+  expect((await queue.take()).attempt).toBe(1)
+})
+
+test('a failed job keeps its last reason and time, and requeue gives it its place and all attempts again', async () => {
+  await using world = await World.start()
+  const zk = await world.client(collect([]))
+  const queue = new PriorityQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
+  await queue.put('job', { priority: 5 })
+  const [stop, beganMs] = [new AbortController(), Date.now()]
+  const handler = (_: string, { attempt }: JobContext): never => {
+    if (attempt === 2) stop.abort()
+    throw new RangeError(`attempt ${attempt}`)
+  }
+  await queue.process(handler, { backoff: 0, signal: stop.signal })
+  const [failed] = await queue.failures()
+  expect([failed?.reason, decodeText(failed?.data ?? Uint8Array.of())]).toEqual(['RangeError: attempt 2', 'job'])
+  expect(failed?.failedAtMs).toBeGreaterThan(beganMs - 1_000)
+  expect(await zk.children(failed?.path ?? '')).toEqual([])
+  await queue.put('urgent', { priority: 1 })
+  await Promise.all([world.proxy.loseReplyTo(Opcode.multi, 1), requeueThrough(world)])
+  expect([await failed?.requeue(), await queue.size(), await zk.children(`${PATH}/failed/reasons`)]).toEqual([false, 2, []])
+  const [first, second] = [await queue.take(), await queue.take()]
+  expect([decodeText(first.data), decodeText(second.data), second.attempt, second.failure]).toEqual(['urgent', 'job', 1, null])
+  await expect(second.requeue()).rejects.toMatchObject({ code: 'BAD_ARGUMENTS' })
+})
+
+async function requeueThrough(world: World): Promise<void> {
+  await (await new FifoQueue(await world.proxied(), PATH).failed.take()).requeue()
+}
+
+test('any thrown value becomes a reason of limited length, and a backoff of null fails the job at once', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(collect([])), PATH, TEXT)
+  const thrown: unknown[] = [undefined, null, { code: 7 }, Symbol('odd'), Object.create(null), 'x'.repeat(2_000_000)]
+  for (const index of thrown.keys()) await queue.put(String(index))
+  await drain(queue, (index) => Promise.reject(thrown[Number(index)]), { backoff: () => null })
+  const reasons = (await queue.failures()).map(({ reason }) => reason)
+  expect(reasons).toEqual(['undefined', 'null', '{"code":7}', 'Symbol(odd)', 'a value that has no text', 'x'.repeat(1_000)])
+})
+
+test('a codec types and checks the jobs, and an entry that it cannot decode fails without reaching the handler', async () => {
+  await using world = await World.start()
+  const zk = await world.client(collect([]))
+  const queue = new FifoQueue(zk, PATH, { codec: schemaCodec(z.object({ to: z.string() })) })
+  await new FifoQueue(zk, PATH).put('{"to":1}')
+  // @ts-expect-error: the type is wrong
+  await expect(queue.put({ to: 2 })).rejects.toMatchObject({ code: 'BAD_ARGUMENTS' })
+  await queue.put({ to: 'ann' })
+  const seen: object[] = []
+  await drain(queue, (job) => {
+    expectTypeOf(job).toEqualTypeOf<{ to: string }>()
+    seen.push(job)
+  })
+  expect(seen).toEqual([{ to: 'ann' }])
+  expect((await queue.failed.take()).failure?.reason).toMatch(/^the job cannot be decoded: .*to: /)
+})
+
+test('a job whose time is up has failed, whether its handler throws, returns or hangs', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(collect([])), PATH, { ...TEXT, attemptsMax: 1 })
+  const handlers: Record<string, (signal: AbortSignal) => Promise<unknown>> = {
+    throws: (signal) => sleep(600_000, null, { signal }),
+    returns: untilAborted,
+    hangs: () => new Promise(() => undefined),
+  }
+  for (const job of Object.keys(handlers)) await queue.put(job)
+  await drain(queue, (job, { signal }) => handlers[job]?.(signal), { timeoutMs: 10 })
+  const parts = ['limited to 10 ms', 'limited to 10 ms', 'ignored its signal']
+  expect((await queue.failures()).map(({ reason }) => reason)).toEqual(parts.map((part) => expect.stringContaining(part)))
+})
+
+test('an expired session aborts the handler, and the job runs again in the next session', async () => {
+  await using world = await World.start()
+  const zk = await world.client({ renewSession: true })
+  await new FifoQueue(zk, PATH).put('job')
+  const attempts: JobContext[] = []
+  const draining = drain(new FifoQueue(zk, PATH), (_, context) => attempts.push(context) === 1 && untilAborted(context.signal))
+  await until(() => attempts.length === 1)
+  await world.expire(zk)
+  await draining
+  expect(attempts.map(({ attempt }) => attempt)).toEqual([1, 2])
+  expect(attempts[1]?.fencingToken).toBeGreaterThan(attempts[0]?.fencingToken ?? 0n)
+})
+
+test('closing the client ends the call, and a session that is not renewed rejects it; the job stays', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH, { attemptsMax: 2 })
+  await queue.put('job')
+  for (const ending of ['closed', 'SESSION_EXPIRED']) {
+    const [zk, running] = [await world.client(), latch()]
+    const handler = (_: unknown, { signal }: JobContext) => Promise.all([running.open(), untilAborted(signal)])
+    const outcome = new FifoQueue(zk, PATH).process(handler).then(
+      () => 'closed',
+      ({ code }) => code,
+    )
+    await running.opened
+    await (ending === 'closed' ? zk.close() : world.expire(zk))
+    expect(await outcome).toBe(ending)
+  }
+  await until(async () => (await queue.poll()) === null && (await queue.size()) === 0)
+  expect(await queue.failures()).toMatchObject([{ reason: expect.stringContaining('attempt 2 had no result') }])
+})
+
+test('a consumer that may not delete entries does one job and rejects', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('job')
+  await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read))
+  let runs = 0
+  await expect(queue.process(() => runs++)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  expect([runs, (await queue.take()).attempt]).toEqual([1, 2])
+})
+
+test('a job that cannot be renamed is held for its delay while others run, also if backoff is faulty', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const zk = await world.client(collect(errors))
+  const [queue, stop, seen] = [new FifoQueue(zk, PATH, TEXT), new AbortController(), [] as string[]]
+  for (const job of ['bad', 'good']) await queue.put(job)
+  await zk.setAcl(`${PATH}/entries`, anybodyMay(Perm.read | Perm.delete))
+  const handler = (job: string) => (seen.push(job) && job === 'bad' ? Promise.reject(new Error(job)) : stop.abort())
+  await queue.process(handler, { backoff: () => Number.NaN, signal: stop.signal })
+  expect(errors.slice(0, 3)).toEqual(['attempt 1', 'backoff', 'could not be moved'].map((part) => expect.stringContaining(part)))
+  expect([seen.at(-1), decodeText((await queue.take()).data)]).toEqual(['good', 'bad'])
+})
+
+test('a job fails even if its reason may not be stored', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  await zk.create(`${PATH}/failed/reasons`, '', { withParents: true })
+  await zk.setAcl(`${PATH}/failed/reasons`, anybodyMay(Perm.read))
+  await queue.put('job')
+  await (await queue.take()).fail({ reason: 'why' })
+  expect(await queue.failures()).toMatchObject([{ reason: null }])
+})
+
+test('reasons do not pile up when another library deletes the failed entries', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const reasons = () => zk.children(`${PATH}/failed/reasons`)
+  let count = 0
+  await until(async () => {
+    await queue.put('job')
+    await (await queue.take()).fail({ reason: 'why' })
+    for (const name of await zk.children(`${PATH}/failed/entries`)) await zk.delete(`${PATH}/failed/entries/${name}`)
+    return (await reasons()).length < ++count
+  })
+  expect([await queue.failures(), await reasons()]).toEqual([[], []])
+})

@@ -1,0 +1,58 @@
+import { decodeText } from '@tskeeper/client'
+import { expect, test } from 'vitest'
+import { DelayQueue, FifoQueue, PriorityQueue } from '../../src/index.ts'
+import { Opcode, World } from '../support/test-world.ts'
+
+const PATH = '/jobs'
+const KEY = { deduplicationKey: 'order/7' }
+
+test('a key is taken while its entry waits, runs or is retried, and free when the entry is gone', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const path = await queue.put('first', KEY)
+  expect(await queue.put('while waiting', KEY)).toBe(path)
+  const entry = await queue.take()
+  expect([await queue.put('while running', KEY), decodeText(entry.data)]).toEqual([path, 'first'])
+  await entry.retry({ delayMs: 0 })
+  await new PriorityQueue(zk, PATH).put('with a priority', { ...KEY, priority: 1 })
+  await new DelayQueue(zk, PATH).put('with a delay', { ...KEY, delayMs: 1 })
+  expect(await queue.size()).toBe(1)
+  await (await queue.take()).fail()
+  await queue.put('after a failure', KEY)
+  // Other libraries acknowledge an entry by deleting it.
+  await zk.delete((await queue.put('again', KEY)) ?? '')
+  await queue.put('after the end', KEY)
+  expect([await queue.size(), decodeText((await queue.take()).data)]).toEqual([1, 'after the end'])
+})
+
+test('concurrent producers add one entry for each key, and all get its path', async () => {
+  await using world = await World.start()
+  const queues = await Promise.all([1, 2, 3, 4].map(async () => new FifoQueue(await world.client(), PATH)))
+  const keys = [...'abcabcdefd']
+  const putAll = (queue: FifoQueue) => Promise.all(keys.map((deduplicationKey) => queue.put('job', { deduplicationKey })))
+  const [first, ...others] = await Promise.all(queues.map(putAll))
+  expect([await queues[0]?.size(), new Set(first).size, others]).toEqual([6, 6, [first, first, first]])
+})
+
+test.each(['reply', 'request'])('a lost %s adds one entry, also if a rival puts the same key meanwhile', async (lost) => {
+  await using world = await World.start()
+  const [queue, rival] = [new FifoQueue(await world.proxied(), PATH), new FifoQueue(await world.client(), PATH)]
+  await queue.put('without a key')
+  const loss = lost === 'reply' ? world.proxy.loseReplyTo(Opcode.multi) : world.proxy.loseRequest(Opcode.multi)
+  const [mine, theirs] = await Promise.all([queue.put('job', KEY), loss.then(() => rival.put('job', KEY))])
+  expect([mine, await queue.size()]).toEqual([theirs, 2])
+})
+
+test('odd keys are distinct, and do not disturb the order, retries or failures', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  const keys = ['/', '%002f', '..', '\0', '\ud800', '\ud801', 'a', 'a=', 'key=a=', 'entry-001-0000000001', '😀'.repeat(100)]
+  for (const key of [...keys, ...keys]) await queue.put(JSON.stringify(key), { deduplicationKey: key })
+  for (const key of keys) {
+    await (await queue.take()).retry({ delayMs: 0 })
+    await (await queue.take()).fail({ reason: JSON.stringify(key) })
+  }
+  const failures = (await queue.failures()).map(({ data, reason }) => [decodeText(data), reason])
+  expect([failures, await queue.size()]).toEqual([keys.map((key) => [JSON.stringify(key), JSON.stringify(key)]), 0])
+})

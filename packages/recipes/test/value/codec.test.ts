@@ -1,0 +1,55 @@
+import { silentLogger } from '@tskeeper/client'
+import { expect, test } from 'vitest'
+import { z } from 'zod'
+import { AtomicValue, Configuration, FifoQueue, jsonCodec, schemaCodec } from '../../src/index.ts'
+import { until, World } from '../support/test-world.ts'
+
+const POOL = z.object({ workers: z.number().min(1) })
+
+test('schemaCodec refuses an invalid value before it is written, and names the field', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const pool = new Configuration(zk, '/pool', schemaCodec(POOL))
+  await pool.publish({ workers: 4 })
+  const refusal = { code: 'BAD_ARGUMENTS', message: expect.stringContaining('workers: ') }
+  await expect(pool.publish({ workers: -1 })).rejects.toMatchObject(refusal)
+  const value = new AtomicValue(zk, '/pool', { codec: schemaCodec(POOL), initial: { workers: 1 } })
+  await expect(value.update(() => ({ workers: -1 }))).rejects.toMatchObject(refusal)
+  expect(await pool.read()).toEqual({ value: { workers: 4 }, version: 0 })
+})
+
+test('schemaCodec checks a value as readers will get it', () => {
+  const date = new Date(5)
+  expect(() => schemaCodec(z.date()).encode(date)).toThrow('does not match its schema')
+  const coercing = schemaCodec(z.coerce.date())
+  expect(coercing.decode(coercing.encode(date))).toEqual(date)
+  const later = { '~standard': { validate: () => Promise.reject(new Error('unseen')) } }
+  expect(() => schemaCodec(later).encode(1)).toThrow('asynchronous')
+})
+
+test('jsonCodec writes an invalid value but logs an error, and ready() names that value when it gives up', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const zk = await world.client({ logger: { ...silentLogger, error: (message) => errors.push(message) } })
+  const codec = jsonCodec(POOL.parse)
+  const pool = new Configuration(zk, '/pool', codec)
+  await pool.publish({ workers: 4 })
+  await pool.publish({ workers: -1 })
+  await new AtomicValue(zk, '/value', { codec, initial: { workers: 1 } }).update(() => ({ workers: -1 }))
+  await new FifoQueue(zk, '/queue', { codec }).put({ workers: -1 })
+  expect(errors).toEqual(['/pool', '/value', '/queue'].map((path) => expect.stringContaining(`${path} fails the check`)))
+  await using subscription = pool.subscribe()
+  await until(() => subscription.state.problem !== null)
+  const message = expect.stringMatching(/The value of \/pool is invalid: .*workers/s)
+  await expect(subscription.ready({ deadlineMs: 1 })).rejects.toMatchObject({
+    code: 'TIMEOUT',
+    message,
+    cause: subscription.state.problem,
+  })
+  expect(errors.at(-1)).toContain('ready() waits')
+  await expect(subscription.ready({ signal: AbortSignal.abort('stop') })).rejects.toMatchObject({
+    code: 'ABORTED',
+    message,
+    cause: 'stop',
+  })
+})

@@ -1,0 +1,121 @@
+// The schedule's arithmetic, in virtual time. A jump of the wall clock stands for a long outage.
+
+import { type ZooKeeper } from '@tskeeper/client'
+import { type Period, ScheduledJob, type ScheduledJobOptions } from '@tskeeper/recipes'
+import { expect, test, vi } from 'vitest'
+import { WORLD_BEGINS_MS } from '../../src/world/world.ts'
+import { Site } from './site.ts'
+
+vi.setConfig({ testTimeout: 60_000 })
+
+const HOUR_MS = 3_600_000
+/** A midnight, from which these tests count their hours. */
+const MIDNIGHT_MS = Math.ceil(WORLD_BEGINS_MS / (24 * HOUR_MS)) * 24 * HOUR_MS
+const SHORTLY = 2_000 / HOUR_MS
+
+interface Visit extends ScheduledJobOptions {
+  readonly handler?: (period: Period, zk: ZooKeeper) => unknown
+  readonly forMs?: number
+}
+
+/** Runs an instance for some seconds from this hour on. Returns the hours of its periods, and how `run` ended before the shutdown. */
+async function visit(site: Site, hour: number, { handler, forMs = 4_000, ...options }: Visit): Promise<(number | string)[]> {
+  const machine = site.addMachine(Math.round(MIDNIGHT_MS + hour * HOUR_MS - WORLD_BEGINS_MS - site.world.nowMs))
+  const [seen, stop] = [[] as (number | string)[], new AbortController()]
+  let isOver = false
+  site.boot(machine, async (zk) => {
+    const note = (period: Period) => seen.push((period.time.getTime() - MIDNIGHT_MS) / HOUR_MS) && handler?.(period, zk)
+    const ending = await new ScheduledJob(zk, '/job', options).run(note, { signal: stop.signal }).then(() => 'ended', String)
+    if (!stop.signal.aborted) seen.push(ending)
+    await zk.close()
+    isOver = true
+  })
+  await site.pass(forMs)
+  stop.abort()
+  expect(await site.world.runUntil(site.world.nowMs + 5_000, () => isOver)).toBe(true)
+  return seen
+}
+
+test('after an outage, make-up runs every period in order', async () => {
+  const [site, hourly] = [new Site(1), { schedule: HOUR_MS, missed: 'make-up' } as const]
+  expect(await visit(site, 0.5, hourly)).toEqual([])
+  expect(await visit(site, 100.5, { ...hourly, forMs: 8_000 })).toEqual(Array.from({ length: 100 }, (_, index) => index + 1))
+})
+
+test.each([HOUR_MS, (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1) * HOUR_MS])(
+  'skip runs a period that is a little late, but no older one: %s',
+  async (schedule) => {
+    const site = new Site(1)
+    expect(await visit(site, 1 - SHORTLY, { schedule })).toEqual([1])
+    expect(await visit(site, 5.5, { schedule })).toEqual([])
+    expect(await visit(site, 9.01, { schedule })).toEqual([9])
+  },
+)
+
+test('skip runs only the latest of several periods that are due', async () => {
+  const [site, schedule] = [new Site(1), HOUR_MS / 200]
+  await visit(site, 0.001, { schedule })
+  expect(await visit(site, 0.016, { schedule })).toEqual([0.015])
+})
+
+test('a clock that is behind repeats no period, and the instance says why it waits', async () => {
+  const site = new Site(1)
+  expect(await visit(site, 3 - SHORTLY, { schedule: HOUR_MS })).toEqual([3])
+  expect(await visit(site, 3 - SHORTLY, { schedule: HOUR_MS })).toEqual([])
+  expect(await visit(site, 2 - SHORTLY, { schedule: HOUR_MS })).toEqual([])
+  expect(site.errors).toEqual([expect.stringContaining('is ahead of this clock')])
+})
+
+test('a changed schedule makes up nothing from before the next period of the old one', async () => {
+  const [site, missed] = [new Site(1), 'make-up' as const]
+  expect(await visit(site, -SHORTLY, { schedule: 24 * HOUR_MS, missed })).toEqual([0])
+  expect(await visit(site, 20 - SHORTLY, { schedule: HOUR_MS, missed })).toEqual([20])
+  expect(await visit(site, 49, { schedule: 24 * HOUR_MS, missed })).toEqual([24, 48])
+})
+
+test('a period beyond the limit of timers runs at its time, also if the clock is set forward meanwhile', async () => {
+  const site = new Site(1)
+  const [machine, times] = [site.addMachine(), [] as Date[]]
+  const date = new Date(WORLD_BEGINS_MS + 2 ** 33)
+  site.boot(machine, (zk) => {
+    const after = vi.spyOn(zk.runtime.timers, 'after')
+    const job = new ScheduledJob(zk, '/job', { schedule: (last) => (last < date ? date : null) })
+    return job.run(({ time }) => times.push(time)).then(() => expect(after.mock.calls.filter(([ms]) => ms > 60_000)).toEqual([]))
+  })
+  await site.pass(3_000)
+  expect(times).toEqual([])
+  machine.wallOffsetMs = 2 ** 33 - 30_000
+  await site.pass(61_000)
+  expect(times).toEqual([date])
+})
+
+test.each(['skip', 'make-up'] as const)(
+  'null ends a schedule, and an invalid time rejects after the last run: %s',
+  async (missed) => {
+    const once = (then: unknown) => (after: Date) => (after.getTime() < MIDNIGHT_MS ? MIDNIGHT_MS : (then as number))
+    expect(await visit(new Site(1), -SHORTLY, { schedule: once(null), missed })).toEqual([0, 'ended'])
+    for (const then of [MIDNIGHT_MS, undefined, new Date(Number.NaN)]) {
+      const seen = await visit(new Site(1), -SHORTLY, { schedule: once(then), missed })
+      expect(seen).toEqual([0, expect.stringContaining('must return a later time')])
+    }
+  },
+)
+
+test('a period that throws is logged, and only make-up repeats it, after growing delays', async () => {
+  const failing = { schedule: HOUR_MS, handler: () => Promise.reject(null), forMs: 8_000 }
+  const site = new Site(1)
+  expect([await visit(site, -SHORTLY, failing), site.errors.length]).toEqual([[0], 1])
+  expect((await visit(site, 1, { ...failing, missed: 'make-up' })).join()).toMatch(/^1,1,1,1(,1)?$/)
+})
+
+test('an instance that has lost the lock records nothing, even before it notices', async () => {
+  const site = new Site(1)
+  const hourly = { schedule: HOUR_MS, missed: 'make-up' } as const
+  let runs = 0
+  const handler = async (_: Period, zk: ZooKeeper): Promise<void> => {
+    const [holder] = await zk.children('/job/lock')
+    // Without await: the deletion reaches the servers just before the record.
+    if (runs++ === 0) void zk.delete(`/job/lock/${holder}`)
+  }
+  expect(await visit(site, -SHORTLY, { ...hourly, handler })).toEqual([0, 0])
+})

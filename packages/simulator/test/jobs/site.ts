@@ -1,0 +1,62 @@
+// Three servers in virtual time, and machines for the instances of a program.
+
+import { silentLogger, ZooKeeper } from '@tskeeper/client'
+import { Machine } from '../../src/world/machine.ts'
+import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
+import { type ServerNode, serverAddress } from '../../src/world/server-node.ts'
+import type { VirtualNetwork } from '../../src/world/virtual-network.ts'
+import { World } from '../../src/world/world.ts'
+import { placeServers } from '../virtual-servers.ts'
+
+export const SESSION_MS = 1_000
+
+export class Site {
+  readonly world: World
+  readonly network: VirtualNetwork
+  readonly nodes: readonly ServerNode[]
+  /** The servers that became the leader, in order. */
+  readonly leaders: ServerNode[] = []
+  /** The errors that the clients have logged. */
+  readonly errors: string[] = []
+  private machineCount = 0
+
+  constructor(seed: number) {
+    this.world = new World(seed)
+    const loggerOf = (id: number) => ({
+      ...silentLogger,
+      info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes[id - 1] as ServerNode),
+    })
+    ;({ network: this.network, nodes: this.nodes } = placeServers(this.world, 3, { loggerOf }))
+    for (const node of this.nodes) this.world.after(0, () => node.start())
+  }
+
+  /** A machine whose wall clock is wrong by `wallOffsetMs`. */
+  addMachine(wallOffsetMs = 0): Machine {
+    const machine = new Machine(this.world, `instance ${++this.machineCount}`, `10.0.2.${this.machineCount}`)
+    machine.wallOffsetMs = wallOffsetMs
+    this.network.addMachine(machine)
+    return machine
+  }
+
+  /** Starts a process with a client. If the program rejects, the run fails. */
+  boot(machine: Machine, program: (zk: ZooKeeper) => Promise<unknown>, retryWrites = true): void {
+    machine.boot()
+    const zk = new ZooKeeper(this.nodes.map(({ id }) => `${serverAddress(id)}:2181`).join(','), {
+      runtime: machineClientRuntime(machine, this.network),
+      logger: { ...silentLogger, error: (message) => this.errors.push(message) },
+      sessionTimeoutMs: SESSION_MS,
+      renewSession: true,
+      retryWrites,
+    })
+    program(zk).catch((error: unknown) => this.world.fail(error))
+  }
+
+  kill(machine: Machine): void {
+    machine.kill()
+    this.network.crashed(machine)
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    await this.world.runUntil(this.world.nowMs + durationMs)
+  }
+}
