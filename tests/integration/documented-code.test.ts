@@ -50,8 +50,15 @@ declare function consume(shard: string, options: { readonly signal: AbortSignal 
 declare function draw(workers: object): void
 declare function load(file: { readonly name: string }): Promise<void>
 declare function migrate(): Promise<void>
+declare function sendMail(to: string, options: { readonly signal: AbortSignal }): Promise<void>
 declare function print(data: Uint8Array): Promise<void>
 declare function schedule(signal: AbortSignal, token: bigint): Promise<void>
+declare module 'croner' {
+  export class Cron {
+    constructor(pattern: string, options: { timezone: string })
+    nextRun(after: Date): Date | null
+  }
+}
 declare const test: (name: string, body: () => Promise<void>) => void
 declare const expect: (value: unknown) => { toBe(expected: unknown): void }
 `
@@ -76,11 +83,11 @@ const CONFIGURATION = {
 /** The last block of each entry of the reference is a declaration, which the compiler itself has written. */
 const DECLARATION = /^```ts\n(?:(?!^```)[\s\S])*^```\n(?=\n##|(?![\s\S]))/gm
 
-/** The pieces of code on a page, each as a module. Those of the guide are one program. */
+/** The pieces of code on a page, each as a module. Those of the guide, after its tutorial, are one program. */
 function modulesOf(page: string): string[] {
   const text = readFileSync(join(root, page), 'utf8')
   const pieces = codeBlocks(page.startsWith('docs/api/') ? text.replace(DECLARATION, '') : text, 'ts|typescript')
-  return page === 'docs/using/guide.md' ? [pieces.join('\n')] : pieces
+  return page === 'docs/using/guide.md' ? [pieces[0] ?? '', pieces.slice(1).join('\n')] : pieces
 }
 
 /** Returns the compiler's messages about the files of a directory. */

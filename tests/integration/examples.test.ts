@@ -167,6 +167,16 @@ test("a queue gives a dead consumer's entry to another consumer, in order", asyn
   ])
 })
 
+test('when a scheduler is killed, another one finishes its job and continues the schedule', async () => {
+  await using server = await startServer({ properties: PROPERTIES })
+  using alice = new Program(server.port, { file: 'scheduler.mjs', WORK_MS: '600000' })
+  await alice.says(/^begins /)
+  using bob = new Program(server.port, 'scheduler.mjs')
+  alice.kill()
+  await bob.says(alice.lines.find((line) => line.startsWith('begins '))?.replace('begins', 'finished') ?? '')
+  await bob.says(/^planned /)
+}, 30_000)
+
 test('A236: calls are spread over the available providers', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'load-balancing.mjs')).toEqual([

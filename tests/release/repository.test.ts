@@ -12,16 +12,24 @@ const SOURCE = `git+file://${REPOSITORY.replace(/\/$/, '')}`
 /** npm clones the repository, installs the compiler and builds. */
 const BUILD_TIMEOUT_MS = 600_000
 
-/** Extracts a page's instructions: the commands that install and serve, a program, and the command that runs it. */
-function stepsOf(path: string) {
+/**
+ * Extracts a page's instructions: the commands that install and serve, a program, and the command that runs it. The program
+ * begins after `skipped` blocks.
+ */
+function stepsOf(path: string, skipped = 0) {
   const page = readFileSync(join(REPOSITORY, path), 'utf8')
   const block = codeBlocks(page, 'sh').find((code) => code.includes('npm install')) ?? ''
   const [, file = '', run = ''] = /`(\w+\.mts)`.*? run `(.+?)`/.exec(page) ?? []
-  return { commands: block.replace(/ +#.*/g, '').trim().split('\n'), file, run, program: codeBlocks(page, 'ts').join('\n') }
+  return {
+    commands: block.replace(/ +#.*/g, '').trim().split('\n'),
+    file,
+    run,
+    program: codeBlocks(page, 'ts').slice(skipped).join('\n'),
+  }
 }
 
 test.concurrent('A251: a reader follows the README and the guide in an empty folder', { timeout: BUILD_TIMEOUT_MS }, async () => {
-  const [readme, guide] = [stepsOf('README.md'), stepsOf('docs/using/guide.md')]
+  const [readme, guide] = [stepsOf('README.md'), stepsOf('docs/using/guide.md', 1)]
   // Both pages have the same commands, so one installation tests both.
   expect(guide.commands).toEqual(readme.commands)
   using machine = new CleanMachine({ isOnline: true })
@@ -59,6 +67,23 @@ test.concurrent('A251: a reader follows the README and the guide in an empty fol
     'somebody was faster',
     'still alive: false',
   ])
+
+  // The guide's tutorial.
+  const page = readFileSync(join(REPOSITORY, 'docs/using/guide.md'), 'utf8')
+  const [, install, file = '', run = ''] = /`(npm install \w+)`.*?`(\w+\.mts)`.*? run `(.+?)`/s.exec(page) ?? []
+  await machine.mustIn(folder, 'sh', '-c', `${online} && ${install}`)
+  writeFileSync(join(folder, file), codeBlocks(page, 'ts')[0] ?? '')
+  const workers = [1, 2].map(() => {
+    const worker = { process: network.start('laptop', [...terminal, run], environment), output: '' }
+    worker.process.stdout?.on('data', (text: Buffer) => (worker.output += text.toString()))
+    return worker
+  })
+  const begun = ({ output }: { readonly output: string }) => /begins (\S+), attempt 1\n$/.exec(output)?.[1]
+  await until(() => workers.some(begun), 'a worker begins a job', BUILD_TIMEOUT_MS)
+  const victim = workers.find(begun)
+  victim?.process.kill('SIGKILL')
+  const takeover = `begins ${victim && begun(victim)}, attempt 2`
+  await until(() => workers.some(({ output }) => output.includes(takeover)), takeover, 60_000)
 })
 
 test.concurrent.each([

@@ -162,6 +162,8 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
   { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
   { name: 'image', packages: 'iproute2 netcat-openbsd', command: 'npm run test:image' },
+  { name: 'git dependencies', command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
+  { name: 'jobs and schedules', command: 'TSKEEPER_JOB_RUNS=100 npx vitest run packages/simulator/test/jobs' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   {
     name: 'applications',

@@ -73,8 +73,8 @@ const REASON_LENGTH_MAX = 1_000
 /** Any thrown value as text of a limited length. Never throws. */
 export function reasonOf(thrown: unknown): string {
   try {
-    const isPlain = typeof thrown === 'object' && thrown !== null && String(thrown).startsWith('[object ')
-    return (isPlain ? JSON.stringify(thrown) : String(thrown)).slice(0, REASON_LENGTH_MAX)
+    const text = String(thrown)
+    return (text.startsWith('[object ') ? JSON.stringify(thrown) : text).slice(0, REASON_LENGTH_MAX)
   } catch {
     return 'a value that has no text'
   }

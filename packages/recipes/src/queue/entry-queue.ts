@@ -137,7 +137,8 @@ export class EntryQueue<T = never> {
       within(this.#zk, `requeuing ${path}`, options, async (signal) => {
         const entry = await this.#takeFirst([{ ...name, retryAtMs: 0 }], signal)
         if (entry === null) return false
-        await entry.requeue({ signal }).finally(() => untilGivenBack(signal, entry.release()))
+        await using _ = forThisBlock(entry, signal)
+        await entry.requeue({ signal })
         return true
       })
     return { path, data: node.data, ...(await readFailure(this.#zk, reasonPathOf(this.path, name), node.stat)), requeue }

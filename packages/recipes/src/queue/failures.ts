@@ -34,7 +34,7 @@ export function reasonPathOf(queuePath: string, entry: EntryName): string | null
 /** `stat` is that of the failed entry. */
 export async function readFailure(zk: ZooKeeper, reasonPath: string | null, stat: Stat): Promise<Failure> {
   const node = reasonPath === null ? null : await readNode(zk, reasonPath, null).catch(unlessForbidden)
-  return { reason: node === null ? null : decodeText(node.data), failedAtMs: Number((node?.stat ?? stat).ctime) }
+  return { reason: node === null ? null : decodeText(node.data), failedAtMs: (node?.stat ?? stat).ctime }
 }
 
 function unlessForbidden(error: unknown): null {

@@ -27,7 +27,12 @@ interface Successor {
 
 type Ending = 'acknowledging' | 'retrying' | 'failing' | 'requeuing'
 
-const FAIL = waitingWith({ reason: rules.anything }, { error: 'reason' })
+const FAIL_OPTIONS = waitingWith({ reason: rules.anything }, { error: 'reason' })
+/** `fail(error)` means `fail({ reason: error })`. */
+const FAIL: Rule = {
+  check: (value, warn) =>
+    FAIL_OPTIONS.check(value instanceof Error || typeof value === 'string' ? { reason: value } : value, warn),
+}
 const RETRY = waitingWith({
   reason: rules.anything,
   delayMs: rules.required(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX)),

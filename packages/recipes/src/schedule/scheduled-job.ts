@@ -148,12 +148,12 @@ export class ScheduledJob {
   /** Returns whether the period is done. */
   async #runPeriod(handler: (period: Period) => unknown, timeMs: number, { signal, fencingToken }: Lease): Promise<boolean> {
     try {
-      await handler({ time: new Date(timeMs), signal, fencingToken })
+      await handler({ time: dateOf(timeMs), signal, fencingToken })
       this.#failures = 0
       return !signal.aborted
     } catch (error) {
       this.#failures += 1
-      const message = `the period ${new Date(timeMs).toISOString()} of ${this.path} failed`
+      const message = `the period ${dateOf(timeMs).toISOString()} of ${this.path} failed`
       if (!isConsequence(error, signal)) this.#zk.logger.error(message, { error })
       return false
     }
@@ -194,13 +194,13 @@ export class ScheduledJob {
   #next(afterMs: number): number | null {
     const schedule = this.#schedule
     if (typeof schedule === 'number') return (Math.floor(afterMs / schedule) + 1) * schedule
-    const next = schedule(new Date(afterMs))
+    const next = schedule(dateOf(afterMs))
     if (next === null) return null
     if (rules.isPromise(next)) Promise.resolve(next).catch(() => undefined)
     const nextMs = Math.ceil(Number(next))
     if (isTime(nextMs) && nextMs > afterMs) return nextMs
-    const result = isTime(nextMs) ? new Date(nextMs).toISOString() : rules.shown(next)
-    const message = `the schedule of ${this.path} returned ${result} for ${new Date(afterMs).toISOString()}; it must return a later time, or null to end`
+    const result = isTime(nextMs) ? dateOf(nextMs).toISOString() : rules.shown(next)
+    const message = `the schedule of ${this.path} returned ${result} for ${dateOf(afterMs).toISOString()}; it must return a later time, or null to end`
     throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
   }
 
@@ -224,7 +224,7 @@ export class ScheduledJob {
       })
     }
     if (timeMs > this.#zk.runtime.clock.nowMs() + LATE_MS) {
-      this.#zk.logger.error(`${path} is ahead of this clock: no period runs until after ${new Date(timeMs).toISOString()}`)
+      this.#zk.logger.error(`${path} is ahead of this clock: no period runs until after ${dateOf(timeMs).toISOString()}`)
     }
     return { timeMs, nextMs: isTime(nextMs) ? nextMs : null }
   }
@@ -246,9 +246,14 @@ export class ScheduledJob {
   }
 }
 
+function dateOf(timeMs: number): Date {
+  // oxlint-disable-next-line no-restricted-globals -- converts a time, and reads no clock
+  return new Date(timeMs)
+}
+
 /** Whether a value is a whole number of milliseconds that a `Date` can hold. */
 function isTime(value: unknown): value is number {
-  return Number.isInteger(value) && !Number.isNaN(new Date(value as number).getTime())
+  return Number.isInteger(value) && !Number.isNaN(dateOf(value as number).getTime())
 }
 
 function parseFields(text: string): Readonly<Record<string, unknown>> {

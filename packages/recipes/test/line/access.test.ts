@@ -28,6 +28,8 @@ const uses: Readonly<Record<string, Use>> = {
     await until(async () => (await zk.exists(`${path}/waiting`)) !== null)
     await queue.put('work')
     await waiting
+    await queue.put('failing', { deduplicationKey: 'key' })
+    await (await queue.take()).fail({ reason: 'why' })
   },
   Group: (zk, path, access) => new recipes.Group(zk, path, access).join('me'),
   LeaderLatch: (zk, path, access) => new recipes.LeaderLatch(zk, path, access).whenLeading(),
@@ -57,6 +59,11 @@ const uses: Readonly<Record<string, Use>> = {
     await new recipes.ReadWriteLock(zk, `${path}/2`, access).write.acquire()
   },
   ReentrantLock: (zk, path, access) => new recipes.ReentrantLock(zk, path, access).acquire('me'),
+  ScheduledJob: (zk, path, access) =>
+    new Promise((resolve) => {
+      const work = (): Promise<void> => new Promise(() => resolve(undefined))
+      new recipes.ScheduledJob(zk, path, { schedule: 1, ...access }).run(work).catch(() => undefined)
+    }),
   Semaphore: (zk, path, access) => {
     const semaphore = new recipes.Semaphore(zk, path, { permitsMax: 2, ...access })
     return semaphore.acquire({ permits: 2 })

@@ -137,7 +137,10 @@ test('closing the client ends the call, and a session that is not renewed reject
   await queue.put('job')
   for (const ending of ['closed', 'SESSION_EXPIRED']) {
     const [zk, running] = [await world.client(), latch()]
-    const handler = (_: unknown, { signal }: JobContext) => Promise.all([running.open(), untilAborted(signal)])
+    const handler = (_: unknown, { signal }: JobContext) => {
+      running.open()
+      return untilAborted(signal)
+    }
     const outcome = new FifoQueue(zk, PATH).process(handler).then(
       () => 'closed',
       ({ code }) => code,
@@ -172,6 +175,14 @@ test('a job that cannot be renamed is held for its delay while others run, also 
   await queue.process(handler, { backoff: () => Number.NaN, signal: stop.signal })
   expect(errors.slice(0, 3)).toEqual(['attempt 1', 'backoff', 'could not be moved'].map((part) => expect.stringContaining(part)))
   expect([seen.at(-1), decodeText((await queue.take()).data)]).toEqual(['good', 'bad'])
+})
+
+test('fail also takes the error itself as the reason', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.put('job')
+  await (await queue.take()).fail(Object(new Error('why')))
+  expect(await queue.failures()).toMatchObject([{ reason: 'Error: why' }])
 })
 
 test('a job fails even if its reason may not be stored', async () => {

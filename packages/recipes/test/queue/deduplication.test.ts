@@ -29,7 +29,7 @@ test('a key is taken while its entry waits, runs or is retried, and free when th
 test('concurrent producers add one entry for each key, and all get its path', async () => {
   await using world = await World.start()
   const queues = await Promise.all([1, 2, 3, 4].map(async () => new FifoQueue(await world.client(), PATH)))
-  const keys = [...'abcabcdefd']
+  const keys = 'abcabcdefd'.split('')
   const putAll = (queue: FifoQueue) => Promise.all(keys.map((deduplicationKey) => queue.put('job', { deduplicationKey })))
   const [first, ...others] = await Promise.all(queues.map(putAll))
   expect([await queues[0]?.size(), new Set(first).size, others]).toEqual([6, 6, [first, first, first]])

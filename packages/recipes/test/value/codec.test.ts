@@ -31,7 +31,7 @@ test('jsonCodec writes an invalid value but logs an error, and ready() names tha
   await using world = await World.start()
   const errors: string[] = []
   const zk = await world.client({ logger: { ...silentLogger, error: (message) => errors.push(message) } })
-  const codec = jsonCodec(POOL.parse)
+  const codec = jsonCodec((value) => POOL.parse(value))
   const pool = new Configuration(zk, '/pool', codec)
   await pool.publish({ workers: 4 })
   await pool.publish({ workers: -1 })

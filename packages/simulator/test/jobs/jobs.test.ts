@@ -43,7 +43,7 @@ class Trial {
     site.boot(observer, (zk) => this.observe(zk, observer))
     for (let count = 0; count < FAULT_COUNT; count++) {
       await site.pass(this.upTo(1_500))
-      await this.disturb(machines[Math.floor(this.upTo(3))] as Machine, count % 6)
+      await this.disturb(machines.at(this.upTo(3)) as Machine, count % 6)
     }
     this.isProducing = false
     const endMs = observer.wallMs()
@@ -181,7 +181,11 @@ function earlier(record: unknown): Uint8Array {
 }
 
 const BUGS: readonly (readonly [bug: string, violation: RegExp, plant: () => () => void])[] = [
-  ['a retry acknowledges the job', /were lost/, () => insteadOf(TakenEntry, 'retry', () => TakenEntry.prototype.acknowledge)],
+  [
+    'a retry acknowledges the job',
+    /were lost/,
+    () => insteadOf(TakenEntry, 'retry', () => Reflect.get(TakenEntry.prototype, 'acknowledge')),
+  ],
   [
     'producers do not notice each other',
     /same key/,

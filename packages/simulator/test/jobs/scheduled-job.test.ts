@@ -1,8 +1,9 @@
 // The schedule's arithmetic, in virtual time. A jump of the wall clock stands for a long outage.
 
-import { type ZooKeeper } from '@tskeeper/client'
+import { TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { type Period, ScheduledJob, type ScheduledJobOptions } from '@tskeeper/recipes'
 import { expect, test, vi } from 'vitest'
+import { insteadOf } from '../../src/probe/instead-of.ts'
 import { WORLD_BEGINS_MS } from '../../src/world/world.ts'
 import { Site } from './site.ts'
 
@@ -118,4 +119,16 @@ test('an instance that has lost the lock records nothing, even before it notices
     if (runs++ === 0) void zk.delete(`/job/lock/${holder}`)
   }
   expect(await visit(site, -SHORTLY, { ...hourly, handler })).toEqual([0, 0])
+
+  // Without the check of the lock, the same steps record the period.
+  runs = 0
+  const restore = insteadOf(
+    TransactionBuilder,
+    'check',
+    (own) =>
+      function (this: TransactionBuilder) {
+        return own.call(this, '/', -1)
+      },
+  )
+  expect(await visit(new Site(1), -SHORTLY, { ...hourly, handler }).finally(restore)).toEqual([0])
 })

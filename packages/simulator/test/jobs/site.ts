@@ -24,7 +24,7 @@ export class Site {
     this.world = new World(seed)
     const loggerOf = (id: number) => ({
       ...silentLogger,
-      info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes[id - 1] as ServerNode),
+      info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes.at(id - 1) as ServerNode),
     })
     ;({ network: this.network, nodes: this.nodes } = placeServers(this.world, 3, { loggerOf }))
     for (const node of this.nodes) this.world.after(0, () => node.start())
