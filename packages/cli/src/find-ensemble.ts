@@ -125,7 +125,10 @@ export function ownStart(own: OwnFile): Start {
         ? null
         : { host: isAnyAddress(config.clientPortAddress || '0.0.0.0') ? 'localhost' : config.clientPortAddress, port },
     admin: admin.isEnabled
-      ? adminAddress(`${isAnyAddress(admin.address) ? 'localhost' : admin.address}:${admin.port}`, 'admin.serverPort')
+      ? adminAddress(
+          textOf({ host: isAnyAddress(admin.address) ? 'localhost' : admin.address.replace(/^\[|\]$/g, ''), port: admin.port }),
+          'admin.serverPort',
+        )
       : null,
   }
   return { places: [place], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }

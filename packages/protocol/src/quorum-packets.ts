@@ -199,7 +199,7 @@ const EXTENSION_MARK = 0x74736b70
 /** Mark and length. */
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
-const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS] = [1, 2, 4]
+const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER] = [1, 2, 4, 8]
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -216,6 +216,8 @@ export interface Extension {
   readonly knowsHandover?: boolean
   /** The learner has kept client connections, which a snapshot would close. Its tree holds only committed transactions. */
   readonly hasClients?: boolean
+  /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
+  readonly hasKeeper?: boolean
   /**
    * The latest epoch whose leader may not have logged the resumptions of sessions. Absent if the sender is a learner, or a leader that
    * does not log them.
@@ -224,7 +226,7 @@ export interface Extension {
 }
 
 export function writeExtension(out: ByteWriter, extension: Extension): void {
-  const { readableBytes, lastTransaction, hasLeases, knowsHandover, hasClients, unloggedEpoch } = extension
+  const { readableBytes, lastTransaction, hasLeases, knowsHandover, hasClients, hasKeeper, unloggedEpoch } = extension
   out.writeInt(EXTENSION_MARK)
   out.writeInt((lastTransaction === null ? 12 : 24) + (unloggedEpoch === undefined ? 0 : 4))
   out.writeNumber(readableBytes)
@@ -232,7 +234,12 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
     out.writeNumber(lastTransaction.zxid)
     out.writeInt(lastTransaction.fingerprint)
   }
-  out.writeInt((hasLeases ? HAS_LEASES : 0) | (knowsHandover ? KNOWS_HANDOVER : 0) | (hasClients ? HAS_CLIENTS : 0))
+  out.writeInt(
+    (hasLeases ? HAS_LEASES : 0) |
+      (knowsHandover ? KNOWS_HANDOVER : 0) |
+      (hasClients ? HAS_CLIENTS : 0) |
+      (hasKeeper ? HAS_KEEPER : 0),
+  )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
 }
 
@@ -252,6 +259,7 @@ export function readExtension(input: ByteReader): Extension | null {
     hasLeases: (flags & HAS_LEASES) !== 0,
     ...((flags & KNOWS_HANDOVER) !== 0 && { knowsHandover: true }),
     ...((flags & HAS_CLIENTS) !== 0 && { hasClients: true }),
+    ...((flags & HAS_KEEPER) !== 0 && { hasKeeper: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
   }
 }

@@ -25,7 +25,7 @@ export class ChangeApplier {
   private readonly changes: TreeChanges
   private readonly acls: AclTable
   private readonly areExtendedTypesEnabled: boolean
-  /** Path of the last create, in the reader's bytes. */
+  /** Path of the last create, in the reader's bytes. A check also sets it, because a `createIfNotExists` may be logged as one. */
   private pathStart = 0
   private pathLength = 0
   private readonly newNode = new NewNode()
@@ -57,6 +57,8 @@ export class ChangeApplier {
       case Op.setACL:
         return this.applySetAcl()
       case Op.check:
+        this.pathLength = Math.max(this.reader.readSlice(), 0)
+        this.pathStart = this.reader.sliceStart
         return ErrorCode.OK
       default:
         throw new DecodeError(`the transaction has the unknown type ${type}`, this.reader.position)

@@ -2,7 +2,16 @@
 // class.
 
 import { assert } from '@tskeeper/protocol/basics'
-import { ByteReader, type ByteWriter, DIGEST_VERSION, ErrorCode, Op, TXN_DIGEST_SIZE, utf8Bytes } from '@tskeeper/protocol/server'
+import {
+  ByteReader,
+  type ByteWriter,
+  DIGEST_VERSION,
+  ErrorCode,
+  KeeperOp,
+  Op,
+  TXN_DIGEST_SIZE,
+  utf8Bytes,
+} from '@tskeeper/protocol/server'
 import { AclTable, MISSING_ACL_ID, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
 import { finishSteps, type Steps } from '../lib/steps.ts'
@@ -381,6 +390,7 @@ export class Database {
     const { nodes } = this.tree
     switch (op) {
       case Op.create:
+      case KeeperOp.createIfNotExists:
         this.writeCreatedPath(out)
         return
       case Op.create2:

@@ -1,17 +1,23 @@
 // Applies the parts of a multi, and writes their results as the body of its reply.
 
-import { type ByteReader, type ByteWriter, DecodeError, ErrorCode, Op } from '@tskeeper/protocol/server'
+import { type ByteReader, type ByteWriter, DecodeError, ErrorCode, Op, standsFor } from '@tskeeper/protocol/server'
 import type { NodeTable } from '../nodes/node-table.ts'
 import type { ChangeApplier } from './change-applier.ts'
+
+/**
+ * A part of a multi that the log records with another type than the client's `op`, which decides the form of its result. A create2
+ * is logged as create, and a `KeeperOp` as create, delete or check.
+ */
+export interface AskedPart {
+  readonly index: number
+  readonly op: number
+}
 
 export class MultiApplier {
   /** The buffer for the results, or null if no client needs them. */
   results: ByteWriter | null = null
-  /**
-   * The ascending indexes of the parts that the client sent as create2, or null. The transaction records them as create, but
-   * their results include a Stat.
-   */
-  create2Parts: readonly number[] | null = null
+  /** In ascending order; null if there are none. */
+  askedParts: readonly AskedPart[] | null = null
   /** The first error of the parts so far. */
   code: number = ErrorCode.OK
   private readonly changes: ChangeApplier
@@ -20,7 +26,7 @@ export class MultiApplier {
   private count = 0
   private next = 0
   private failedPart = -1
-  private create2Count = 0
+  private askedCount = 0
 
   constructor(changes: ChangeApplier, nodes: NodeTable) {
     this.changes = changes
@@ -32,7 +38,7 @@ export class MultiApplier {
   begin(mayHaveFailed: boolean): number {
     this.count = Math.max(this.reader.readCount(8), 0)
     this.next = 0
-    this.create2Count = 0
+    this.askedCount = 0
     this.code = ErrorCode.OK
     this.failedPart = mayHaveFailed ? this.findFailedPart() : -1
     return this.count
@@ -62,7 +68,7 @@ export class MultiApplier {
   }
 
   private applyParts(to: number, zxid: number, timeMs: number): void {
-    const { reader, changes, results, create2Parts } = this
+    const { reader, changes, results, askedParts } = this
     const outerEnd = reader.end
     for (let i = this.next; i < to; i++) {
       const type = reader.readInt()
@@ -74,9 +80,9 @@ export class MultiApplier {
       if (this.code === ErrorCode.OK) this.code = code
       reader.position = partEnd
       reader.end = outerEnd
-      const isCreate2 = create2Parts !== null && create2Parts[this.create2Count] === i
-      if (isCreate2) this.create2Count++
-      if (results !== null) this.writeResult(results, isCreate2 ? Op.create2 : type, code)
+      const asked = askedParts?.[this.askedCount]
+      if (asked?.index === i) this.askedCount++
+      if (results !== null) this.writeResult(results, asked?.index === i ? asked.op : type, code)
     }
   }
 
@@ -106,7 +112,7 @@ export class MultiApplier {
     out.writeInt(isCreate2 ? Op.create2 : type)
     out.writeBoolean(false)
     out.writeInt(0)
-    if (type === Op.create || isCreate2) this.changes.writeCreatedPath(out)
+    if (standsFor(type) === Op.create || isCreate2) this.changes.writeCreatedPath(out)
     if (isCreate2 || type === Op.setData) this.nodes.writeStat(this.changes.node, out)
   }
 }

@@ -5,6 +5,8 @@ import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
 import type { DataTree } from './data-tree.ts'
 
 export interface PathReader {
+  /** The reader needs the data or Stat of a path's children, so their changes are also announced as changes of that path. */
+  readonly readsChildren?: boolean
   /** Called before the node at a path is created, deleted or changed. `hash` is from `PathReaders.hashOf`. */
   beforeChange(hash: number): void
   /** Called before more nodes change than can be announced one by one. */
@@ -44,7 +46,11 @@ export class PathReaders {
   }
 
   beforeChangeOf(node: number): void {
-    this.tell(this.tree.nodes.getInt(node, PATH_HASH))
+    const { nodes } = this.tree
+    this.tell(nodes.getInt(node, PATH_HASH))
+    const parent = nodes.getInt(node, PARENT)
+    if (parent === 0) return
+    for (const reader of this.readers) if (reader.readsChildren === true) reader.beforeChange(nodes.getInt(parent, PATH_HASH))
   }
 
   beforeSessionEnd(owner: bigint): void {

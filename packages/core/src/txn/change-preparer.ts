@@ -49,6 +49,7 @@ import {
   KIND_PERSISTENT,
   KIND_TTL,
   MZXID,
+  OWNER,
   PATH_HASH,
   PERSISTED_CVERSION,
   PZXID,
@@ -68,6 +69,8 @@ export interface PreparerOptions {
   /** Whether closeSession transactions list the nodes that they delete. */
   readonly isCloseSessionListed: boolean
   readonly isReconfigEnabled: boolean
+  /** Whether the writes of `KeeperOp` are accepted. */
+  readonly hasKeeperExtensions?: boolean
   /** Writes that need more memory than this allows are refused. Without it there is no limit. */
   readonly memory?: MemoryRoom
   /** Checks reconfig requests. Only the leader of an ensemble has one; other servers refuse such requests. */
@@ -282,6 +285,7 @@ export class ChangePreparer {
     if (isEphemeral) {
       page.setUint8(at + KIND, KIND_EPHEMERAL)
       page.setBigInt64(at + STORED_OWNER, this.requester.sessionId)
+      page.setBigInt64(at + OWNER, this.requester.sessionId)
       this.view.addEphemeral(node)
     } else if (type === Op.createContainer) {
       page.setUint8(at + KIND, KIND_CONTAINER)
@@ -541,7 +545,7 @@ function hasSlashAndNoNul(path: DataView, start: number, length: number): boolea
   return false
 }
 
-function isValidPath(bytes: Uint8Array, start: number, length: number): boolean {
+export function isValidPath(bytes: Uint8Array, start: number, length: number): boolean {
   if (length > PATH_BYTES_MAX) return false
   return isPlainPathBytes(bytes, start, length) || validatePath(utf8Read(bytes, start, start + length)) === null
 }

@@ -1,23 +1,35 @@
-import { type ByteReader, DecodeError, isCreateMode, isEphemeralMode, isTtlMode, Op } from '@tskeeper/protocol/server'
+import {
+  type ByteReader,
+  DecodeError,
+  isCreateMode,
+  isEphemeralMode,
+  isKeeperWrite,
+  isTtlMode,
+  KeeperOp,
+  Op,
+} from '@tskeeper/protocol/server'
 import { ACL_BYTES_MIN } from '../acl/acl-bytes.ts'
+import type { AskedPart } from '../database/multi-applier.ts'
+import { STAT_BYTES } from '../nodes/node-fields.ts'
 
 /** Up to this size, the number of parts is estimated from the length alone. */
 const ESTIMATED_BYTES_MAX = 4096
 /** The size of a delete part with a short path. */
 const SHORT_PART_BYTES = 32
+const ALWAYS = (): boolean => true
 
 /**
  * Counts a multi's parts, reading from `input.position` through its end header. Returns -1 if the multi is malformed: an
  * operation that a multi cannot contain, a null in place of a required value, or invalid create flags. Throws `DecodeError` if
- * the input ends early.
+ * the input ends early. `mayUseKeeper` is asked at each part with a `KeeperOp`.
  */
-export function countMultiParts(input: ByteReader): number {
+export function countMultiParts(input: ByteReader, mayUseKeeper: () => boolean = ALWAYS): number {
   for (let count = 0; ; count++) {
     const type = input.readInt()
     const isDone = input.readBoolean()
     input.readInt()
     if (isDone) return count
-    if (!skipPart(type, input)) return -1
+    if (!skipPart(type, input) || (isKeeperWrite(type) && !mayUseKeeper())) return -1
   }
 }
 
@@ -28,12 +40,13 @@ export function estimateMultiParts(input: ByteReader): number {
   return Math.max(peek(input, countMultiParts) ?? 0, 0)
 }
 
-/**
- * The indexes of a multi's create2 parts, which the log records as plain creates. Null if there are none, or if the multi is
- * malformed. Does not move `input`.
- */
-export function create2PartsOf(input: ByteReader): readonly number[] | null {
-  return peek(input, findCreate2Parts)
+/** The parts of a multi that the log records with another type. Null if there are none, or if the multi is malformed. Does not move `input`. */
+export function askedPartsOf(input: ByteReader): readonly AskedPart[] | null {
+  return peek(input, findAskedParts)
+}
+
+export function isLoggedAsOther(type: number): boolean {
+  return type === Op.create2 || isKeeperWrite(type)
 }
 
 /**
@@ -41,12 +54,12 @@ export function create2PartsOf(input: ByteReader): readonly number[] | null {
  * `input`.
  */
 export function firstEphemeralPartOf(input: ByteReader): number {
-  return peek(input, () => findParts(input, isEphemeralCreate))?.[0] ?? -1
+  return peek(input, () => findParts(input, isEphemeralCreate))?.[0]?.index ?? -1
 }
 
 /** The reader is just past the part. A create record ends with its flags. */
 function isEphemeralCreate(type: number, { view, position }: ByteReader): boolean {
-  if (type !== Op.create && type !== Op.create2) return false
+  if (type !== Op.create && type !== Op.create2 && type !== KeeperOp.createIfNotExists) return false
   const flags = view.getInt32(position - 4)
   return isCreateMode(flags) && isEphemeralMode(flags)
 }
@@ -64,16 +77,12 @@ function peek<Result>(input: ByteReader, read: (input: ByteReader) => Result): R
   }
 }
 
-function findCreate2Parts(input: ByteReader): readonly number[] | null {
-  return findParts(input, isCreate2)
+function findAskedParts(input: ByteReader): readonly AskedPart[] | null {
+  return findParts(input, isLoggedAsOther)
 }
 
-function isCreate2(type: number): boolean {
-  return type === Op.create2
-}
-
-function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly number[] | null {
-  let found: number[] | null = null
+function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader) => boolean): readonly AskedPart[] | null {
+  let found: AskedPart[] | null = null
   for (let index = 0; ; index++) {
     const type = input.readInt()
     const isDone = input.readBoolean()
@@ -82,22 +91,29 @@ function findParts(input: ByteReader, isWanted: (type: number, input: ByteReader
     if (!skipPart(type, input)) return null
     if (!isWanted(type, input)) continue
     found ??= []
-    found.push(index)
+    found.push({ index, op: type })
   }
 }
 
-function skipPart(type: number, input: ByteReader): boolean {
+/** Moves past the record of one part. Returns false if it is malformed. */
+export function skipPart(type: number, input: ByteReader): boolean {
   if (input.readSlice() < 0) return false
   switch (type) {
     case Op.create:
     case Op.create2:
     case Op.createContainer:
+    case KeeperOp.createIfNotExists:
       return skipCreate(input, false)
     case Op.createTTL:
       return skipCreate(input, true)
     case Op.delete:
     case Op.check:
+    case KeeperOp.checkNotExists:
+    case KeeperOp.tryRemove:
       input.readInt()
+      return true
+    case KeeperOp.checkStat:
+      for (let left = 4 + STAT_BYTES; left > 0; left -= 4) input.readInt()
       return true
     case Op.setData:
       input.readSlice()

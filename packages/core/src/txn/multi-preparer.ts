@@ -1,16 +1,29 @@
 // Prepares a multi, which is atomic. Each part sees the effects of the earlier parts. If a part fails, the pending view is rolled
 // back.
 
-import { type ByteReader, type ByteWriter, CreateMode, ErrorCode, isCreateMode, isTtlMode, Op } from '@tskeeper/protocol/server'
+import {
+  type ByteReader,
+  type ByteWriter,
+  CreateMode,
+  ErrorCode,
+  isCreateMode,
+  isKeeperWrite,
+  isTtlMode,
+  Op,
+} from '@tskeeper/protocol/server'
 import { readAclList, skipOpenAcl } from '../acl/acl-bytes.ts'
+import { hasScheme } from '../acl/auth-id.ts'
+import type { AskedPart } from '../database/multi-applier.ts'
 import type { Steps } from '../lib/steps.ts'
 import type { ChangePreparer } from './change-preparer.ts'
-import { countMultiParts } from './multi-layout.ts'
+import { KEEPER_CLIENT, type KeeperPreparer } from './keeper/keeper-preparer.ts'
+import { countMultiParts, isLoggedAsOther } from './multi-layout.ts'
 
 export class MultiPreparer {
   private readonly changes: ChangePreparer
-  /** The indexes of the last multi's create2 parts, or null. They are logged as create, but their results include a Stat. */
-  create2Parts: number[] | null = null
+  private readonly keeper: KeeperPreparer | null
+  /** The parts of the last multi that are logged with another type, or null. */
+  askedParts: AskedPart[] | null = null
 
   // The following fields describe the multi that is being prepared.
   private partCount = 0
@@ -19,8 +32,12 @@ export class MultiPreparer {
   /** The error code of the part that was prepared last. */
   private code: number = ErrorCode.OK
 
-  constructor(changes: ChangePreparer) {
+  private readonly mayUseKeeper = (): boolean =>
+    this.keeper !== null && hasScheme(this.changes.requester.identities, KEEPER_CLIENT.scheme)
+
+  constructor(changes: ChangePreparer, keeper: KeeperPreparer | null) {
     this.changes = changes
+    this.keeper = keeper
   }
 
   /** Reads a multi request and writes its transaction record. A failed part and all parts after it are written as errors. */
@@ -48,10 +65,10 @@ export class MultiPreparer {
   /** Returns false if the multi is malformed. */
   private begin(input: ByteReader, out: ByteWriter): boolean {
     const begin = input.position
-    this.partCount = countMultiParts(input)
+    this.partCount = countMultiParts(input, this.mayUseKeeper)
     if (this.partCount < 0) return false
     input.position = begin
-    this.create2Parts = null
+    this.askedParts = null
     this.goodCount = 0
     this.code = ErrorCode.OK
     out.writeInt(this.partCount)
@@ -106,23 +123,26 @@ export class MultiPreparer {
     if (op === Op.delete) code = changes.writeDelete(input, out)
     else if (op === Op.setData) code = changes.writeSetData(input, out)
     else if (op === Op.check) code = changes.writeCheck(input, out)
-    else {
+    else if (this.keeper !== null && isKeeperWrite(op)) {
+      code = this.keeper.write(op, input, out)
+      type = this.keeper.type
+    } else {
       type = typeOfCreatePart(op, input)
-      if (op === Op.create2) this.noteCreate2(index)
       code = changes.writeCreate(op, type, input, out)
     }
     if (code !== ErrorCode.OK) {
       out.position = start
       return code
     }
+    if (isLoggedAsOther(op)) this.noteAsked({ index, op })
     out.view.setInt32(start, type)
     out.view.setInt32(start + 4, out.position - recordStart)
     return ErrorCode.OK
   }
 
-  private noteCreate2(index: number): void {
-    this.create2Parts ??= []
-    this.create2Parts.push(index)
+  private noteAsked(part: AskedPart): void {
+    this.askedParts ??= []
+    this.askedParts.push(part)
   }
 }
 

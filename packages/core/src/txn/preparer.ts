@@ -12,6 +12,7 @@ import {
   DecodeError,
   DIGEST_VERSION,
   ErrorCode,
+  isKeeperWrite,
   Op,
   Perm,
   readReconfigRequest,
@@ -20,6 +21,7 @@ import {
 } from '@tskeeper/protocol/server'
 import { CONFIG_NODE_VERSION, type Database } from '../database/database.ts'
 import { changesPerStep } from '../database/long-transaction.ts'
+import type { AskedPart } from '../database/multi-applier.ts'
 import { byteAreaOf } from '../lib/byte-area.ts'
 import { type Steps } from '../lib/steps.ts'
 import { formatMembership } from '../membership/membership.ts'
@@ -28,6 +30,7 @@ import { ChangeHints } from '../nodes/change-hints.ts'
 import { DATA_LENGTH, MTIME, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import { ChangePreparer, type PreparerOptions, type Requester, SERVER } from './change-preparer.ts'
+import { KeeperPreparer } from './keeper/keeper-preparer.ts'
 import { MultiPreparer } from './multi-preparer.ts'
 import { PendingView } from './pending-view.ts'
 import { SessionEndPreparer } from './session-end-preparer.ts'
@@ -38,6 +41,7 @@ export class Preparer {
   readonly hints: ChangeHints
   private readonly changes: ChangePreparer
   private readonly multis: MultiPreparer
+  private readonly keeper: KeeperPreparer | null
   private readonly sessionEnds: SessionEndPreparer
   private readonly database: Database
   private readonly options: PreparerOptions
@@ -51,16 +55,17 @@ export class Preparer {
     this.database = database
     this.options = options
     this.changes = new ChangePreparer(database, options)
-    this.multis = new MultiPreparer(this.changes)
+    this.keeper = options.hasKeeperExtensions === true ? new KeeperPreparer(this.changes) : null
+    this.multis = new MultiPreparer(this.changes, this.keeper)
     this.view = this.changes.view
     this.sessionEnds = new SessionEndPreparer(this.view, options.isCloseSessionListed)
     this.hints = this.changes.hints
     this.lastZxid = database.lastZxid
   }
 
-  /** The indexes of the last multi's create2 parts, or null. The transaction records them as create. */
-  get create2Parts(): readonly number[] | null {
-    return this.multis.create2Parts
+  /** The parts of the last multi that are logged with another type, or null. */
+  get askedParts(): readonly AskedPart[] | null {
+    return this.multis.askedParts
   }
 
   /** The number of ACL entries that `auth` has added to requests since the last call. */
@@ -202,7 +207,9 @@ export class Preparer {
         this.writeHeader(op, cxid, out)
         return this.prepareReconfig(input, out)
       default:
-        return ErrorCode.UNIMPLEMENTED
+        if (this.keeper === null || !isKeeperWrite(op)) return ErrorCode.UNIMPLEMENTED
+        this.writeHeader(Op.multi, cxid, out)
+        return this.keeper.writeAlone(op, input, out)
     }
   }
 

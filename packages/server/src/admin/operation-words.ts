@@ -1,6 +1,6 @@
 // The abbreviations of operations in the output of `cons` and `reqs`.
 
-import { Op } from '@tskeeper/protocol/server'
+import { Op, standsFor } from '@tskeeper/protocol/server'
 
 /** Words by operation code. Authentication and unknown codes have none. */
 const WORDS: ReadonlyMap<number, string> = new Map<number, string>([
@@ -37,5 +37,5 @@ const WORDS: ReadonlyMap<number, string> = new Map<number, string>([
 
 /** The abbreviation of an operation; `NA` for null (no operation yet) and for codes without one. */
 export function operationWord(opcode: number | null): string {
-  return (opcode === null ? undefined : WORDS.get(opcode)) ?? 'NA'
+  return (opcode === null ? undefined : WORDS.get(standsFor(opcode))) ?? 'NA'
 }

@@ -169,6 +169,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     ...readTransactionLimits(settings, sources.properties),
     globalOutstandingLimit: settings.integer('globalOutstandingLimit'),
     ...readThrottles(settings),
+    hasKeeperExtensions: settings.boolean('keeper.extensions'),
     multiReadMaxOps: settings.integer('multiRead.maxOps'),
     multiReadMaxResponseBytes: settings.long('multiRead.maxResponseBytes'),
     largeRequestMaxBytes: settings.integer('largeRequestMaxBytes'),

@@ -108,6 +108,8 @@ export interface ServerConfig {
   readonly multiReadMaxOps: number
   /** 0 or less means no limit. */
   readonly multiReadMaxResponseBytes: number
+  /** `keeper.extensions`. */
+  readonly hasKeeperExtensions: boolean
   readonly largeRequestMaxBytes: number
   /** -1 turns the check off. */
   readonly largeRequestThreshold: number

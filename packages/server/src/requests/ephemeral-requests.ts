@@ -11,12 +11,13 @@ import {
   type MultiResult,
   Op,
   readCreateRequest,
+  standsFor,
   writeMultiResponse,
 } from '@tskeeper/protocol/server'
 
 /** Whether the request whose record is at `input` creates an ephemeral node. False for a malformed request. */
 export function makesEphemeral(op: number, input: ByteReader): boolean {
-  if (op !== Op.create && op !== Op.create2 && op !== Op.multi) return false
+  if (standsFor(op) !== Op.create && op !== Op.create2 && op !== Op.multi) return false
   try {
     if (op === Op.multi) return firstEphemeralPartOf(input) >= 0
     return isEphemeral(readCreateRequest(input).flags)

@@ -25,6 +25,7 @@ export class LongMultiRead implements LongPart, PathReader {
   readonly pieces: Uint8Array[] = []
   isComplete = false
   isOutOfMemory = false
+  readsChildren = false
   private readonly tree: DataTree
   private readonly answerPart: AnswerPart
   private readonly bytesMax: number

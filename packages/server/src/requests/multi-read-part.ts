@@ -1,7 +1,7 @@
 // The wire format of a multiRead. Each part of request and reply is a MultiHeader (int type, boolean done, int err) and a record.
 
 import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
-import { type ByteReader, type ByteWriter, Op } from '@tskeeper/protocol/server'
+import { type ByteReader, type ByteWriter, KeeperOp, ListFilter } from '@tskeeper/protocol/server'
 
 export const STAT_BYTES = 68
 const MULTI_HEADER_BYTES = 9
@@ -16,26 +16,38 @@ export class MultiReadPart {
   pathStart = 0
   /** -1 for a null path. */
   pathLength = 0
+  isWatched = false
+  // The options of Keeper's lists.
+  filter: number = ListFilter.all
+  wantsStats = false
+  wantsData = false
 
   /** Reads the next part; false at the end of the request. */
   read(input: ByteReader): boolean {
-    this.op = input.readInt()
+    const op = input.readInt()
     const isDone = input.readBoolean()
     input.readInt()
-    if (isDone) return false
+    if (!isDone) this.readRecord(op, input)
+    return !isDone
+  }
+
+  readRecord(op: number, input: ByteReader): void {
+    this.op = op
     this.view = input.view
     this.pathLength = input.readSlice()
     this.pathStart = input.sliceStart
-    input.readBoolean()
-    return true
+    this.isWatched = input.readBoolean()
+    this.filter = op === KeeperOp.filteredList || op === KeeperOp.listWithData ? input.readByte() : ListFilter.all
+    this.wantsStats = op === KeeperOp.listWithData && input.readBoolean()
+    this.wantsData = op === KeeperOp.listWithData && input.readBoolean()
   }
 }
 
-/** The number of parts of a multiRead; -1 unless every part is a getData or getChildren with a non-null path. */
-export function countParts(input: ByteReader, part: MultiReadPart): number {
+/** The number of parts of a multiRead; -1 unless every part has one of `ops` and a non-null path. */
+export function countParts(input: ByteReader, part: MultiReadPart, ops: readonly number[]): number {
   const begin = input.position
   let count = 0
-  for (; part.read(input); count++) if ((part.op !== Op.getData && part.op !== Op.getChildren) || part.pathLength < 0) return -1
+  for (; part.read(input); count++) if (!ops.includes(part.op) || part.pathLength < 0) return -1
   input.position = begin
   return count
 }
@@ -53,6 +65,10 @@ export class PayloadLimit {
   /** Call for each answered part. After its header comes an int: the error code, the data's length or the number of children. */
   addPart(hasStat: boolean): void {
     this.overheadBytes += MULTI_HEADER_BYTES + 4 + (hasStat ? STAT_BYTES : 0)
+  }
+
+  addOverhead(bytes: number): void {
+    this.overheadBytes += bytes
   }
 
   isExceededBy(bodyBytes: number): boolean {

@@ -52,16 +52,34 @@ const ANY_MODE = WATCH_STANDARD | WATCH_PERSISTENT | WATCH_RECURSIVE
 
 type ReadLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'multiReadMaxOps' | 'multiReadMaxResponseBytes'>
 
+/** The operations that a multiRead may contain, and their answers. */
+export interface MultiReadDialect {
+  readonly ops: readonly number[]
+  /** See `PathReader`. */
+  readonly readsChildren: boolean
+  readonly answer: (
+    part: MultiReadPart,
+    identities: readonly Identity[],
+    limit: PayloadLimit | null,
+    out: ByteWriter,
+  ) => LateList | null
+}
+
 export class ReadAnswers {
   readonly long: LongReplies
-  private readonly limits: ReadLimits
-  private readonly multiReadBytesMax: number
-  private readonly database: Database
+  protected readonly limits: ReadLimits
+  protected readonly multiReadBytesMax: number
+  protected readonly database: Database
   private readonly schemes: AclSchemes
   private readonly isAclSkipped: boolean
   private readonly childrenCache: ChildrenCache
-  private readonly traffic: NamespaceTraffic
-  private readonly part = new MultiReadPart()
+  protected readonly traffic: NamespaceTraffic
+  protected readonly part: MultiReadPart = new MultiReadPart()
+  private readonly apacheDialect: MultiReadDialect = {
+    ops: [Op.getData, Op.getChildren],
+    readsChildren: false,
+    answer: (part, identities, limit, out) => this.readPart(part, identities, limit, out),
+  }
 
   constructor(
     database: Database,
@@ -103,7 +121,7 @@ export class ReadAnswers {
       case Op.getACL:
         return this.getAcl(connection, input, out)
       case Op.multiRead:
-        return this.multiRead(connection, input, out)
+        return this.multiRead(connection, input, out, this.apacheDialect)
       case Op.getAllChildrenNumber:
         return this.getAllChildrenNumber(connection, input, out)
       case Op.getEphemerals:
@@ -260,10 +278,15 @@ export class ReadAnswers {
 
   // --- multiRead -------------------------------------------------------------------------------
 
-  private multiRead({ identities, memory }: ClientConnection, input: ByteReader, out: ByteWriter): number {
+  protected multiRead(
+    { identities, memory }: ClientConnection,
+    input: ByteReader,
+    out: ByteWriter,
+    dialect: MultiReadDialect,
+  ): number {
     const { part, long } = this
     const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
-    const count = countParts(input, part)
+    const count = countParts(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
     if (multiReadMaxOps > 0 && count > multiReadMaxOps) return ErrorCode.BAD_ARGUMENTS
     const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
@@ -271,12 +294,12 @@ export class ReadAnswers {
     const endMax = begin + PIECE_BYTES
     let left = partsPerSlice(this.database.tree)
     for (let at = input.position; part.read(input); at = input.position) {
-      if (left-- === 0 || out.position > endMax) {
+      if (left-- === 0 || out.position > endMax || long.isDue) {
         input.position = at
-        long.leaveGap(out, this.readRestLater(input, identities, limit, memory))
+        long.leaveGap(out, this.readRestLater(input, identities, limit, memory, dialect))
         break
       }
-      const late = this.readPart(part, identities, limit, out)
+      const late = dialect.answer(part, identities, limit, out)
       if (late !== null) long.leaveGap(out, late.list, late.onComplete)
     }
     writeMultiHeader(out, Op.error, true, -1)
@@ -288,7 +311,7 @@ export class ReadAnswers {
     return ErrorCode.OK
   }
 
-  private checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null): number {
+  protected checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null): number {
     if (limit?.isExceededBy(bodyBytes)) return ErrorCode.BAD_ARGUMENTS
     return bodyBytes > this.multiReadBytesMax ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
   }
@@ -298,9 +321,12 @@ export class ReadAnswers {
     identities: readonly Identity[],
     limit: PayloadLimit | null,
     memory: RequestMemory,
+    dialect: MultiReadDialect,
   ): LongMultiRead {
-    const answer: AnswerPart = (part, out) => this.readPart(part, identities, limit, out)
-    return new LongMultiRead(this.database.tree, input, answer, this.multiReadBytesMax, memory)
+    const answer: AnswerPart = (part, out) => dialect.answer(part, identities, limit, out)
+    const rest = new LongMultiRead(this.database.tree, input, answer, this.multiReadBytesMax, memory)
+    rest.readsChildren = dialect.readsChildren
+    return rest
   }
 
   private readPart(
@@ -391,7 +417,7 @@ export class ReadAnswers {
 
   // --- access ----------------------------------------------------------------------------------
 
-  private mayRead(node: number, identities: readonly Identity[]): boolean {
+  protected mayRead(node: number, identities: readonly Identity[]): boolean {
     return this.mayReadAcl(this.database.tree.nodes.getInt(node, NodeField.ACL_ID), identities)
   }
 

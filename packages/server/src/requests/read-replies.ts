@@ -1,4 +1,13 @@
-import { type ByteReader, type ByteWriter, DecodeError, ErrorCode, isWriteOp, Op, Xid } from '@tskeeper/protocol/server'
+import {
+  type ByteReader,
+  type ByteWriter,
+  DecodeError,
+  ErrorCode,
+  isWriteOp,
+  Op,
+  standsFor,
+  Xid,
+} from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { beginReply, countReply, endReply, REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -59,7 +68,7 @@ export class ReadReplies {
   private answer(connection: ClientConnection, op: number, input: ByteReader, out: ByteWriter): number {
     try {
       const code = this.reads.answer(op, connection, input, out)
-      return code === ErrorCode.UNIMPLEMENTED && isWriteOp(op) ? answerForLocalSession(op, input, out) : code
+      return code === ErrorCode.UNIMPLEMENTED && isWriteOp(standsFor(op)) ? answerForLocalSession(op, input, out) : code
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       return ErrorCode.MARSHALLING_ERROR

@@ -1,6 +1,6 @@
 // Times each read if request tracing is enabled. Otherwise the server uses the plain `ReadReplies`, at no extra cost.
 
-import { DecodeError, Op } from '@tskeeper/protocol/server'
+import { DecodeError, Op, standsFor } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -81,7 +81,7 @@ class TracedReadReplies extends ReadReplies {
 }
 
 function pathOf(request: RequestCursor): string | null {
-  if (!OPS_WITH_PATH.has(request.op)) return null
+  if (!OPS_WITH_PATH.has(standsFor(request.op))) return null
   request.rewind()
   try {
     return request.record.readString()

@@ -3,7 +3,7 @@
 // for example for a lease or for the end of a long transaction, does so behind an output slot.
 
 import { assert, type Session, type SessionTracker } from '@tskeeper/core'
-import { isWriteOp } from '@tskeeper/protocol/server'
+import { isWriteOp, mayBeKeeperMultiRead, standsFor } from '@tskeeper/protocol/server'
 import type { FairShare } from '../connections/fair-share.ts'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { PauseReason } from '../connections/listener/read-pause.ts'
@@ -193,7 +193,7 @@ export class RequestReader {
     const length = view.getInt32(start)
     const wordBytes = this.bytesOfWord(connection, length)
     if (wordBytes >= 0) return 4 + wordBytes - size
-    if (length < 0 || length > this.parts.frameLengthMax) return 0
+    if (length < 0 || (length > this.parts.frameLengthMax && !mayBeLong(connection, view, start, start + size))) return 0
     return 4 + length - size
   }
 
@@ -221,7 +221,7 @@ export class RequestReader {
         answerWord(this.parts.words, this.parts.metrics, connection, length, bytes.slice(frameStart, end))
         return end
       }
-      if (length < 0 || length > frameLengthMax) {
+      if (length < 0 || (length > frameLengthMax && !mayBeLong(connection, view, at, end))) {
         connection.refuse(`a frame of ${length} bytes is not allowed; the limit (jute.maxbuffer) is ${frameLengthMax}`)
         break
       }
@@ -375,11 +375,15 @@ export class RequestReader {
   }
 }
 
+function mayBeLong(connection: ClientConnection, view: DataView, at: number, end: number): boolean {
+  return connection.hasKeeperFlags === true && mayBeKeeperMultiRead(view, at, end)
+}
+
 function holdsWrites({ frameCount, frameBytes, partCount }: RequestQueue): boolean {
   return frameCount > READS_BEFORE_WRITE_MAX || frameBytes > READ_BYTES_BEFORE_WRITE_MAX || partCount >= PARTS_BEFORE_WRITE_MAX
 }
 
 /** Whether the request at `start` is a write. */
 function isWriteFrame(view: DataView, start: number, length: number): boolean {
-  return length >= 8 && isWriteOp(view.getInt32(start + 4))
+  return length >= 8 && isWriteOp(standsFor(view.getInt32(start + 4)))
 }

@@ -1,9 +1,9 @@
 // Dispatches the requests of clients by operation. The server answers a read at once, unless the same connection has an unfinished write:
 // then the read waits, because a client must see its own writes. Writes go to the `WritePath` of the server's role.
 
-import { estimateMultiParts, type Session } from '@tskeeper/core'
+import { estimateMultiParts, KEEPER_CLIENT, type Session } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { DecodeError, ErrorCode, isClientOp, isWriteOp, Op } from '@tskeeper/protocol/server'
+import { DecodeError, ErrorCode, isClientOp, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
@@ -80,12 +80,12 @@ export class RequestRouter {
       connection.refuse(`a request of ${request.frameLength} bytes, which is shorter than a header`)
       return
     }
-    const { op } = request
+    const op = connection.hasKeeperFlags === true ? standsFor(request.op) : request.op
     const { metrics } = this.parts
     metrics.requests.operations.count(op)
     if (metrics.pathSampler !== null) metrics.pathSampler.count(request)
     if (this.times.waitedMs > this.lateAfterMs && mayBeLate(op)) this.refuseLate(connection, request)
-    else if (isWriteOp(op) || !isClientOp(op)) this.handleWrite(connection, request)
+    else if (isWriteOp(op) || !isClientOp(op)) this.handleWrite(connection, request, op)
     else if (connection.queue.size === 0 && op !== Op.auth && op !== Op.sasl && op !== this.forwardedSync) {
       if (this.isServed(connection, request)) this.answer(connection, request)
     } else this.handleOther(connection, request)
@@ -170,8 +170,8 @@ export class RequestRouter {
 
   // --- writes ----------------------------------------------------------------------------------
 
-  private handleWrite(connection: ClientConnection, request: RequestCursor): void {
-    const { op, xid } = request
+  private handleWrite(connection: ClientConnection, request: RequestCursor, op: number): void {
+    const { xid } = request
     if (!this.authentication.isAdmitted(connection, xid)) return
     if (!isClientOp(op)) {
       this.parts.logger.warn(`Closing ${connection.name}: it sent operation ${op}, which is not a client operation`)
@@ -197,7 +197,8 @@ export class RequestRouter {
     const { audit, writes } = this.parts
     connection.queue.pushMark(request.op === Op.multi ? estimateMultiParts(request.record) : 0)
     request.sessionId = sessionId
-    request.identities = connection.identities
+    const mayUseKeeper = connection.hasKeeperFlags === true && request.op === Op.multi
+    request.identities = mayUseKeeper ? [...connection.identities, KEEPER_CLIENT] : connection.identities
     request.timeMs = this.times.wallClockMs()
     if (audit !== null) {
       audit.requested(connection, request)

@@ -203,6 +203,7 @@ export class Replica {
       isQuotaEnforced: config.enforceQuota,
       isCloseSessionListed: config.isCloseSessionTxnEnabled,
       isReconfigEnabled: config.reconfigEnabled,
+      hasKeeperExtensions: config.hasKeeperExtensions,
       ...(reconfigAuthority === undefined ? {} : { reconfigAuthority }),
       memory: this.memory,
       onQuotaExcess: ({ path, what, isHard, limit, usage }) => {

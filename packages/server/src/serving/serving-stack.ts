@@ -12,6 +12,7 @@ import { LongReplies } from '../connections/long-replies.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
+import { KeeperAnswers } from '../requests/keeper/keeper-answers.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
 import { SessionJournal } from '../requests/session-journal.ts'
@@ -65,6 +66,8 @@ export interface ServingStackParts<Writes extends WritePath> {
    * a session that moves between them.
    */
   readonly isBehindObserverMaster?: () => boolean
+  /** For a member of an ensemble: whether its leader has Keeper's extensions. */
+  readonly hasKeeperLeader?: () => boolean
   /** Returns the handler of sync requests. Null if syncs are answered like reads. */
   readonly syncsOf: ((writes: Writes) => SyncPath) | null
   /** Creates the write path, which applies committed transactions with the given stage. */
@@ -151,6 +154,17 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     })
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic } = metrics.requests
+    const longReplies = new LongReplies(scheduler)
+    const readParts = [
+      database,
+      authentication.schemes,
+      skipAcl,
+      maxGetChildrenResponseCacheSize,
+      readTraffic,
+      longReplies,
+      config,
+    ] as const
+    const isKeeperOffered = parts.hasKeeperLeader ?? (() => !parts.isReadOnly)
     this.clients = new ClientService({
       clock,
       timers: runtime.timers,
@@ -162,15 +176,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       audit,
       journal: sessionJournal,
       tracker: this.tracker,
-      reads: new ReadAnswers(
-        database,
-        authentication.schemes,
-        skipAcl,
-        maxGetChildrenResponseCacheSize,
-        readTraffic,
-        new LongReplies(scheduler),
-        config,
-      ),
+      reads: config.hasKeeperExtensions ? new KeeperAnswers(isKeeperOffered, ...readParts) : new ReadAnswers(...readParts),
       writes: this.writes,
       sessions: this.sessions,
       resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => parts.isBehindObserverMaster?.() !== true),

@@ -1,7 +1,16 @@
 // The last stage of a write, in every role: applies a committed transaction to the database, and answers the client if it is connected to
 // this server. A short transaction is applied at once. A long one is applied in steps, so that reads can be served in between.
 
-import { byteAreaOf, type ChangeHints, changeCountOf, changesPerStep, type Database, isLong, type Steps } from '@tskeeper/core'
+import {
+  type AskedPart,
+  byteAreaOf,
+  type ChangeHints,
+  changeCountOf,
+  changesPerStep,
+  type Database,
+  isLong,
+  type Steps,
+} from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, RESUMPTION_CXID, txnCxid } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -28,8 +37,8 @@ export class CommittedTransaction implements AnsweredRequest {
   op = 0
   xid = 0
   arrivedMs = 0
-  /** The parts of a multi that the client sent as create2; null if there are none. */
-  create2Parts: readonly number[] | null = null
+  /** The parts of a multi that are logged with another type; null if there are none. */
+  askedParts: readonly AskedPart[] | null = null
 }
 
 export interface CommitStageParts {
@@ -81,7 +90,7 @@ export class CommitStage {
       connection === null || txnCxid(view, start) === transaction.xid,
       'a transaction must have the xid of the request that it answers',
     )
-    this.expectResults(connection !== null && op === Op.multi, transaction.create2Parts)
+    this.expectResults(connection !== null && op === Op.multi, transaction.askedParts)
     if (inSteps !== null && isLong(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
       this.task = scheduler.run(inSteps(this.applyInSteps(bytes.subarray(start, end), transaction)), Priority.HIGH, frame)
@@ -97,12 +106,12 @@ export class CommitStage {
   }
 
   /** Tells the database whether to keep the results of a multi for its reply. */
-  private expectResults(isAnswered: boolean, create2Parts: readonly number[] | null): void {
+  private expectResults(isAnswered: boolean, askedParts: readonly AskedPart[] | null): void {
     const { multi } = this.parts.database
     const { multiResults } = this.replies
     if (isAnswered) multiResults.reset()
     multi.results = isAnswered ? multiResults : null
-    multi.create2Parts = create2Parts
+    multi.askedParts = askedParts
   }
 
   private applyAtOnce({ bytes, view, start, end, hints, firstHint, hintEnd }: CommittedTransaction): void {

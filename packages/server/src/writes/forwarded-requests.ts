@@ -14,7 +14,7 @@
 // from this server, if the session has moved again. The learner marks that request as doubted and sends a sync. The doubt is
 // resolved by a later transaction, or at the latest by the answer to the sync.
 
-import { create2PartsOf, type Identity, Ring, type Session } from '@tskeeper/core'
+import { type AskedPart, askedPartsOf, type Identity, Ring, type Session } from '@tskeeper/core'
 import { ErrorCode, Op, TXN_HEADER_SIZE, txnCxid, txnSessionId, txnType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -61,8 +61,8 @@ export interface ForwardedRequest extends SentRequest {
   readonly largeBytes: number
   /** The body of the reply to a sync, or to a refused write, which is queued with the syncs. Null for other writes. */
   echo: Uint8Array | null
-  /** The parts of an answered multi that are create2, or null. The leader's transaction does not tell create2 from create. */
-  create2Parts: readonly number[] | null
+  /** The parts of an answered multi that the leader has logged with another type, or null. */
+  askedParts: readonly AskedPart[] | null
   /**
    * True if a matching SESSION_MOVED transaction has arrived. That transaction counts as the answer unless another matching one
    * follows.
@@ -123,7 +123,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   submit(connection: ClientConnection, request: RequestCursor): void {
     const recordAt = this.records.add(request.record, this.writes.peek()?.recordAt ?? this.records.end)
-    this.send(this.forwarded(connection, request, recordAt, null), request)
+    this.send(this.forwarded(connection, request, recordAt, null, request.identities), request)
   }
 
   /**
@@ -188,6 +188,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     facts: RequestFacts,
     recordAt: number,
     echo: Uint8Array | null,
+    identities: readonly Identity[] = connection.identities,
   ): ForwardedRequest {
     const largeBytes = this.nextLargeBytes
     this.nextLargeBytes = 0
@@ -195,7 +196,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
       serial: ++this.lastSerial,
       connection,
       sessionId: facts.sessionId,
-      identities: connection.identities,
+      identities,
       xid: facts.xid,
       op: facts.op,
       arrivedMs: facts.arrivedMs,
@@ -204,7 +205,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
       recordLength: this.records.end - recordAt,
       largeBytes,
       echo,
-      create2Parts: null,
+      askedParts: null,
       isDoubted: false,
     }
   }
@@ -283,7 +284,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     // The leader answers in order, so the doubted requests before this one did fail with SESSION_MOVED.
     for (; index > 0; index--) this.dropOldest()
     if (this.sender === null) this.releaseSyncsBefore(request)
-    if (request.op === Op.multi) request.create2Parts = create2PartsOf(this.cursorAt(request).record)
+    if (request.op === Op.multi) request.askedParts = askedPartsOf(this.cursorAt(request).record)
     return this.takeOldest()
   }
 

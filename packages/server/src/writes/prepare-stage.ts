@@ -147,7 +147,7 @@ export class PrepareStage {
     preparer.prepare(op, request, xid, request.timeMs, request.record, entries)
     if (count === 0) metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
     this.add(connection, request, start, false)
-    if (op === Op.multi && connection !== null) this.noteCreate2Parts()
+    if (op === Op.multi && connection !== null) this.noteAskedParts()
     else if (op === Op.reconfig) this.sealReconfig()
   }
 
@@ -168,12 +168,12 @@ export class PrepareStage {
     yield* this.preparer.prepareMultiInSteps(request, request.xid, request.timeMs, request.record, entries)
     metrics.prep.processTimeMs.record(clock.monotonicMs() - beganMs)
     this.add(connection, request, start, true)
-    if (connection !== null) this.noteCreate2Parts()
+    if (connection !== null) this.noteAskedParts()
   }
 
-  private noteCreate2Parts(): void {
-    const parts = this.preparer.create2Parts
-    if (parts !== null) this.gathering.noteCreate2Parts(parts)
+  private noteAskedParts(): void {
+    const parts = this.preparer.askedParts
+    if (parts !== null) this.gathering.noteAskedParts(parts)
   }
 
   private *prepareSessionEnd(connection: ClientConnection | null, facts: WriteFacts, timeMs: number, isLongEnd: boolean): Steps {

@@ -52,7 +52,7 @@ export class ReceivedBatch {
     transaction.op = request?.op ?? Op.error
     transaction.xid = request?.xid ?? 0
     transaction.arrivedMs = request?.arrivedMs ?? 0
-    transaction.create2Parts = request?.create2Parts ?? null
+    transaction.askedParts = request?.askedParts ?? null
     return transaction
   }
 

@@ -3,7 +3,7 @@
 
 import type { TooLongTransaction } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
-import { opName } from '@tskeeper/protocol/server'
+import { opName, standsFor } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Clock } from '../runtime/runtime.ts'
 
@@ -64,7 +64,9 @@ export class TooLongReports {
       return
     }
     const others = this.unsaidCount === 0 ? '' : ` (${this.unsaidCount} more were refused since the last warning)`
-    this.logger.warn(`Refused a ${opName(op)} of session ${hexText(sessionId)} with MARSHALLINGERROR: ${reason}${others}`)
+    this.logger.warn(
+      `Refused a ${opName(standsFor(op))} of session ${hexText(sessionId)} with MARSHALLINGERROR: ${reason}${others}`,
+    )
     this.nextMs = nowMs + WARNING_INTERVAL_MS
     this.unsaidCount = 0
   }

@@ -1,4 +1,4 @@
-import { ChangeHints, type QuorumVerifier } from '@tskeeper/core'
+import { type AskedPart, ChangeHints, type QuorumVerifier } from '@tskeeper/core'
 import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { pathOf } from '@tskeeper/storage/log/transaction-fields'
@@ -28,11 +28,8 @@ export class WriteBatch {
   /** The nodes that the preparer has looked up for all writes. `hintEnds` tells where the hints of each write end. */
   readonly hints: ChangeHints = new ChangeHints()
   readonly hintEnds: number[] = []
-  /**
-   * The create2 parts of each multi, by its index in the batch. Has entries only for multis from local clients that contain a
-   * create2.
-   */
-  private readonly create2Parts = new Map<number, readonly number[]>()
+  /** The `AskedPart`s of each multi, by its index in the batch. Has entries only for multis from local clients that have any. */
+  private readonly askedParts = new Map<number, readonly AskedPart[]>()
   firstZxid = 0
   lastZxid = 0
   /** The monotonic time at which the batch was proposed. */
@@ -72,9 +69,9 @@ export class WriteBatch {
     this.lastZxid = zxid
   }
 
-  /** Records the create2 parts of the multi that was added last. */
-  noteCreate2Parts(parts: readonly number[]): void {
-    this.create2Parts.set(this.count - 1, parts)
+  /** Records these parts for the multi that was added last. */
+  noteAskedParts(parts: readonly AskedPart[]): void {
+    this.askedParts.set(this.count - 1, parts)
   }
 
   /** Fills in `transaction` with the write that has this zxid. */
@@ -93,7 +90,7 @@ export class WriteBatch {
     transaction.op = op
     transaction.xid = this.xids[index] as number
     transaction.arrivedMs = this.arrivedMs[index] as number
-    transaction.create2Parts = op === Op.multi ? (this.create2Parts.get(index) ?? null) : null
+    transaction.askedParts = op === Op.multi ? (this.askedParts.get(index) ?? null) : null
   }
 
   clear(): void {
@@ -102,7 +99,7 @@ export class WriteBatch {
     this.syncedMs = -1
     this.hints.clear()
     // `Map.clear` allocates a new table even if the map is empty.
-    if (this.create2Parts.size > 0) this.create2Parts.clear()
+    if (this.askedParts.size > 0) this.askedParts.clear()
     this.largeRequestBytes = 0
     this.load = 0
     this.isExclusive = false

@@ -231,6 +231,12 @@ export const limitSettings: ConfigSection = {
       default: 'false',
       importance: 'must',
     }),
+    setting(
+      'keeper.extensions',
+      'boolean',
+      'Offer the operations that [ClickHouse](clickhouse.md) needs from its Keeper. Set it on all members. This setting is specific to tskeeper.',
+      { property: true, default: 'false', importance: 'must' },
+    ),
     setting('emulate353TTLNodes', 'boolean', 'Read and write TTL nodes in the encoding of version 3.5.3.', {
       property: true,
       default: 'false',

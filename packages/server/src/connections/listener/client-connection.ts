@@ -49,6 +49,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   hasAskedToClose = false
   /** Whether the connect request had the optional read-only byte. The response must then have it too. */
   hasReadOnlyByte = false
+  /** Whether the server has announced Keeper's extensions to this client; null unless the client has asked for them. */
+  hasKeeperFlags: boolean | null = null
   /** The monotonic time of the client's latest activity. */
   lastHeardMs: number
   /** This array is replaced but never modified, because pending requests may refer to it. */

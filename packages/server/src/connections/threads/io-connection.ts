@@ -2,6 +2,7 @@
 // until those have been answered. So a client gets its replies in order, and sees its own writes.
 
 import type { ByteArea } from '@tskeeper/core'
+import { mayBeKeeperMultiRead } from '@tskeeper/protocol/server'
 import { foreignProtocol } from '../../runtime/foreign-protocols.ts'
 import type { ConnectionHandler, NetworkConnection } from '../../runtime/network.ts'
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
@@ -56,6 +57,8 @@ export interface IoConnectionParts {
   readonly toMain: RecordWriter
   /** Longest frame that the server accepts. */
   readonly frameLengthMax: number
+  /** With `keeper.extensions`, the main thread decides whether a longer multiRead is allowed. */
+  readonly hasKeeperExtensions?: boolean
   /** Called after records for the main thread have been added. */
   readonly changed: () => void
   /** Called when the connection has reads to report. */
@@ -168,8 +171,10 @@ export class IoConnection implements ConnectionHandler {
     while (!this.isRaw && !this.output.isBlocked && !this.hasYielded && end - at >= 4) {
       const length = view.getInt32(at)
       const next = at + 4 + length
+      const isTooLong =
+        length > this.parts.frameLengthMax && !(this.parts.hasKeeperExtensions && mayBeKeeperMultiRead(view, at, end))
       // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
-      this.isRaw = length < 0 || length > this.parts.frameLengthMax || (!this.permit.isGiven && foreignProtocol(length) !== null)
+      this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && foreignProtocol(length) !== null)
       if (this.isRaw || next > end) break
       if (this.parts.share.isUsedUp()) {
         this.yieldThread()

@@ -27,6 +27,7 @@ const WORD_MIN = 0x61616161
 export interface IoThreadData {
   readonly version: SharedArrayBuffer
   readonly frameLengthMax: number
+  readonly hasKeeperExtensions?: boolean
   /** `maxGetChildrenResponseCacheSize` */
   readonly childrenCacheSize: number
   /** How often the thread reports its answered reads. The main thread needs the reports to keep the sessions alive. */
@@ -73,6 +74,7 @@ export class IoThread {
       garbage: this.garbage,
       toMain: this.records,
       frameLengthMax: Math.min(parts.frameLengthMax, WORD_MIN - 1),
+      hasKeeperExtensions: parts.hasKeeperExtensions === true,
       changed: () => this.postSoon(),
       answered: (connection) => this.reportSoon(connection),
       closed: (connection) => this.connections.delete(connection.id),

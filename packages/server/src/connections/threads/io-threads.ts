@@ -49,6 +49,7 @@ export interface IoThreadsParts {
   readonly timers: Timers
   /** Longest frame that the server accepts. */
   readonly frameLengthMax: number
+  readonly hasKeeperExtensions?: boolean
   /** See `IoThreadData` for this and the next field. */
   readonly childrenCacheSize: number
   readonly reportIntervalMs: number
@@ -96,8 +97,8 @@ export class IoThreads implements Network {
     const { engine } = parts.launcher
     this.garbage = new SharedGarbage(engine.collectSoon)
     this.listeners = new SharedListeners(parts.network, parts.count, (message) => this.tellAll(message))
-    const { frameLengthMax, childrenCacheSize, reportIntervalMs } = parts
-    const data: IoThreadData = { version, frameLengthMax, childrenCacheSize, reportIntervalMs }
+    const { frameLengthMax, hasKeeperExtensions = false, childrenCacheSize, reportIntervalMs } = parts
+    const data: IoThreadData = { version, frameLengthMax, hasKeeperExtensions, childrenCacheSize, reportIntervalMs }
     this.threads = Array.from({ length: parts.count }, () => {
       const thread: ThreadState = {
         thread: parts.launcher.launch(parts.program, data, (message) => this.receive(thread, message as ThreadMessage)),
@@ -325,6 +326,7 @@ export async function openIoThreads(config: ServerConfig, runtime: Runtime, logg
   return new IoThreads({
     ...{ launcher, program, count, network, tls, clock, timers },
     frameLengthMax: config.juteMaxBuffer,
+    hasKeeperExtensions: config.hasKeeperExtensions,
     childrenCacheSize: config.maxGetChildrenResponseCacheSize,
     // Reports must be frequent enough to renew a session's lease, which lasts a third of the session timeout.
     reportIntervalMs: Math.min(REPORT_INTERVAL_MAX_MS, config.minSessionTimeoutMs / 8),

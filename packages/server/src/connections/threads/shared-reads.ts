@@ -2,7 +2,7 @@
 // that set a watch, reads of nodes whose ACL it has not granted, reads below /zookeeper, and any read while the tree is changing.
 
 import { hasNul, NodeField, SLICE_NODES, TreeReader } from '@tskeeper/core'
-import { type ByteWriter, ErrorCode, Op, Xid } from '@tskeeper/protocol/server'
+import { type ByteWriter, ErrorCode, KEEPER_FLAGS_PATH, Op, Xid } from '@tskeeper/protocol/server'
 import type { PathSampler } from '../../telemetry/top/path-sampler.ts'
 import { ChildrenCache, type ChildrenCacheLimits } from '../children-cache.ts'
 import { beginReply, endReply, REPLY_HEADER_SIZE } from '../listener/reply-frame.ts'
@@ -19,7 +19,10 @@ const SPOILT = 1
 const NOT_HERE = 2
 /** For the children cache of each thread. */
 const CACHED_BYTES_MAX = 4 * 1024 * 1024
+/** The server updates its configuration and quota nodes without transactions. */
 const RESERVED = new TextEncoder().encode('/zookeeper')
+/** The main thread may answer for this node although the tree lacks it. */
+const KEEPER_FLAGS = new TextEncoder().encode(KEEPER_FLAGS_PATH)
 
 export class SharedReads {
   private readonly version: TreeVersionReader
@@ -101,7 +104,12 @@ export class SharedReads {
     if (length < 0 || length >= record.remaining()) return false
     this.pathStart = record.position
     this.pathLength = length
-    return record.view.getUint8(record.position + length) === 0 && !isReserved(record.view, record.position, length)
+    const { view, position } = record
+    return (
+      view.getUint8(position + length) === 0 &&
+      !startsWith(view, position, length, RESERVED) &&
+      !startsWith(view, position, length, KEEPER_FLAGS)
+    )
   }
 
   private count({ op, record }: RequestCursor, size: number, code: number, out: ByteWriter, start: number): void {
@@ -145,9 +153,8 @@ export function isSharedRead(op: number): boolean {
   return op === Op.getData || op === Op.exists || op === Op.ping || op === Op.getChildren || op === Op.getChildren2
 }
 
-/** Whether the path starts with /zookeeper. The server updates its configuration and quota nodes without transactions. */
-function isReserved(path: DataView, start: number, length: number): boolean {
-  if (length < RESERVED.length) return false
-  for (let i = 0; i < RESERVED.length; i++) if (path.getUint8(start + i) !== RESERVED[i]) return false
+function startsWith(path: DataView, start: number, length: number, prefix: Uint8Array): boolean {
+  if (length < prefix.length) return false
+  for (let i = 0; i < prefix.length; i++) if (path.getUint8(start + i) !== prefix[i]) return false
   return true
 }

@@ -40,6 +40,7 @@ const NOT_KEPT = {
   leaderless: 'this server has had no leader for 5 s',
   readOnly: 'this server enters read-only mode',
   notServing: 'this server leads and has leaderServes=no',
+  keeper: 'the new leader differs in keeper.extensions, so ClickHouse must ask for the features again',
   off: 'this server has keepConnections=false',
 } as const
 type NotKept = keyof typeof NOT_KEPT
@@ -50,6 +51,8 @@ export interface LeaderTerm {
   /** The latest epoch whose leader may not have logged resumptions. This is `epoch` itself if this leader does not. */
   readonly unloggedEpoch: number
   readonly isBehindObserverMaster: boolean
+  /** See `Extension`. */
+  readonly hasKeeper: boolean
 }
 
 /** What a role supplies while it serves. */
@@ -102,6 +105,7 @@ export class ClientSide {
       onMoved: (connection) => this.moved(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
       isBehindObserverMaster: () => this.servedTerm?.isBehindObserverMaster === true,
+      hasKeeperLeader: () => this.servedTerm?.hasKeeper === true,
       local: localSessionsOf(parts),
       isReadOnly: false,
       outstandingLimit: () => outstandingLimitOf(parts),
@@ -263,6 +267,7 @@ export class ClientSide {
     const { authority, grantor, sender, term } = leader
     const isServing = authority !== null || config.quorum.leaderServes
     if (!isServing) this.closeAll('notServing')
+    if (config.hasKeeperExtensions) this.adoptKeeperFlags(term)
     this.leaderlessTimer?.cancel()
     this.leader = leader
     this.servedTerm = term
@@ -277,6 +282,15 @@ export class ClientSide {
     stack.leases.attach(grantor)
     if (isServing) endpoints.serve(stack, 'serving')
     stack.clients.committed()
+  }
+
+  /** A client that has read other flags could send requests that this leader cannot read, or would never use the extensions. */
+  private adoptKeeperFlags({ hasKeeper }: LeaderTerm): void {
+    this.closeEach(({ hasKeeperFlags }) => (hasKeeperFlags === !hasKeeper ? 'keeper' : null))
+    if (!hasKeeper)
+      this.parts.logger.warn(
+        "Not announcing Keeper's extensions to ClickHouse, because the leader or observer master lacks them. Run tskeeper 0.4.0 or later with keeper.extensions=true on all members",
+      )
   }
 
   private report(keptCount: number): void {

@@ -3,7 +3,7 @@
 
 import { copyText } from '@tskeeper/history/bounded-text'
 import { hexText } from '@tskeeper/protocol/basics'
-import { ErrorCode, errorName, opName } from '@tskeeper/protocol/server'
+import { ErrorCode, errorName, opName, standsFor } from '@tskeeper/protocol/server'
 import type { TracingSettings } from '../../config/tracing-settings.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { Trace, TraceAttributes } from './trace.ts'
@@ -83,7 +83,13 @@ export class SlowRequests {
       return { name, durationMs }
     })
     const startMs = this.clock.nowMs() - (this.clock.monotonicMs() - arrivedMs)
-    return { operation: opName(op), startMs, durationMs: atMs - arrivedMs, stages, attributes: this.attributesOf(request) }
+    return {
+      operation: opName(standsFor(op)),
+      startMs,
+      durationMs: atMs - arrivedMs,
+      stages,
+      attributes: this.attributesOf(request),
+    }
   }
 
   private attributesOf({ xid, client, path, transaction }: SlowRequest): TraceAttributes {

@@ -125,13 +125,13 @@ export class AuditTrail {
     else this.failed(request)
   }
 
-  private *succeeded({ op, client, changes }: AuditedRequest): Steps {
-    const paths = op === Op.multi ? this.pathsOfParts() : [this.pathAt(this.start + TXN_HEADER_SIZE)].values()
+  private *succeeded({ client, changes }: AuditedRequest): Steps {
+    const paths = this.database.type === Op.multi ? this.pathsOfParts() : [this.pathAt(this.start + TXN_HEADER_SIZE)].values()
     const step = changesPerStep(this.database.tree)
     let count = 0
     for (const change of changes) {
       const { value: path = change?.znode ?? null } = paths.next()
-      if (change !== null) this.log.write(client, change, path, 'success')
+      if (change !== null && path !== null) this.log.write(client, change, path, 'success')
       if (++count % step === 0) yield
     }
   }
@@ -141,14 +141,14 @@ export class AuditTrail {
     else for (const change of changes) if (change !== null) this.log.write(client, change, change.znode, 'failure')
   }
 
-  /** Yields the path of each part of the current multi. Every part's record begins with its path. */
-  private *pathsOfParts(): Generator<string, undefined> {
+  /** Yields the path of each part of the current multi, with which its record begins. Null for a check, which has changed nothing. */
+  private *pathsOfParts(): Generator<string | null, undefined> {
     const { transaction } = this
     transaction.position = this.start + TXN_HEADER_SIZE
     for (let left = transaction.readCount(8); left > 0; left--) {
-      transaction.readInt()
+      const type = transaction.readInt()
       transaction.readSlice()
-      yield this.pathAt(transaction.sliceStart)
+      yield type === Op.check ? null : this.pathAt(transaction.sliceStart)
     }
   }
 

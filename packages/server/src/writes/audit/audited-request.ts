@@ -1,13 +1,15 @@
+import { skipPart } from '@tskeeper/core'
 import {
   type Acl,
   ByteReader,
   DecodeError,
   formatAcl,
-  multiParts,
   Op,
   readCreateRequest,
   readCreateTtlRequest,
+  readMultiHeader,
   readSetAclRequest,
+  standsFor,
 } from '@tskeeper/protocol/server'
 import type { AuditedOperation } from './audit-log.ts'
 
@@ -42,7 +44,7 @@ const OPERATIONS: ReadonlyMap<number, AuditedChange['operation']> = new Map([
 
 /** True if requests with this opcode are audited. */
 export function isAudited(op: number): boolean {
-  return op === Op.multi || OPERATIONS.has(op)
+  return op === Op.multi || OPERATIONS.has(standsFor(op))
 }
 
 /**
@@ -52,17 +54,22 @@ export function isAudited(op: number): boolean {
 export function changesOf(op: number, input: ByteReader): Iterable<AuditedChange | null> {
   if (op === Op.multi) return partsOf(new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end))))
   try {
-    return [changeOf(op, input)]
+    return [changeOf(standsFor(op), input)]
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
-    return [partOf(op, { path: null })]
+    return [partOf(standsFor(op), { path: null })]
   }
 }
 
 /** Decodes lazily, because a multi may have tens of thousands of parts. */
 function* partsOf(input: ByteReader): Generator<AuditedChange | null> {
   try {
-    for (const { op, request } of multiParts(input, Op.multi)) yield partOf(op, request)
+    for (let header = readMultiHeader(input); !header.done; header = readMultiHeader(input)) {
+      const start = input.position
+      yield changeOf(standsFor(header.type), input)
+      input.position = start
+      if (!skipPart(header.type, input)) return
+    }
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error
   }

@@ -415,7 +415,12 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   }
 
   private termOf(epoch: number): LeaderTerm {
-    return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster: false }
+    return {
+      epoch,
+      unloggedEpoch: this.unloggedEpoch ?? epoch,
+      isBehindObserverMaster: false,
+      hasKeeper: this.parts.config.hasKeeperExtensions,
+    }
   }
 
   /**
@@ -433,7 +438,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
     const lastTransaction = this.parts.lineage.lastMark()
     const { unloggedEpoch } = this
-    const features = { hasLeases: true, knowsHandover: true, unloggedEpoch }
+    const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.parts.config.hasKeeperExtensions, unloggedEpoch }
     writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, ...features })
     link.flushLater()
   }

@@ -48,6 +48,7 @@ export interface ObserverUpstream {
   readonly requestBytesMax: number
   readonly areSyncsConfirmed: boolean
   /** See `Extension`. */
+  readonly hasKeeper: boolean
   readonly unloggedEpoch: number | undefined
   /** Reports all active sessions to the leader, and calls `confirmed` when the leader has confirmed their leases. */
   askForLeases(confirmed: () => void): void
@@ -249,6 +250,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       readableBytes: upstream.requestBytesMax,
       lastTransaction: parts.lineage.lastMark(),
       hasLeases: upstream.areSyncsConfirmed,
+      hasKeeper: upstream.hasKeeper,
       unloggedEpoch: upstream.unloggedEpoch,
     })
     link.flushLater()

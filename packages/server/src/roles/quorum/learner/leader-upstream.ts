@@ -36,6 +36,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   areSyncsConfirmed = false
   /** See `Extension`. */
   unloggedEpoch: number | undefined
+  hasKeeper = false
   readonly isRemote = true
   readonly pipeline = null
   private knowsHandover = false
@@ -63,6 +64,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.requestBytesMax = extension?.readableBytes ?? this.silentBytes
     this.areSyncsConfirmed = extension?.hasLeases === true
     this.knowsHandover = extension?.knowsHandover === true
+    this.hasKeeper = extension?.hasKeeper === true
     this.unloggedEpoch = extension?.unloggedEpoch
   }
 

@@ -375,7 +375,12 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const { config, isObserver } = this.parts
     const epoch = this.learner.leaderEpoch
     const isBehindObserverMaster = isObserver && config.quorum.observerMasterPort !== null
-    return { epoch, unloggedEpoch: this.upstream.unloggedEpoch ?? epoch, isBehindObserverMaster }
+    return {
+      epoch,
+      unloggedEpoch: this.upstream.unloggedEpoch ?? epoch,
+      isBehindObserverMaster,
+      hasKeeper: this.upstream.hasKeeper,
+    }
   }
 
   /**

@@ -1,0 +1,133 @@
+// Turns the writes of ClickHouse Keeper's extensions into ordinary transaction records: a create or a delete if something changes,
+// and otherwise a check, which every server applies without looking at the tree. Like all writes, they are judged against the
+// pending view.
+
+import {
+  type ByteReader,
+  ByteWriter,
+  CreateMode,
+  ErrorCode,
+  isCreateMode,
+  isSequentialMode,
+  KeeperOp,
+  Op,
+  Perm,
+  readCreateRequest,
+} from '@tskeeper/protocol/server'
+import type { Identity } from '../../acl/auth-id.ts'
+import { writeSlice } from '../../lib/byte-area.ts'
+import { STAT_BYTES, VERSION } from '../../nodes/node-fields.ts'
+import { type ChangePreparer, isValidPath } from '../change-preparer.ts'
+
+/**
+ * The right to use the extensions inside a multi. The client's server adds it to the request's identities, so it reaches the leader
+ * as they do. No client can obtain it by a login, and no ACL can name it.
+ */
+export const KEEPER_CLIENT: Identity = { scheme: 'keeper.extensions', id: '' }
+
+/** The sizes of the fields of a Stat, in their order. */
+const STAT_FIELD_BYTES = [8, 8, 8, 8, 4, 4, 4, 8, 4, 4, 8]
+/** The errors of a delete that `tryRemove` ignores. */
+const NOT_REMOVED: readonly number[] = [ErrorCode.NO_NODE, ErrorCode.BAD_VERSION, ErrorCode.NOT_EMPTY]
+
+export class KeeperPreparer {
+  /** The transaction type of the record that was written last. */
+  type: number = Op.check
+  private readonly changes: ChangePreparer
+  private readonly stat = new ByteWriter(STAT_BYTES)
+
+  constructor(changes: ChangePreparer) {
+    this.changes = changes
+  }
+
+  /** Prepares a request of its own. `out` ends with the transaction's header, whose type this method sets. */
+  writeAlone(op: number, input: ByteReader, out: ByteWriter): number {
+    const start = out.position
+    const code = this.write(op, input, out)
+    out.view.setInt32(start - 4, this.type === Op.check ? Op.multi : this.type)
+    if (code !== ErrorCode.OK || this.type !== Op.check) return code
+    // Apache's server cannot read a check outside a multi.
+    const record = out.bytes.slice(start, out.position)
+    out.position = start
+    out.writeInt(1)
+    out.writeInt(Op.check)
+    out.writeBuffer(record)
+    return this.changes.fits(out) ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
+  }
+
+  /** Works like the methods of `ChangePreparer`, and sets `type`. */
+  write(op: number, input: ByteReader, out: ByteWriter): number {
+    const recordStart = input.position
+    const length = input.readSlice()
+    const start = input.sliceStart
+    if (length < 0) return ErrorCode.MARSHALLING_ERROR
+    const node = this.changes.findNode(input.view, start, length)
+    let code: number
+    this.type = Op.check
+    if (op === KeeperOp.checkStat) code = this.checkStat(node, input)
+    else if (op === KeeperOp.checkNotExists) code = this.checkNotExists(node, input, start, length)
+    else {
+      input.position = recordStart
+      code = op === KeeperOp.tryRemove ? this.tryRemove(input, out) : this.createIfNotExists(node, input, out)
+    }
+    if (this.type !== Op.check) return code
+    if (!isValidPath(input.bytes, start, length)) return ErrorCode.BAD_ARGUMENTS
+    if (code !== ErrorCode.OK) return code
+    out.writeInt(length)
+    writeSlice(out, input, start, length)
+    out.writeInt(-1)
+    return this.changes.fits(out) ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
+  }
+
+  private createIfNotExists(node: number, input: ByteReader, out: ByteWriter): number {
+    const begin = input.position
+    const { flags } = readCreateRequest(input)
+    if (!isCreateMode(flags) || isSequentialMode(flags)) return ErrorCode.BAD_ARGUMENTS
+    // ClickHouse asks for every ancestor of a path, from the root on. So a node that `exists` would show needs no right to create it.
+    if (node !== 0 && this.changes.isAllowed(node, Perm.read)) return ErrorCode.OK
+    input.position = begin
+    const type = flags === CreateMode.container ? Op.createContainer : Op.create
+    const code = this.changes.writeCreate(Op.create, type, input, out)
+    if (code === ErrorCode.NODE_EXISTS) return ErrorCode.OK
+    this.type = type
+    return code
+  }
+
+  private tryRemove(input: ByteReader, out: ByteWriter): number {
+    const code = this.changes.writeDelete(input, out)
+    if (NOT_REMOVED.includes(code)) return ErrorCode.OK
+    this.type = Op.delete
+    return code
+  }
+
+  /** Releases of Keeper demand READ on the parent or on the node. Both are needed here, as for a list and for `exists`. */
+  private checkNotExists(node: number, input: ByteReader, start: number, length: number): number {
+    const { changes } = this
+    const version = input.readInt()
+    const { tree } = changes.view
+    if (!isValidPath(input.bytes, start, length)) return ErrorCode.BAD_ARGUMENTS
+    tree.locate(input.view, start, length)
+    const parent = changes.view.findParent(input.view, start)
+    if ([parent, node].some((each) => each !== 0 && !changes.isAllowed(each, Perm.read))) return ErrorCode.NO_AUTH
+    return node !== 0 && (version === -1 || version === tree.nodes.getInt(node, VERSION)) ? ErrorCode.NODE_EXISTS : ErrorCode.OK
+  }
+
+  private checkStat(node: number, input: ByteReader): number {
+    const { changes, stat } = this
+    const { nodes } = changes.view.tree
+    const version = input.readInt()
+    const expected = STAT_FIELD_BYTES.map((size) => (size === 8 ? input.readLong() : BigInt(input.readInt())))
+    if (node === 0) return ErrorCode.NO_NODE
+    if (!changes.isAllowed(node, Perm.read)) return ErrorCode.NO_AUTH
+    if (version !== -1 && version !== nodes.getInt(node, VERSION)) return ErrorCode.BAD_VERSION
+    stat.reset()
+    nodes.writeStat(node, stat)
+    let at = 0
+    for (const [index, size] of STAT_FIELD_BYTES.entries()) {
+      const actual = size === 8 ? stat.view.getBigInt64(at) : BigInt(stat.view.getInt32(at))
+      if (expected[index] !== -1n && expected[index] !== actual) return ErrorCode.BAD_VERSION
+      at += size
+    }
+    return ErrorCode.OK
+  }
+}

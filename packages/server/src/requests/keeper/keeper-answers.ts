@@ -1,0 +1,184 @@
+// The reads of ClickHouse Keeper's extensions. With `keeper.extensions` the server uses this class in place of `ReadAnswers`.
+//
+// A connection gets the extensions only after it has read the feature flags, as ClickHouse does first. That is necessary because
+// Keeper's multiRead has the opcode of Apache's, but another form for a failed part: the part's own type, and no body.
+
+import { type Identity, NodeField, WATCH_STANDARD } from '@tskeeper/core'
+import {
+  type ByteReader,
+  type ByteWriter,
+  ErrorCode,
+  KEEPER_FLAGS_PATH,
+  KeeperOp,
+  ListFilter,
+  Op,
+  utf8Read,
+} from '@tskeeper/protocol/server'
+import type { ClientConnection } from '../../connections/listener/client-connection.ts'
+import type { LateList } from '../../connections/long-replies.ts'
+import { type MultiReadPart, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
+import { ReadAnswers } from '../read-answers.ts'
+import { KeeperList, type KeeperListParts, ListBudget } from './keeper-list.ts'
+
+/** The numbers that ClickHouse gives to the features. Flag n is the bit 0x80 >> (n % 8) of byte n / 8. */
+const FEATURES = {
+  FILTERED_LIST: 0,
+  MULTI_READ: 1,
+  CHECK_NOT_EXISTS: 2,
+  CREATE_IF_NOT_EXISTS: 3,
+  CHECK_STAT: 6,
+  TRY_REMOVE: 9,
+  LIST_WITH_STAT_AND_DATA: 10,
+}
+const FLAG_BITS = Object.values(FEATURES).reduce((bits, number) => bits | (0x8000 >> number), 0)
+const FLAGS = Uint8Array.of(FLAG_BITS >> 8, FLAG_BITS & 0xff)
+/** The flags are no stored node, so their Stat has only a length. */
+const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FLAGS.length)
+
+const PART_OPS = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
+/** One slice of a multiRead answers so many parts that each may visit only this share of a slice's nodes. */
+const LISTS_PER_SLICE = 256
+/** `PayloadLimit` expects the header of each part, and one that ends the reply. */
+const TWO_HEADERS_BYTES = 18
+
+export class KeeperAnswers extends ReadAnswers {
+  /** False while the leader lacks the extensions. */
+  private readonly isOffered: () => boolean
+
+  constructor(isOffered: () => boolean, ...parts: ConstructorParameters<typeof ReadAnswers>) {
+    super(...parts)
+    this.isOffered = isOffered
+  }
+
+  override answer(op: number, connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
+    if (op === Op.getData && asksForFlags(input)) {
+      connection.hasKeeperFlags = this.isOffered()
+      if (connection.hasKeeperFlags) return writeFlags(out)
+    }
+    if (connection.hasKeeperFlags !== true) return super.answer(op, connection, input, out)
+    if (op === KeeperOp.filteredList || op === KeeperOp.listWithData) return this.list(op, connection, input, out)
+    return op === Op.multiRead ? this.keeperMultiRead(connection, input, out) : super.answer(op, connection, input, out)
+  }
+
+  private list(op: number, connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
+    const { part, long } = this
+    const { tree, watches } = this.database
+    const { identities, memory } = connection
+    const begin = input.position
+    part.readRecord(op, input)
+    if (part.pathLength < 0) return ErrorCode.MARSHALLING_ERROR
+    if (op === KeeperOp.filteredList && part.filter === ListFilter.all) {
+      input.position = begin
+      return super.answer(Op.getChildren2, connection, input, out)
+    }
+    const node = tree.find(part.view, part.pathStart, part.pathLength)
+    const refusal = this.refusalOf(part, node, identities)
+    if (refusal !== ErrorCode.OK) return refusal
+    const bytesMax = op === KeeperOp.listWithData ? this.limits.multiReadMaxResponseBytes : 0
+    const limit = bytesMax > 0 ? new PayloadLimit(bytesMax) : null
+    limit?.addOverhead(-TWO_HEADERS_BYTES)
+    const budget = new ListBudget(this.multiReadBytesMax, memory)
+    const list = this.beginList(node, part, identities, { budget, limit, partType: null })
+    const check = (bodyBytes: number): number => budget.code || list.code || this.checkMultiReadSize(bodyBytes, limit)
+    if (list.isComplete && check(list.byteCount) !== ErrorCode.OK) return check(list.byteCount)
+    if (part.isWatched) watches.addChild(connection, input, part.pathStart, part.pathLength, WATCH_STANDARD)
+    const late = this.writeList(list, part, out)
+    if (late !== null) {
+      long.leaveGap(out, list, late.onComplete)
+      long.checkSize = check
+    }
+    return ErrorCode.OK
+  }
+
+  private keeperMultiRead(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
+    const { long } = this
+    const budget = new ListBudget(this.multiReadBytesMax, connection.memory)
+    const code = this.multiRead(connection, input, out, {
+      ops: PART_OPS,
+      readsChildren: true,
+      answer: (part, identities, limit, to) => this.answerPart(part, identities, { budget, limit }, to),
+    })
+    const { checkSize } = long
+    if (long.isDue) long.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
+    return code
+  }
+
+  private answerPart(
+    part: MultiReadPart,
+    identities: readonly Identity[],
+    { budget, limit }: Pick<KeeperListParts, 'budget' | 'limit'>,
+    out: ByteWriter,
+  ): LateList | null {
+    const { op, view, pathStart, pathLength } = part
+    const { tree } = this.database
+    const node = tree.find(view, pathStart, pathLength)
+    const code = this.refusalOf(part, node, identities)
+    // Keeper answers a filtered list with the type of the list whose reply it shares.
+    const partType = op === KeeperOp.filteredList ? Op.getChildren2 : op
+    if (code === ErrorCode.OK && op !== Op.exists && op !== Op.getData)
+      return this.writeList(this.beginList(node, part, identities, { budget, limit, partType }), part, out)
+    const begin = out.position
+    writeMultiHeader(out, partType, false, code)
+    const hasData = code === ErrorCode.OK && op === Op.getData
+    const dataBytes = hasData ? Math.max(tree.nodes.getInt(node, NodeField.DATA_LENGTH), 0) : 0
+    if (hasData) tree.nodes.writeData(node, out)
+    if (code === ErrorCode.OK) {
+      tree.nodes.writeStat(node, out)
+      this.traffic.record(view, pathStart, pathLength, pathLength + dataBytes + STAT_BYTES)
+    }
+    limit?.addOverhead(out.position - begin - dataBytes)
+    return null
+  }
+
+  private refusalOf({ filter, wantsStats, wantsData }: MultiReadPart, node: number, identities: readonly Identity[]): number {
+    if (filter < ListFilter.all || filter > ListFilter.ephemeral) return ErrorCode.BAD_ARGUMENTS
+    if (node === 0) return ErrorCode.NO_NODE
+    if (!this.mayRead(node, identities)) return ErrorCode.NO_AUTH
+    // Such a list stands for a multiRead with one part for each child.
+    const opsMax = wantsStats || wantsData ? this.limits.multiReadMaxOps : 0
+    return opsMax > 0 && this.database.tree.nodes.getInt(node, NodeField.CHILD_COUNT) > opsMax
+      ? ErrorCode.BAD_ARGUMENTS
+      : ErrorCode.OK
+  }
+
+  /** A short list is completed at once. */
+  private beginList(
+    node: number,
+    part: MultiReadPart,
+    identities: readonly Identity[],
+    shared: Pick<KeeperListParts, 'budget' | 'limit' | 'partType'>,
+  ): KeeperList {
+    const { tree } = this.database
+    shared.limit?.addPart(part.op !== Op.getChildren)
+    const list = new KeeperList(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
+    if (tree.nodes.getInt(node, NodeField.CHILD_COUNT) <= tree.sliceNodes / LISTS_PER_SLICE) list.step()
+    return list
+  }
+
+  /** Appends a complete list, and returns any other. Counts it as read traffic. */
+  private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadPart, out: ByteWriter): LateList | null {
+    const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
+    const onComplete = (): void => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount)
+    if (!list.isComplete) return { list, onComplete }
+    for (const piece of list.pieces) out.writeBytes(piece)
+    onComplete()
+    return null
+  }
+}
+
+/** Looks at the record of a getData, without moving `input`. */
+function asksForFlags({ bytes, view, position, end }: ByteReader): boolean {
+  const pathEnd = position + 4 + KEEPER_FLAGS_PATH.length
+  return (
+    pathEnd < end &&
+    view.getInt32(position) === KEEPER_FLAGS_PATH.length &&
+    bytes[position + 5] === KEEPER_FLAGS_PATH.charCodeAt(1) &&
+    utf8Read(bytes, position + 4, pathEnd) === KEEPER_FLAGS_PATH
+  )
+}
+
+function writeFlags(out: ByteWriter): number {
+  out.writeBuffer(FLAGS)
+  out.writeBytes(FLAGS_STAT)
+  return ErrorCode.OK
+}

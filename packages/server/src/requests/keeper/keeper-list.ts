@@ -1,0 +1,169 @@
+// The body of the reply to one of Keeper's lists: names | Stat of the parent, and for `listWithData` also | Stats | data.
+// It is built in slices, and shows the tree as it was at the request: a child that is about to change is copied first.
+
+import { type DataTree, FrozenWalk, NodeField, nodesBelow } from '@tskeeper/core'
+import { ByteWriter, ErrorCode, KeeperOp, ListFilter, Op } from '@tskeeper/protocol/server'
+import { PIECE_BYTES } from '../../connections/long-list.ts'
+import type { LongPart } from '../../connections/long-replies.ts'
+import { HELD_BYTES_MIN, type RequestMemory } from '../../runtime/process-memory.ts'
+import { type MultiReadPart, type PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
+
+/** Copying a child takes as long as visiting this many nodes. */
+const NODES_PER_CHILD = 4
+/** Every change of the tree is shown to each unfinished list, so a request may not have many. */
+const OPEN_LISTS_MAX = 256
+
+/** The limits that all lists of one request share. */
+export class ListBudget {
+  /** The error that replaces the whole reply, or OK. */
+  code: number = ErrorCode.OK
+  openCount = 0
+  private byteCount = 0
+  private readonly bytesMax: number
+  private readonly memory: RequestMemory
+
+  constructor(bytesMax: number, memory: RequestMemory) {
+    this.bytesMax = bytesMax
+    this.memory = memory
+  }
+
+  /** `isEarly` bytes are copied during a write, before the connection can report them, so the memory guard is asked first. */
+  take(bytes: number, isEarly: boolean): boolean {
+    this.byteCount += bytes
+    if (this.byteCount > this.bytesMax || this.openCount > OPEN_LISTS_MAX) this.code = ErrorCode.MARSHALLING_ERROR
+    else if (isEarly && this.byteCount >= HELD_BYTES_MIN && !this.memory.takeSpare(2 * bytes)) this.code = ErrorCode.SYSTEM_ERROR
+    return this.code === ErrorCode.OK
+  }
+}
+
+export interface KeeperListParts {
+  readonly tree: DataTree
+  readonly budget: ListBudget
+  readonly limit: PayloadLimit | null
+  readonly mayRead: (node: number) => boolean
+  /** The type for the header of a part of a multiRead; null for a request of its own, which has no such header. */
+  readonly partType: number | null
+}
+
+/** A walk that also meets a node before its data or Stat changes. */
+class ContentWalk extends FrozenWalk {
+  nodeChanging(node: number): void {
+    this.meetNow(node)
+  }
+}
+
+export class KeeperList implements LongPart {
+  readonly pieces: Uint8Array[] = []
+  byteCount = 0
+  isComplete = false
+  /** NOAUTH once a child that the client may not read was met. */
+  code: number = ErrorCode.OK
+  private readonly parts: KeeperListParts
+  private readonly filter: number
+  private readonly op: number
+  private readonly prefixLength: number
+  private readonly names = new Vector()
+  private readonly stats: Vector | null
+  private readonly data: Vector | null
+  private readonly parentStat = new ByteWriter(STAT_BYTES)
+  private walk: ContentWalk | null
+  private isStepping = false
+
+  constructor(node: number, { op, filter, wantsStats, wantsData }: MultiReadPart, parts: KeeperListParts) {
+    const { tree, budget } = parts
+    this.parts = parts
+    this.filter = filter
+    this.op = op
+    this.stats = wantsStats ? new Vector() : null
+    this.data = wantsData ? new Vector() : null
+    this.prefixLength = tree.nodes.pathLength(node) + 1
+    tree.nodes.writeStat(node, this.parentStat)
+    budget.openCount++
+    this.walk = new ContentWalk(tree, nodesBelow(tree, node, false), (child) => this.add(child))
+    if (!budget.take(STAT_BYTES, false)) this.finish()
+  }
+
+  step(): void {
+    const { tree, budget } = this.parts
+    const bytesMax = this.byteCount + PIECE_BYTES
+    this.isStepping = true
+    for (let left = tree.sliceNodes / NODES_PER_CHILD; left > 0 && !this.isComplete && this.byteCount < bytesMax; left--)
+      if (this.code !== ErrorCode.OK || budget.code !== ErrorCode.OK || this.walk?.advance() !== true) this.finish()
+    this.isStepping = false
+  }
+
+  /** A list has only one reply. */
+  use(): void {}
+
+  leave(): void {
+    if (this.walk === null) return
+    this.walk.close()
+    this.walk = null
+    this.parts.budget.openCount--
+  }
+
+  private add(child: number): void {
+    const { names, stats, data } = this
+    const { tree, budget, limit, mayRead } = this.parts
+    const { nodes } = tree
+    const kind = nodes.kind(child) === NodeField.KIND_EPHEMERAL ? ListFilter.ephemeral : ListFilter.persistent
+    if (this.code !== ErrorCode.OK || (this.filter !== ListFilter.all && this.filter !== kind)) return
+    if ((stats !== null || data !== null) && !mayRead(child)) {
+      this.code = ErrorCode.NO_AUTH
+      return
+    }
+    const overheadBytes = (stats === null ? 0 : STAT_BYTES) + (data === null ? 0 : 4)
+    const dataBytes = data === null ? 0 : Math.max(nodes.getInt(child, NodeField.DATA_LENGTH), 0)
+    const bytes = 4 + nodes.nameLength(child, this.prefixLength) + overheadBytes + dataBytes
+    if (!budget.take(bytes, !this.isStepping)) return
+    this.byteCount += bytes
+    limit?.addOverhead(overheadBytes)
+    nodes.writeName(child, this.prefixLength, names.next())
+    if (stats !== null) nodes.writeStat(child, stats.next())
+    if (data !== null) nodes.writeData(child, data.next())
+  }
+
+  private finish(): void {
+    const { pieces, code, op } = this
+    const { partType, limit } = this.parts
+    this.leave()
+    if (partType !== null) {
+      const header = new ByteWriter(16)
+      writeMultiHeader(header, partType, false, code)
+      pieces.push(header.written())
+    }
+    if (code === ErrorCode.OK) {
+      this.names.moveTo(pieces)
+      if (op !== Op.getChildren) pieces.push(this.parentStat.written())
+      if (op === KeeperOp.listWithData) for (const vector of [this.stats, this.data]) (vector ?? new Vector()).moveTo(pieces)
+      limit?.addOverhead(op === KeeperOp.listWithData ? 8 : 0)
+    }
+    this.byteCount = pieces.reduce((sum, piece) => sum + piece.length, 0)
+    this.isComplete = true
+  }
+}
+
+/** A count and its entries, kept in pieces so that a long one is never copied as a whole. */
+class Vector {
+  private readonly pieces: Uint8Array[] = []
+  private readonly out = new ByteWriter(64)
+  private count = 0
+
+  /** Returns the writer for one more entry. */
+  next(): ByteWriter {
+    const { out } = this
+    this.count++
+    if (out.position >= PIECE_BYTES) {
+      this.pieces.push(out.toBytes())
+      out.reset()
+    }
+    return out
+  }
+
+  moveTo(pieces: Uint8Array[]): void {
+    const head = new ByteWriter(4)
+    head.writeInt(this.count)
+    pieces.push(head.written(), ...this.pieces.splice(0))
+    if (this.count > 0) pieces.push(this.out.toBytes())
+  }
+}
