@@ -20,6 +20,19 @@ function within(prefix: string, names: readonly string[]): string[] {
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     versions: ['0.3.0'],
+    reason: 'They list all exported classes, and so refuse the addition of `ScheduledJob`.',
+    tests: [
+      'packages/recipes/test/every-recipe.test.ts: this file covers every recipe',
+      'packages/recipes/test/line/access.test.ts: this file covers every recipe that creates nodes',
+    ],
+  },
+  {
+    versions: ['0.2.0'],
+    reason: 'It lists all exported classes, and so refuses the addition of `ScheduledJob`.',
+    tests: ['packages/recipes/test/line/access.test.ts: each recipe that makes nodes is looked at here'],
+  },
+  {
+    versions: ['0.3.0'],
     reason: 'They expect a refusal of calls that 0.2.0 accepted. These calls work again, with a warning.',
     tests: [
       ...within('tests/integration/client-arguments.test.ts: a mistake * is refused with the right form', [
