@@ -1,7 +1,7 @@
 // Samples the paths of requests for `top`. The first thousand requests are all taken, and later ones with growing gaps, so a
 // million requests give about 8,000 samples. The gaps are random, because clients repeat their requests in cycles.
 
-import { type ByteReader, isWriteOp, Op, utf8Read } from '@tskeeper/protocol/server'
+import { type ByteReader, isWriteOp, Op, standsFor, utf8Read } from '@tskeeper/protocol/server'
 
 /** A longer path counts for its deepest ancestor that fits. */
 export const PATH_BYTES_MAX = 4096
@@ -51,7 +51,7 @@ export class PathSampler {
     this.untilSample = this.gap
     const path = pathOf(request)
     if (path === null) return
-    if (isWriteOp(request.op)) this.sink(path, 0, gap)
+    if (isWriteOp(standsFor(request.op))) this.sink(path, 0, gap)
     else this.sink(path, gap, 0)
   }
 }
@@ -67,7 +67,7 @@ function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest
       at = next
     }
     at += PART_HEADER_BYTES
-  } else if (!BEGINS_WITH_PATH.has(op)) return null
+  } else if (!BEGINS_WITH_PATH.has(op) && standsFor(op) === op) return null
   const length = intAt(at)
   if (length < 0 || at + 4 + length > end) return null
   const path = utf8Read(bytes, at + 4, at + 4 + Math.min(length, PATH_BYTES_MAX))
