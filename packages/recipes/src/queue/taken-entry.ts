@@ -239,7 +239,7 @@ export class TakenEntry implements AsyncDisposable {
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransient(error)) await recover(this.#zk, null, failures)
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
-        else if (hasReasons) hasReasons = false
+        else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
       }
     }
