@@ -44,6 +44,8 @@ beforeAll(async () => {
   expect((await run({}, 'init', '.', '--members', members.join(','))).code).toBe(0)
   variables = parseEnv(readFileSync(join(directory, 'admin.env'), 'utf8'))
   cpSync(join(directory, 'server-3'), join(directory, 'kept'), { recursive: true })
+  // The operator forgets the snapshot of server 1. Its root must be closed all the same.
+  rmSync(join(directory, 'server-1/data/version-2'), { recursive: true })
   servers = await Promise.all([0, 1, 2].map(launch))
   await Promise.all(servers.map((server) => server.whenServing(90_000)))
 })

@@ -19,12 +19,11 @@ function compile(): void {
   if (areBundlesOld()) runNode('--import', 'tsx', 'scripts/bundle.ts')
 }
 
-/** The compiler does not make bundles. Other packages import those of client and recipes, and I/O threads run one of the server. */
+/** The compiler does not make bundles. Other packages import those of client and recipes, and I/O threads and server processes run one of the server. */
 function areBundlesOld(): boolean {
   const changedMs = (path: string): number => statSync(`${REPOSITORY}packages/${path}`, { throwIfNoEntry: false })?.mtimeMs ?? 0
   const bundledMs = changedMs('recipes/dist/commonjs/index.mjs')
-  const serverFolders = process.env['TSKEEPER_TEST_THREADS'] ? ['core/src', 'storage/src', 'server/src'] : []
-  return ['client/src', 'protocol/src', 'recipes/src', ...serverFolders].some((folder) =>
+  return ['client/src', 'protocol/src', 'recipes/src', 'core/src', 'storage/src', 'server/src', 'cli/src'].some((folder) =>
     readdirSync(`${REPOSITORY}packages/${folder}`, { recursive: true, encoding: 'utf8' }).some(
       (name) => changedMs(`${folder}/${name}`) > bundledMs,
     ),

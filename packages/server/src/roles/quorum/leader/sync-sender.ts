@@ -5,6 +5,8 @@ import {
   type CommittedWindow,
   type LearnerLineage,
   LearnerSync,
+  NodeField,
+  OPEN_ACL_ID,
   type OwnTransaction,
   type SnapshotSource,
   type Steps,
@@ -119,9 +121,13 @@ export class SyncSender implements SyncSink {
   }
 
   start(): void {
-    const { replica, snapshotSizeFactor, isSnapshotForced, learnerLimit } = this.parts
+    const { replica, snapshotSizeFactor, learnerLimit } = this.parts
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
+    const { tree } = replica.database
+    // `tskeeper init` closes the root without a transaction, so two trees with the zxid 0 can differ.
+    const isSeeded = lastProcessed === 0 && tree.nodes.getInt(tree.root, NodeField.ACL_ID) !== OPEN_ACL_ID
+    const isSnapshotForced = this.parts.isSnapshotForced || isSeeded
     // The window must not move on while the log is read.
     if (hasClients) replica.extendWindow()
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }
