@@ -12,7 +12,7 @@ import type { Access, AccessControl } from '../security/auth/access.ts'
 import { withoutSecretNames } from '../security/auth/digest-provider.ts'
 import type { ServerView } from '../telemetry/server-view.ts'
 import { PathSampler, type SampleSink } from '../telemetry/top/path-sampler.ts'
-import { byRequests, type SubtreeFigures, SubtreeTally } from '../telemetry/top/subtree-tally.ts'
+import { byRequests, bySize, type SubtreeFigures, SubtreeTally } from '../telemetry/top/subtree-tally.ts'
 import { ClientTally, type TopReport } from '../telemetry/top/top-view.ts'
 import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-sizes.ts'
 
@@ -27,6 +27,8 @@ const USER_LENGTH_MAX = 200
 const REST_FACTOR = 200
 /** Sizes that are overdue for longer than this are not shown while the next walk runs. */
 const OVERDUE_MS_MAX = 10_000
+/** A measurement after such a pause is for a new caller. It walks the tree early if the tree's size has changed by this share. */
+const NEW_CALLER = { pauseMs: 250, changeShare: 0.01 }
 
 export interface LoadMeterParts {
   readonly runtime: Runtime
@@ -40,7 +42,8 @@ export class LoadMeter {
   private readonly parts: LoadMeterParts
   private readonly scheduler: Scheduler
   private running: Promise<TopReport | null> | null = null
-  private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number } | null = null
+  private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number; readonly whole: number } | null = null
+  private endedMs = 0
   private isWalking = false
   private isStopped = false
   private wake = (): void => {}
@@ -54,17 +57,18 @@ export class LoadMeter {
   async report(access: Access): Promise<TopReport | null> {
     this.running ??= this.measure().finally(() => {
       this.running = null
+      this.endedMs = this.parts.runtime.clock.monotonicMs()
     })
     const report = await this.running
     await this.scheduler.pause()
     if (report === null || this.parts.view.servingState === 'not serving') return null
+    if (access.mayReadAll()) return report
     // The history names a session's users only to callers who may read its changes. Here that could be any node.
-    const seesUsers = access.mayReadAll()
     const ownUser = this.userOf(access.identities)
     return {
       ...report,
       clients: report.clients.map((client) =>
-        seesUsers || client.user === '' || client.user === ownUser ? client : { ...client, user: null },
+        client.user === '' || client.user === ownUser ? client : { ...client, user: null },
       ),
       busy: this.visible(report.busy, access),
       growth: this.visible(report.growth, access),
@@ -195,12 +199,15 @@ export class LoadMeter {
   private async refreshSizes(tree: DataTree): Promise<void> {
     const { clock } = this.parts.runtime
     const overdueMs = clock.monotonicMs() - (this.sizes?.dueMs ?? Number.NEGATIVE_INFINITY)
-    if (this.isWalking || overdueMs < 0) return
+    const whole = bySize(tree.nodeCount, tree.dataBytes)
+    const isNewCaller = clock.monotonicMs() - this.endedMs > NEW_CALLER.pauseMs
+    const hasChanged = Math.abs(whole - (this.sizes?.whole ?? 0)) > NEW_CALLER.changeShare * whole
+    if (this.isWalking || (overdueMs < 0 && !(isNewCaller && hasChanged))) return
     if (overdueMs > OVERDUE_MS_MAX) this.sizes = null
     this.isWalking = true
     let workMs = 0
     const steps = countSizes(tree, (list) => {
-      this.sizes = { list, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
+      this.sizes = { list, whole, dueMs: clock.monotonicMs() + REST_FACTOR * workMs }
     })
     for (let isDone = false; !isDone; ) {
       await this.scheduler.pause()
@@ -215,6 +222,7 @@ export class LoadMeter {
 
 /** A binary search, because a request may name a missing path with thousands of levels. */
 function deepestExisting(path: string, database: Database): string {
+  if (path.startsWith('/') && database.find(path) !== 0) return path
   const names = path.split('/')
   const prefix = (depth: number): string => names.slice(0, depth + 1).join('/') || '/'
   let found = 0

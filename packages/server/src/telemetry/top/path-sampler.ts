@@ -1,16 +1,19 @@
-// Samples the paths of requests for `top`. The first thousand requests are all taken, and later ones with growing gaps, so a
-// million requests give about 8,000 samples. The gaps are random, because clients repeat their requests in cycles.
+// Samples the paths of requests for `top`. The first 256 requests are all taken, and later ones with growing gaps, so a
+// million requests give about 2,400 samples. The gaps are random, because clients repeat their requests in cycles.
 
-import { type ByteReader, isWriteOp, Op, standsFor, utf8Read } from '@tskeeper/protocol/server'
+import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 
 /** A longer path counts for its deepest ancestor that fits. */
 export const PATH_BYTES_MAX = 4096
 /** The average gap grows by one after this many requests. */
-const REQUESTS_PER_GAP = 1024
+const REQUESTS_PER_GAP = 256
 /** A part of a multi begins with int type, boolean done and int error. */
 const PART_HEADER_BYTES = 9
 /** The checks at the start of a multi are only its conditions. Up to this many are skipped. */
 const CHECKS_MAX = 16
+
+/** `utf8Read` concatenates short strings, and those are several times slower as keys of a map. */
+const decoder = new TextDecoder()
 
 const BEGINS_WITH_PATH: ReadonlySet<number> = new Set([
   ...[Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.setACL, Op.sync],
@@ -70,6 +73,6 @@ function pathOf({ op, frameStart, record: { bytes, view, end } }: SampledRequest
   } else if (!BEGINS_WITH_PATH.has(op) && standsFor(op) === op) return null
   const length = intAt(at)
   if (length < 0 || at + 4 + length > end) return null
-  const path = utf8Read(bytes, at + 4, at + 4 + Math.min(length, PATH_BYTES_MAX))
+  const path = decoder.decode(bytes.subarray(at + 4, at + 4 + Math.min(length, PATH_BYTES_MAX)))
   return length > PATH_BYTES_MAX ? path.slice(0, Math.max(path.lastIndexOf('/'), 1)) : path
 }

@@ -24,9 +24,9 @@ function samplesOf(requests: readonly RequestCursor[]): [string, number, number]
 test('a million requests in a cycle give few samples, and a close estimate', () => {
   const [rare, usual] = [read('/rare'), read('/usual')]
   const samples = samplesOf(Array.from({ length: 1_000_000 }, (_, i) => (i % 4 === 0 ? rare : usual)))
-  expect(samples.length).toBeLessThan(10_000)
+  expect(samples.length).toBeLessThan(3000)
   const estimate = samples.reduce((sum, [path, reads]) => sum + (path === '/rare' ? reads : 0), 0)
-  expect(Math.abs(estimate - 250_000)).toBeLessThan(25_000)
+  expect(Math.abs(estimate - 250_000)).toBeLessThan(40_000)
 })
 
 test('a multi counts for its first change, a long path for an ancestor, and a truncated request breaks nothing', () => {
