@@ -10,6 +10,8 @@ const SOURCE = `git+file://${REPOSITORY.replace(/\/$/, '')}`
 const BUILD_TIMEOUT_MS = 600_000
 const SYSTEM = `${process.platform}-${process.arch}`
 const PACK = `npm pack --silent ${SOURCE}`
+/** At night, the test also covers the older managers, and the lines that need a build of their own. */
+const IS_NIGHTLY = process.env['TSKEEPER_GIT_DEPENDENCIES'] !== undefined
 
 /** `run` starts a script in the project, and `exec` a program of a dependency. */
 const MANAGERS = [
@@ -18,7 +20,7 @@ const MANAGERS = [
   { name: 'Yarn 1', packageName: 'yarn', version: '1', program: 'bin/yarn.js', run: 'node', exec: 'yarn' },
   { name: 'Yarn 4', packageName: '@yarnpkg/cli-dist', version: '4', program: 'bin/yarn.js', run: 'yarn node', exec: 'yarn' },
   { name: 'Bun', packageName: `@oven/bun-${SYSTEM}`, version: '>=1.5', program: 'bin/bun', run: 'bun', exec: 'bun run' },
-]
+].filter(({ name }) => IS_NIGHTLY || !['pnpm 10', 'Yarn 1'].includes(name))
 
 const PROGRAM = `import { connect } from 'tskeeper/client'
 import { FifoQueue, textCodec } from 'tskeeper/recipes'
@@ -33,8 +35,7 @@ await server[Symbol.asyncDispose]()`
 
 const page = readFileSync(join(REPOSITORY, 'docs/using/install.md'), 'utf8').replaceAll('git+file:///path/to/tskeeper', SOURCE)
 const rows = [...page.matchAll(/^\| ([\w ]+) \| `(.+ add .+)` \|$/gm)].map(([, label = '', line = '']) => ({ label, line }))
-/** A line without `npm pack` needs a build of its own, so it runs only at night. */
-const chosen = rows.filter(({ line }) => line.includes(PACK) || process.env['TSKEEPER_GIT_DEPENDENCIES'] !== undefined)
+const chosen = rows.filter(({ line }) => IS_NIGHTLY || line.includes(PACK))
 const cases = MANAGERS.flatMap((manager) =>
   chosen.flatMap((row) => (manager.name.startsWith(row.label) ? { ...manager, ...row } : [])),
 )
