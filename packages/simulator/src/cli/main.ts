@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
+import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
 import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
 import { withOperators } from '../scenario/operator-plan.ts'
 import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
@@ -24,6 +25,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --changes COUNT                       adds COUNT reconfigurations to each run, with server failures near each
              --operators                           adds operator actions to every run, instead of every fourth
              --retries                             clients use retryWrites in every run, instead of every fifth
+             --keeper                              clients use Keeper's extensions in every run, instead of every seventh
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)`
 
 /** The maximum number of runs while shrinking a scenario. */
@@ -41,6 +43,7 @@ const options = parseOptions({
     changes: { type: 'string' },
     operators: { type: 'boolean', default: false },
     retries: { type: 'boolean', default: false },
+    keeper: { type: 'boolean', default: false },
     jobs: { type: 'string', default: '1' },
     worker: { type: 'boolean', default: false },
     scenario: { type: 'string' },
@@ -80,11 +83,12 @@ async function run(): Promise<number> {
 }
 
 function scenarioOf(seed: number): Scenario {
-  const scenario = scenarioWithoutRetries(seed)
+  const plain = plainScenario(seed)
+  const scenario = options.keeper || hasKeeper(seed) ? withKeeper(plain) : plain
   return options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
 }
 
-function scenarioWithoutRetries(seed: number): Scenario {
+function plainScenario(seed: number): Scenario {
   if (options.changes === undefined) return makeScenario(seed, DEFAULT_INTENSITY, options.operators ? 1 : undefined)
   const scenario = unsettled(makeScenario(seed, DEFAULT_INTENSITY, 0), Number(options.changes))
   return options.operators ? withOperators(scenario) : scenario
@@ -93,7 +97,7 @@ function scenarioWithoutRetries(seed: number): Scenario {
 /** The options that change the scenario of a seed, for the command that repeats a run. */
 function scenarioWords(): string[] {
   const changes = options.changes === undefined ? [] : ['--changes', options.changes]
-  return [...changes, ...(options.operators ? ['--operators'] : []), ...(options.retries ? ['--retries'] : [])]
+  return [...changes, ...(['operators', 'retries', 'keeper'] as const).filter((name) => options[name]).map((name) => `--${name}`)]
 }
 
 /** The first seed of a series without `--from`: a different one each time. */

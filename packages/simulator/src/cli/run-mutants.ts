@@ -51,6 +51,8 @@ const FINDERS: ReadonlyMap<string, number> = new Map([
   ['queue-without-claims', 9],
   ['queue-deletes-first', 9],
   ['read-passes-sliced-reply', 85],
+  ['list-shows-later-child', 6],
+  ['parts-ignore-children', 6],
 ])
 
 const USAGE = `usage: sim:mutants [options]

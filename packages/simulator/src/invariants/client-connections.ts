@@ -5,6 +5,8 @@ import { hexText } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
   ErrorCode,
+  KEEPER_FLAGS_PATH,
+  KeeperOp,
   Op,
   readConnectRequest,
   readConnectResponse,
@@ -22,7 +24,7 @@ import { Violation } from './violation.ts'
 
 const LENGTH_BYTES = 4
 /** Errors that say nothing about the tree. */
-const REFUSALS: ReadonlySet<number> = new Set([ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])
+export const REFUSALS: ReadonlySet<number> = new Set([ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.THROTTLED_OP])
 
 interface Request {
   readonly xid: number
@@ -111,6 +113,8 @@ class Connection {
   /** Null until the server has answered the connect request. */
   private sessionId: bigint | null = null
   private isReadOnly = false
+  /** The client has asked for Keeper's extensions. `KeeperModel` checks the content of its reads. */
+  private isKeeper = false
 
   constructor(server: string, history: ReplicatedHistory, nodes: NodeHistory) {
     this.history = history
@@ -177,7 +181,10 @@ class Connection {
       events.eventSent(type, path ?? '')
       return
     }
-    const { op, body, expiredBy } = this.takeRequest(xid)
+    const { op: asked, body, expiredBy } = this.takeRequest(xid)
+    // Keeper's lists begin like getChildren2, and set the same watch.
+    const op = asked === KeeperOp.filteredList || asked === KeeperOp.listWithData ? Op.getChildren2 : asked
+    this.isKeeper ||= op === Op.getData && new ByteReader(body).readString() === KEEPER_FLAGS_PATH
     // Skip the checks for a read-only server, because its clients accept stale data.
     if (this.isReadOnly) return
     const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
@@ -187,7 +194,7 @@ class Connection {
       if (!this.history.isCommitted(zxid))
         throw new Violation('reads are committed', `${server} answers a ${name} at ${hexText(zxid)}, which is not committed`)
     }
-    if (READ_NAMES.has(op) && !REFUSALS.has(code))
+    if (READ_NAMES.has(op) && !REFUSALS.has(code) && !this.isKeeper)
       checkRead(nodes.model, { server, sessionId, op, request: new ByteReader(body), zxid, code, reply })
     events.replySent(zxid)
     events.answered(op, new ByteReader(body), zxid, code)
@@ -216,7 +223,7 @@ class Connection {
 }
 
 /** Finds the frames in one direction of a connection. */
-class Frames {
+export class Frames {
   private rest: Buffer = Buffer.alloc(0)
 
   /** Returns the frames that these bytes complete. */

@@ -11,6 +11,7 @@ import { ClientConnections } from './client-connections.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
 import { holdsTransactions, isDurable, lastDurable } from './durable-log.ts'
 import { EpochPromises } from './epoch-promises.ts'
+import { KeeperModel } from './keeper-model.ts'
 import { KeptConnections } from './kept-connections.ts'
 import { checkBackup } from './model-comparison.ts'
 import { NodeHistory } from './node-history.ts'
@@ -45,6 +46,7 @@ export interface InvariantParts {
 export class Invariants implements Probe {
   readonly history: ReplicatedHistory = new ReplicatedHistory()
   readonly nodes: NodeHistory = new NodeHistory()
+  readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
   readonly connections: ClientConnections
   readonly disks: DiskLedger
   private readonly kept: KeptConnections
@@ -61,6 +63,7 @@ export class Invariants implements Probe {
     this.readable = new ReadableProposals(parts.requestBytesMax)
     this.disks = new DiskLedger({ ...parts, history: this.history })
     this.history.onCommitted = (transaction) => {
+      this.keeper.committing(transaction)
       this.nodes.committed(transaction)
     }
   }

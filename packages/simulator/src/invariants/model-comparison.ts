@@ -130,7 +130,7 @@ function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {
   return { data: text(tree.data(node)), acl, stat: readStat(new ByteReader(stat.written())) }
 }
 
-function compare(invariant: string, what: () => string, shown: unknown, due: unknown): void {
+export function compare(invariant: string, what: () => string, shown: unknown, due: unknown): void {
   if (!isDeepStrictEqual(shown, due)) throw new Violation(invariant, `${what()} ${describe(shown)} instead of ${describe(due)}`)
 }
 

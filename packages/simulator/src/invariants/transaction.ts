@@ -2,6 +2,15 @@
 
 import { type Acl, ByteReader, Op, readAcl } from '@tskeeper/protocol/server'
 import type { Backup, TransactionBytes } from '../probe/probe.ts'
+import { Violation } from './violation.ts'
+
+const EVERYWHERE = [Op.create, Op.create2, Op.createContainer, Op.createTTL, Op.delete, Op.setData, Op.error]
+/** The types that Apache's server can read: as the part of a multi, and as a transaction. */
+const PART_TYPES: readonly number[] = [...EVERYWHERE, Op.check]
+const TYPES: readonly number[] = [
+  ...EVERYWHERE,
+  ...[Op.deleteContainer, Op.setACL, Op.multi, Op.reconfig, Op.createSession, Op.closeSession],
+]
 
 /** One change of a node. */
 export interface Change {
@@ -44,7 +53,7 @@ export function readTransaction(from: TransactionBytes, previous: number, propos
   const cxid = reader.readInt()
   reader.readLong()
   const timeMs = Number(reader.readLong())
-  const type = reader.readInt()
+  const type = readType(reader, TYPES)
   const changes: Change[] = []
   if (type === Op.multi) readParts(reader, changes)
   else readChange(reader, type, changes)
@@ -63,11 +72,17 @@ export function readTransaction(from: TransactionBytes, previous: number, propos
   }
 }
 
+function readType(reader: ByteReader, allowed: readonly number[]): number {
+  const type = reader.readInt()
+  if (allowed.includes(type)) return type
+  throw new Violation("transactions are Apache's", `a proposal has the type ${type} where Apache's server cannot read it`)
+}
+
 /** The parts of a multi: int count | count times int type, buffer record. A multi with an error changes nothing. */
 function readParts(reader: ByteReader, changes: Change[]): void {
   const count = reader.readInt()
   for (let i = 0; i < count; i++) {
-    const type = reader.readInt()
+    const type = readType(reader, PART_TYPES)
     if (type === Op.error) {
       changes.length = 0
       return

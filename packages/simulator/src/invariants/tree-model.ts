@@ -11,6 +11,9 @@ export interface ModelNode {
   readonly stat: Stat
 }
 
+/** The fields of a transaction that its changes depend on. */
+export type Stamp = Pick<Transaction, 'zxid' | 'timeMs' | 'sessionId'>
+
 /** The state of a path from `zxid` on; null without a node. */
 interface Version {
   readonly zxid: number
@@ -30,6 +33,14 @@ export class TreeModel {
   private readonly versions = new Map<string, Version[]>()
   /** For each path, all children that it has ever had. */
   private readonly childPaths = new Map<string, string[]>()
+
+  /** The latest state, without its history. */
+  copy(): TreeModel {
+    const copy = new TreeModel()
+    for (const [path, versions] of this.versions) copy.versions.set(path, versions.slice(-1))
+    for (const [path, children] of this.childPaths) copy.childPaths.set(path, [...children])
+    return copy
+  }
 
   /** All paths that have ever had a node. */
   paths(): string[] {
@@ -64,7 +75,7 @@ export class TreeModel {
     return this.paths().filter((path) => this.at(path, zxid)?.stat.ephemeralOwner === sessionId)
   }
 
-  apply(transaction: Transaction, change: Change): void {
+  apply(transaction: Stamp, change: Change): void {
     const { zxid } = transaction
     const { kind, path } = change
     if (!this.versions.has(path)) {
@@ -92,7 +103,7 @@ export class TreeModel {
   }
 }
 
-function changed(node: ModelNode | null, { zxid, timeMs, sessionId }: Transaction, change: Change): ModelNode | null {
+function changed(node: ModelNode | null, { zxid, timeMs, sessionId }: Stamp, change: Change): ModelNode | null {
   const { kind, data, acl } = change
   const written = { mzxid: zxid, mtime: timeMs, dataLength: data.length }
   if (kind === 'delete') return null

@@ -5,6 +5,7 @@ import { BROADCAST } from './broadcast.ts'
 import { CLIENTS } from './clients.ts'
 import { DISCOVERY } from './discovery.ts'
 import { ELECTIONS } from './elections.ts'
+import { KEEPER } from './keeper.ts'
 import { LEADER_CHANGES } from './leader-changes.ts'
 import { LEADERSHIP } from './leadership.ts'
 import type { Mutant } from './mutant.ts'
@@ -32,4 +33,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCHES,
   ...SLICES,
   ...RETRIES,
+  ...KEEPER,
 ]

@@ -1,6 +1,7 @@
 // Creates the servers of a run.
 
 import type { Logger } from '@tskeeper/server'
+import { usesKeeper } from '../scenario/keeper-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
@@ -84,6 +85,7 @@ function serverProperties(scenario: Scenario): Map<string, string> {
     ['localSessionsUpgradingEnabled', String(traits.areSessionsLocal)],
   ])
   if (traits.recentPageCount !== null) properties.set('history.resumeSizeInKb', String(traits.recentPageCount * RECENT_PAGE_KIB))
+  if (usesKeeper(scenario)) properties.set('keeper.extensions', 'true')
   if (traits.hasObserverMasters) properties.set('observerMasterPort', String(OBSERVER_MASTER_PORT))
   for (const [index, group] of (traits.hierarchy?.groups ?? []).entries()) properties.set(`group.${index + 1}`, group.join(':'))
   for (const [index, weight] of (traits.hierarchy?.weights ?? []).entries()) properties.set(`weight.${index + 1}`, String(weight))

@@ -10,6 +10,7 @@ import { QueueWatch } from '../invariants/queue-watch.ts'
 import { ServiceWatch } from '../invariants/service-watch.ts'
 import { Violation } from '../invariants/violation.ts'
 import { databaseOf, listenTo, stopListening } from '../probe/observer.ts'
+import { usesKeeper } from '../scenario/keeper-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { Administrator } from '../workload/administrator.ts'
 import { WorkloadClient } from '../workload/client.ts'
@@ -50,6 +51,8 @@ export interface Outcome {
   readonly epochCount: number
   /** The calls of the counting clients. */
   readonly calls: CallCounts
+  /** The numbers of checked replies to clients of Keeper's extensions, by opcode. */
+  readonly keeperReplies: ReadonlyMap<number, number>
   /** The number of past trees that were compared because of `isPastCompared`. */
   readonly pastTreeCount: number
 }
@@ -78,11 +81,13 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
 }
 
 /**
- * The delay between two slices of long work. It is short in scenarios with large multis, where clients could otherwise time out,
+ * The delay between two slices of long work. It is short in scenarios with large or many multis, where clients could otherwise time out,
  * and in scenarios that check that every proposal gets a reply.
  */
-function sliceIntervalOf({ clients, traits }: Scenario): number {
-  return traits.counterMax !== null || clients.some((plan) => plan.some(({ kind }) => kind === 'tree-cycle')) ? 0.5 : 10
+function sliceIntervalOf(scenario: Scenario): number {
+  const { clients, traits } = scenario
+  if (traits.counterMax !== null || clients.some((plan) => plan.some(({ kind }) => kind === 'tree-cycle'))) return 0.5
+  return usesKeeper(scenario) ? 2 : 10
 }
 
 class Simulation {
@@ -140,7 +145,7 @@ class Simulation {
     this.queue = new QueueWatch(this.invariants.nodes)
     this.calls = new CallLedger(this.invariants.nodes)
     const { queue, promises, calls } = this
-    const { history, nodes } = this.invariants
+    const { history, nodes, keeper } = this.invariants
     const { connectString } = this.ensemble
     const { sessionTimeoutMs, areWatchesSplit, areWritesRetried } = scenario.traits
     const machines = scenario.clients.map((_, index) => new Machine(world, `client ${index}`, `10.0.1.${index + 1}`))
@@ -164,6 +169,7 @@ class Simulation {
         queue,
         history,
         nodes,
+        keeper,
         isFollowing,
         note,
         onViolation,
@@ -223,6 +229,7 @@ class Simulation {
       readsWithoutQuorum: this.clients.reduce((sum, client) => sum + client.readsWithoutQuorum, 0),
       epochCount: this.invariants.history.lastEpoch,
       calls: this.calls.counts,
+      keeperReplies: this.invariants.keeper.counts,
       pastTreeCount: this.pastTreeCount,
     }
   }

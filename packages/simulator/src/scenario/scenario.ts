@@ -144,6 +144,8 @@ export type Operation = { readonly waitMs: number } & (
   /** Sets the data or ACL of a node from `tree-cycle`. `choice` selects the node. */
   | { readonly kind: 'tree-set' | 'tree-acl'; readonly choice: number }
   | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeRead; readonly isWatched: boolean }
+  /** Requests with Keeper's extensions, or an ordinary write to the same nodes. `choice` is the seed for their details. */
+  | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
   | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
 )

@@ -3,6 +3,7 @@
 
 import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type WatchEvent, ZooKeeper } from '@tskeeper/client'
 import { type Asked, type ClientPromises, SessionView } from '../invariants/client-promises.ts'
+import type { KeeperModel } from '../invariants/keeper-model.ts'
 import type { LockWatch } from '../invariants/lock-watch.ts'
 import type { NodeHistory, SeenNode } from '../invariants/node-history.ts'
 import type { QueueWatch } from '../invariants/queue-watch.ts'
@@ -15,6 +16,7 @@ import type { VirtualNetwork } from '../world/virtual-network.ts'
 import { type CountingParts, CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
+import { KeeperWork } from './keeper-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 import { TreeWork } from './tree-work.ts'
 
@@ -36,6 +38,7 @@ export interface ClientParts extends CountingParts {
   readonly queue: QueueWatch
   readonly history: ReplicatedHistory
   readonly nodes: NodeHistory
+  readonly keeper: KeeperModel
   /** The client watches the whole tree and compares its events with the committed changes. */
   readonly isFollowing: boolean
   /** Adds a line to the transcript. */
@@ -74,6 +77,7 @@ export class WorkloadClient {
   private readonly guest: GuestWork
   private readonly tree: TreeWork
   private readonly counting: CountingWork
+  private readonly keeper: KeeperWork
 
   constructor(parts: ClientParts, plan: readonly Operation[]) {
     this.parts = parts
@@ -83,6 +87,7 @@ export class WorkloadClient {
     this.session = this.newSession()
     this.tree = new TreeWork(parts.nodes, () => this.newValue())
     this.counting = new CountingWork(parts, () => this.newValue())
+    this.keeper = new KeeperWork(parts, () => this.newValue())
     this.guest = new GuestWork(parts, {
       newValue: () => this.newValue(),
       createNode: (path, data, options) => this.createNode(path, data, options),
@@ -232,6 +237,10 @@ export class WorkloadClient {
         return this.close(session)
       case 'count':
         return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
+      case 'keeper-burst':
+        return this.keeper.burst(operation.choice)
+      case 'keeper-plain':
+        return this.keeper.plainWrite(session.zk, operation.choice)
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':

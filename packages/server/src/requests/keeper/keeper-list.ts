@@ -46,7 +46,7 @@ export interface KeeperListParts {
 }
 
 /** A walk that also meets a node before its data or Stat changes. */
-class ContentWalk extends FrozenWalk {
+export class ContentWalk extends FrozenWalk {
   nodeChanging(node: number): void {
     this.meetNow(node)
   }

@@ -1,0 +1,178 @@
+// The meaning of ClickHouse Keeper's extensions, on the model of the tree. A write is judged when its transaction is committed, so
+// the model has all earlier transactions, including those that were still pending when the leader prepared it.
+
+import { hexText } from '@tskeeper/protocol/basics'
+import { ByteReader, CreateMode, ErrorCode, KeeperOp, ListFilter, Op, type Stat } from '@tskeeper/protocol/server'
+import { REFUSALS } from './client-connections.ts'
+import { compare } from './model-comparison.ts'
+import { type Change, deletion, type Transaction } from './transaction.ts'
+import { type ModelNode, parentOf, type Stamp, type TreeModel } from './tree-model.ts'
+
+const WRITES = "Keeper's writes equal the model"
+const TRANSACTION_HEADER_BYTES = 32
+
+/** A request, or a part of one. It has the fields of all operations, and each operation uses some of them. */
+export interface Part {
+  readonly type: number
+  readonly path: string
+  readonly data: string
+  readonly mode: number
+  readonly version: number
+  /** Fields of -1 match everything. */
+  readonly stat: Stat
+  readonly isWatched: boolean
+  readonly filter: number
+  readonly wantsStats: boolean
+  readonly wantsData: boolean
+}
+
+/** The operation `op` with its only part, or a multi or multiRead. */
+export interface KeeperRequest {
+  readonly op: number
+  readonly parts: readonly Part[]
+}
+
+/** The answer to a part. Children are sorted by name. */
+export interface Result {
+  readonly code: number
+  /** Only in a multi or multiRead. */
+  readonly type?: number
+  readonly path?: string
+  readonly data?: string
+  readonly stat?: Stat
+  readonly names?: readonly string[]
+  readonly stats?: readonly Stat[]
+  readonly values?: readonly string[]
+}
+
+export class KeeperModel {
+  /** The numbers of replies that were compared, by opcode. */
+  readonly counts: Map<number, number> = new Map()
+  private readonly model: TreeModel
+  /** The writes by "session xid". `due` is null until the transaction is committed. */
+  private readonly writes = new Map<string, { readonly request: KeeperRequest; due: Result[] | null }>()
+
+  constructor(model: TreeModel) {
+    this.model = model
+  }
+
+  asked(sessionId: bigint, xid: number, request: KeeperRequest): void {
+    if (!isRead(request.op)) this.writes.set(`${sessionId} ${xid}`, { request, due: null })
+  }
+
+  /** Checks the changes of a committed transaction. Call it before the model gets them. */
+  committing(transaction: Transaction): void {
+    const { sessionId, cxid, type, bytes, zxid } = transaction
+    const write = this.writes.get(`${sessionId} ${cxid}`)
+    // The upgrade of a local session may have the xid of the write that caused it.
+    if (write === undefined || type === Op.createSession) return
+    if (type === Op.error && REFUSALS.has(new ByteReader(bytes.subarray(TRANSACTION_HEADER_BYTES)).readInt())) return
+    const { results, changes } = tryWrite(this.model, transaction, write.request)
+    const brief = (list: readonly Change[]) => list.map((one) => [one.kind, one.path, one.data, one.isEphemeral, one.ttlMs])
+    compare(WRITES, () => `${hexText(zxid)} turns ${nameOf(write.request)} into`, brief(transaction.changes), brief(changes))
+    write.due = results
+  }
+
+  answered(sessionId: bigint, xid: number, request: KeeperRequest, zxid: number, results: readonly Result[]): void {
+    const { op, parts } = request
+    const write = this.writes.get(`${sessionId} ${xid}`)
+    if (!write?.due && REFUSALS.has(results[0]?.code ?? ErrorCode.OK)) return
+    const read = (part: Part): Result => ({
+      ...(op === Op.multiRead && { type: part.type === KeeperOp.filteredList ? Op.getChildren2 : part.type }),
+      ...readPart(this.model, part, zxid),
+    })
+    const due = write === undefined ? parts.map(read) : write.due
+    const invariant = write === undefined ? 'reads equal the model' : WRITES
+    for (const [index, result] of results.entries())
+      compare(invariant, () => `result ${index} of ${nameOf(request)} at ${hexText(zxid)} is`, result, due?.[index] ?? null)
+    this.counts.set(op, (this.counts.get(op) ?? 0) + 1)
+  }
+}
+
+export function isRead(op: number): boolean {
+  return op === Op.multiRead || op === KeeperOp.filteredList || op === KeeperOp.listWithData
+}
+
+export function hasParts(op: number): boolean {
+  return op === Op.multi || op === Op.multiRead
+}
+
+export function nameOf({ op, parts }: KeeperRequest): string {
+  const list = parts.map(({ type, path }) => `${type} ${path}`).join(', ')
+  return hasParts(op) ? `${op} (${list})` : list
+}
+
+/** The results and changes of a write, and a copy of the model after it. */
+export function tryWrite(
+  before: TreeModel,
+  stamp: Stamp,
+  { op, parts }: KeeperRequest,
+): { readonly results: Result[]; readonly changes: Change[]; readonly after: TreeModel } {
+  const after = before.copy()
+  const results: Result[] = []
+  const changes: Change[] = []
+  for (const [index, part] of parts.entries()) {
+    const { type, path } = part
+    const effect = effectOf(after, part)
+    if (typeof effect !== 'number') {
+      after.apply(stamp, effect)
+      changes.push(effect)
+    } else if (effect !== ErrorCode.OK) {
+      const codeAt = (at: number): number => (at < index ? ErrorCode.OK : at > index ? ErrorCode.RUNTIME_INCONSISTENCY : effect)
+      const failures = parts.map((_, at) => ({ ...(op === Op.multi && { type: Op.error }), code: codeAt(at) }))
+      return { results: failures, changes: [], after: before }
+    }
+    results.push({
+      ...(op === Op.multi && { type }),
+      code: ErrorCode.OK,
+      ...((type === Op.create || type === KeeperOp.createIfNotExists) && { path }),
+      ...(type === Op.setData && { stat: (after.at(path) as ModelNode).stat }),
+    })
+  }
+  return { results, changes, after }
+}
+
+/** The change that a part makes, or its code if it makes none. */
+function effectOf(model: TreeModel, part: Part): Change | number {
+  const { type, path, data, version } = part
+  if (type === Op.create || type === KeeperOp.createIfNotExists) return creationOf(model, part)
+  const stat = model.at(path)?.stat
+  const isMatch = stat !== undefined && (version === -1 || version === stat.version)
+  if (type === KeeperOp.checkNotExists) return isMatch ? ErrorCode.NODE_EXISTS : ErrorCode.OK
+  if (type === KeeperOp.tryRemove) return isMatch && stat.numChildren === 0 ? deletion(path) : ErrorCode.OK
+  if (!isMatch) return stat === undefined ? ErrorCode.NO_NODE : ErrorCode.BAD_VERSION
+  if (type === Op.setData) return { ...deletion(path), kind: 'set', data }
+  if (type === Op.delete) return stat.numChildren === 0 ? deletion(path) : ErrorCode.NOT_EMPTY
+  const differs = ([field, value]: [string, unknown]): boolean => Number(value) !== -1 && value !== stat[field as keyof Stat]
+  return type === KeeperOp.checkStat && Object.entries(part.stat).some(differs) ? ErrorCode.BAD_VERSION : ErrorCode.OK
+}
+
+function creationOf(model: TreeModel, { type, path, data, mode }: Part): Change | number {
+  // Only 502 is sent with this mode.
+  if (mode === CreateMode.persistentSequential) return ErrorCode.BAD_ARGUMENTS
+  if (model.at(path) !== null) return type === Op.create ? ErrorCode.NODE_EXISTS : ErrorCode.OK
+  const parent = model.at(parentOf(path))
+  if (parent === null && parentOf(path) !== '/') return ErrorCode.NO_NODE
+  if (parent?.stat.ephemeralOwner) return ErrorCode.NO_CHILDREN_FOR_EPHEMERALS
+  const ttlMs = mode === CreateMode.container ? 0 : null
+  return { ...deletion(path), kind: 'create', data, isEphemeral: mode === CreateMode.ephemeral, ttlMs }
+}
+
+function readPart(model: TreeModel, { type, path, filter, wantsStats, wantsData }: Part, zxid: number): Result {
+  const node = model.at(path, zxid)
+  if (node === null) return { code: ErrorCode.NO_NODE }
+  const found = { code: ErrorCode.OK, stat: node.stat }
+  if (type === Op.exists) return found
+  if (type === Op.getData) return { ...found, data: node.data }
+  const isFiltered = type >= KeeperOp.filteredList && filter !== ListFilter.all
+  const children = model
+    .children(path, zxid)
+    .sort()
+    .map((child) => ({ name: child.slice(path.length + 1), ...(model.at(child, zxid) as ModelNode) }))
+    .filter(({ stat }) => !isFiltered || (stat.ephemeralOwner !== 0n) === (filter === ListFilter.ephemeral))
+  const names = children.map(({ name }) => name)
+  if (type === Op.getChildren) return { code: ErrorCode.OK, names }
+  if (type !== KeeperOp.listWithData) return { ...found, names }
+  const stats = wantsStats ? children.map(({ stat }) => stat) : []
+  return { ...found, names, stats, values: wantsData ? children.map(({ data }) => data) : [] }
+}

@@ -1,0 +1,54 @@
+// Bugs in ClickHouse Keeper's extensions.
+
+import { KeeperPreparer, Preparer } from '@tskeeper/core'
+import type { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
+import { ContentWalk, ReadAnswers } from '@tskeeper/server/internals'
+import { hasSmallLimits } from '../run/small-limits.ts'
+import { withKeeper } from '../scenario/keeper-plan.ts'
+import { DEFAULT_INTENSITY, makeScenario, withoutFaults } from '../scenario/make-scenario.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+const IN_WRITES: readonly Mutant[] = [
+  mutant(
+    'stat-of-committed-tree',
+    'checkStat ignores pending changes of its node',
+    KeeperPreparer,
+    'checkStat',
+    (own) =>
+      function (this: { readonly changes: Pick<Preparer, 'view'> }, node: number, input: ByteReader): unknown {
+        return own.call(this, node === 0 ? 0 : this.changes.view.placeOf(node) || node, input)
+      },
+  ),
+  mutant(
+    'bare-check',
+    'a write without effect is logged as a check outside a multi',
+    KeeperPreparer,
+    'writeAlone',
+    () =>
+      function (this: KeeperPreparer, op: number, input: ByteReader, out: ByteWriter): number {
+        const typeAt = out.position - 4
+        const code = this.write(op, input, out)
+        out.view.setInt32(typeAt, this.type)
+        return code
+      },
+  ),
+  mutant('reply-of-logged-types', "a multi's reply has the types of its transaction", Preparer, 'askedParts', () => () => null),
+]
+
+const IN_SLICES: readonly Mutant[] = [
+  mutant('list-shows-later-child', 'a sliced list shows later changes of a child', ContentWalk, 'nodeChanging', () => () => {}),
+  mutant(
+    'parts-ignore-children',
+    'a sliced multiRead does not answer a list early when a child changes',
+    ReadAnswers,
+    'readRestLater',
+    (own) =>
+      function (this: ReadAnswers, ...args: unknown[]): unknown {
+        return Object.assign(own.apply(this, args) as object, { readsChildren: false })
+      },
+  ),
+]
+
+export const KEEPER: readonly Mutant[] = [...IN_WRITES, ...IN_SLICES.map((one) => ({ ...one, fitsSeed: hasSmallLimits }))].map(
+  (one) => ({ ...one, scenarioOf: (seed) => withKeeper(withoutFaults(makeScenario(seed, DEFAULT_INTENSITY, 0))) }),
+)

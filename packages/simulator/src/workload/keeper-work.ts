@@ -1,0 +1,124 @@
+// Bursts of requests with Keeper's extensions, and ordinary writes, all on the same few nodes. `KeeperModel` judges the results.
+
+import type { ZooKeeper } from '@tskeeper/client'
+import { SeededRandom } from '@tskeeper/core'
+import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/server'
+import { hasParts, isRead, type KeeperRequest, type Part, tryWrite } from '../invariants/keeper-model.ts'
+import { deletion } from '../invariants/transaction.ts'
+import { parentOf, type Stamp, type TreeModel } from '../invariants/tree-model.ts'
+import type { ClientParts } from './client.ts'
+import { KeeperSession, READ_OPTION_COUNTS } from './keeper-session.ts'
+
+const ROOT = '/house'
+const PARENTS = [ROOT, ROOT, `${ROOT}/a`, `${ROOT}/b`]
+const PATHS = ['a', 'b', 'c', 'd', 'a/a', 'a/b', 'b/a', 'b/b'].map((name) => `${ROOT}/${name}`)
+const { checkNotExists, createIfNotExists, checkStat, tryRemove, filteredList, listWithData } = KeeperOp
+const WRITES = [checkNotExists, createIfNotExists, createIfNotExists, checkStat, checkStat, tryRemove, Op.setData]
+const MULTI_PARTS = [...WRITES, ...WRITES, Op.create, Op.delete, Op.check]
+const READ_PARTS = [...READ_OPTION_COUNTS.keys(), listWithData, listWithData]
+const OPS = [...WRITES, Op.multi, Op.multi, Op.multi, filteredList, listWithData, listWithData, Op.multiRead, Op.multiRead]
+const MODES = [CreateMode.persistent, CreateMode.ephemeral]
+const RARE_MODES = [CreateMode.container, CreateMode.container, CreateMode.persistentSequential]
+const ANY_STAT: Stat = {
+  ...{ czxid: -1, mzxid: -1, ctime: -1, mtime: -1, version: -1, cversion: -1, aversion: -1 },
+  ...{ ephemeralOwner: -1n, dataLength: -1, numChildren: -1, pzxid: -1 },
+}
+
+export class KeeperWork {
+  private readonly parts: ClientParts
+  private readonly newValue: () => string
+  private session: KeeperSession | null = null
+
+  constructor(parts: ClientParts, newValue: () => string) {
+    this.parts = parts
+    this.newValue = newValue
+  }
+
+  /** Sends several requests at once, and sometimes closes the session behind them. */
+  async burst(choice: number): Promise<string> {
+    const random = new SeededRandom(choice)
+    const server = random.pick(this.parts.connectString.split(','))
+    if (this.session?.isUsable !== true) this.session = new KeeperSession(this.parts, server.replace(/:.*/, ''))
+    const { session } = this
+    await session.ready
+    if (!session.isUsable) return 'has no connection'
+    let { model, stamp } = this.foresee(session.id)
+    const replies = Array.from({ length: 2 + random.below(6) }, () => {
+      const request = this.request(random, model, stamp)
+      if (!isRead(request.op)) {
+        model = tryWrite(model, stamp, request).after
+        stamp = { ...stamp, zxid: stamp.zxid + 1 }
+      }
+      return session.ask(request)
+    })
+    if (random.next() < 0.15) session.close()
+    await Promise.all(replies)
+    return `${replies.length} requests`
+  }
+
+  /** A write of our own client. */
+  async plainWrite(zk: ZooKeeper, choice: number): Promise<string> {
+    const random = new SeededRandom(choice)
+    const path = random.pick(PATHS)
+    await random.pick<() => Promise<unknown>>([
+      () => zk.create(path, this.newValue(), { mode: random.pick(['persistent', 'ephemeral']) }),
+      () => zk.set(path, this.newValue()),
+      () => zk.setAcl(path, [{ scheme: 'world', id: 'anyone', perms: Perm.all }]),
+      () => zk.delete(path),
+    ])()
+    return path
+  }
+
+  /** Guesses the tree and the zxid that the next write will meet, so that conditions on uncommitted state often hold. */
+  private foresee(sessionId: bigint): { model: TreeModel; stamp: Stamp } {
+    const { history, nodes } = this.parts
+    const model = nodes.model.copy()
+    let zxid = history.lastCommitted + 1
+    for (let next = history.transactions.get(zxid); next !== undefined; next = history.transactions.get(++zxid)) {
+      const changes = next.type === Op.closeSession ? model.ephemerals(next.sessionId, zxid).map(deletion) : next.changes
+      for (const change of changes) model.apply(next, change)
+    }
+    return { model, stamp: { zxid, sessionId, timeMs: 0 } }
+  }
+
+  private request(random: SeededRandom, model: TreeModel, stamp: Stamp): KeeperRequest {
+    if (model.at(ROOT) === null) {
+      const part = { ...this.part(random, createIfNotExists, model), path: ROOT, mode: CreateMode.persistent }
+      return { op: createIfNotExists, parts: [part] }
+    }
+    const op = random.pick(OPS)
+    if (!hasParts(op)) return { op, parts: [this.part(random, op, model)] }
+    const parts: Part[] = []
+    for (let left = 1 + random.below(5); left > 0; left--) {
+      if (op === Op.multiRead) parts.push(this.part(random, random.pick(READ_PARTS), model))
+      else parts.push(this.part(random, random.pick(MULTI_PARTS), tryWrite(model, stamp, { op, parts }).after))
+    }
+    return { op, parts }
+  }
+
+  private part(random: SeededRandom, type: number, model: TreeModel): Part {
+    const chance = (share: number): boolean => random.next() < share
+    const isOnParent = READ_OPTION_COUNTS.has(type) ? chance(0.8) : type === checkStat && chance(0.3)
+    const paths = isOnParent ? PARENTS : PATHS
+    // Prefer paths for which the part can succeed. Otherwise nearly every multi would fail.
+    const needsNode = type !== createIfNotExists && type !== Op.create && type !== checkNotExists
+    const likely = paths.filter((one) => model.at(needsNode ? one : parentOf(one)) !== null)
+    const path = random.pick(likely.length > 0 && chance(0.8) ? likely : paths)
+    // Some conditions describe the committed tree, which pending writes may have outdated.
+    const stat = (chance(0.25) ? this.parts.nodes.model : model).at(path)?.stat ?? ANY_STAT
+    const field = random.pick(Object.keys(ANY_STAT)) as keyof Stat
+    const [value, error] = [stat[field], chance(0.3) ? random.pick([-1, 1]) : 0]
+    return {
+      type,
+      path,
+      data: this.newValue() + '.'.repeat(random.below(3)),
+      mode: random.pick(type === createIfNotExists && chance(0.15) ? RARE_MODES : MODES),
+      version: chance(0.6) ? -1 : stat.version + Number(chance(0.3)),
+      stat: { ...(chance(0.3) ? stat : ANY_STAT), [field]: typeof value === 'bigint' ? value + BigInt(error) : value + error },
+      isWatched: chance(0.3),
+      filter: random.pick([0, 0, 1, 2]),
+      wantsStats: chance(0.8),
+      wantsData: chance(0.8),
+    }
+  }
+}
