@@ -9,7 +9,7 @@ import { keeperOps as op, RawKeeper } from '../support/raw-keeper.ts'
 import { RawCreateMode, type RawStat } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
-import { type Properties, ServerFixture } from './server-fixture.ts'
+import { ServerFixture } from './server-fixture.ts'
 
 const ON = { 'keeper.extensions': true }
 const [MARSHALLING, UNIMPLEMENTED, BAD_ARGUMENTS, NO_NODE, NO_AUTH, BAD_VERSION, NODE_EXISTS] = [
@@ -25,7 +25,7 @@ async function keeperOf(connecting: ReturnType<ServerFixture['connect']>): Promi
   return keeper
 }
 
-async function start(more: Properties = {}): Promise<[ServerFixture, RawKeeper]> {
+async function start(more: Record<string, number | boolean> = {}): Promise<[ServerFixture, RawKeeper]> {
   const server = await ServerFixture.start({ ...ON, ...more })
   return [server, await keeperOf(server.connect())]
 }
@@ -97,7 +97,7 @@ test('writes that change nothing fire no watch, need no quota, and are logged as
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
-  expect(new Set(logged.map(({ type, parts }) => parts?.map((part) => part.type).join() ?? type))).toEqual(
+  expect(new Set(logged.map(({ type, parts }) => parts?.map((part: { type: string }) => part.type).join() ?? type))).toEqual(
     new Set(['createSession', 'create', 'check', 'check,check,check,check', 'error', 'check,delete,create']),
   )
   expect(logged.filter(({ type }) => type === 'check')).toEqual([])

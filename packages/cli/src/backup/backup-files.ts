@@ -47,54 +47,54 @@ export function backupPath(typed: string, isRotated: boolean, workingDirectory: 
 /** The temporary file. Disposal and the usual stop signals remove it. */
 export class PartialBackup implements Disposable {
   readonly path: string
-  readonly #target: string
-  readonly #descriptor: number
+  private readonly target: string
+  private readonly descriptor: number
 
   constructor(target: string) {
-    this.#target = target
+    this.target = target
     this.path = join(dirname(target), `.${basename(target)}.${process.pid}.part`)
     // In containers the same process id recurs. The backup holds all data and password digests, so only its owner may read it.
-    this.#descriptor = this.#onDisk(() => {
+    this.descriptor = this.onDisk(() => {
       rmSync(this.path, { force: true })
       return openSync(this.path, 'wx', 0o600)
     })
-    for (const signal of STOP_SIGNALS) process.once(signal, this.#stop)
+    for (const signal of STOP_SIGNALS) process.once(signal, this.stop)
   }
 
   append(bytes: Uint8Array): void {
-    for (let offset = 0; offset < bytes.length; ) offset += this.#onDisk(() => writeSync(this.#descriptor, bytes, offset))
+    for (let offset = 0; offset < bytes.length; ) offset += this.onDisk(() => writeSync(this.descriptor, bytes, offset))
   }
 
   sync(): void {
-    this.#onDisk(() => fsyncSync(this.#descriptor))
+    this.onDisk(() => fsyncSync(this.descriptor))
   }
 
   /** Gives the file its name, durably. */
   publish(): void {
-    this.#onDisk(() => {
-      renameSync(this.path, this.#target)
-      new NodeDisk().syncDirectory(dirname(this.#target))
+    this.onDisk(() => {
+      renameSync(this.path, this.target)
+      new NodeDisk().syncDirectory(dirname(this.target))
     })
   }
 
   [Symbol.dispose](): void {
-    for (const signal of STOP_SIGNALS) process.off(signal, this.#stop)
-    closeSync(this.#descriptor)
+    for (const signal of STOP_SIGNALS) process.off(signal, this.stop)
+    closeSync(this.descriptor)
     rmSync(this.path, { force: true })
   }
 
-  readonly #stop = (signal: NodeJS.Signals): void => {
+  private readonly stop = (signal: NodeJS.Signals): void => {
     this[Symbol.dispose]()
     process.kill(process.pid, signal)
   }
 
-  #onDisk<T>(action: () => T): T {
+  private onDisk<T>(action: () => T): T {
     try {
       return action()
     } catch (error) {
       if (!(error instanceof Error && 'code' in error)) throw error
       const reason = error.code === 'ENOSPC' || error.code === 'EDQUOT' ? 'the disk is full' : error.message
-      throw new LocalDiskError(`Cannot write ${this.#target}: ${reason}. Earlier backups are unchanged`)
+      throw new LocalDiskError(`Cannot write ${this.target}: ${reason}. Earlier backups are unchanged`)
     }
   }
 }

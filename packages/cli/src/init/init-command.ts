@@ -20,7 +20,7 @@ import { type NewMember, readMembers } from './init-members.ts'
 /** The directory in which the systemd units may write. */
 const DATA_DIRECTORY = '/var/lib/tskeeper'
 
-export const SYNTAX = {
+const SYNTAX = {
   command: 'tskeeper init',
   operands: 'DIRECTORY',
   description:

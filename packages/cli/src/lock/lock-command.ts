@@ -43,7 +43,7 @@ const UNITS_MS: Readonly<Record<string, number>> = { '': 1000, ms: 1, s: 1000, m
 /** Timers take 31 bits. */
 const DURATION_HOURS_MAX = 500
 
-export const SYNTAX = {
+const SYNTAX = {
   command: 'tskeeper lock',
   operands: 'PATH',
   description: `The command comes last, after two dashes: tskeeper lock /app/report --wait 0 -- ./report.sh
@@ -66,7 +66,7 @@ Exit code: that of the command; 75 if the lock was not obtained, 76 if it was lo
       multiple: true,
       help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
     },
-    'client-configuration': CLIENT_CONFIGURATION_OPTION as { readonly value: string; readonly help: string },
+    'client-configuration': CLIENT_CONFIGURATION_OPTION,
   },
 } as const
 

@@ -5,7 +5,7 @@ import { type TopReport, TopViewer } from '@tskeeper/server/console-api'
 import { askAdmin } from '../admin-client.ts'
 import { authorizationOf, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
-import { readCommandLine, type Syntax } from '../command-line.ts'
+import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
 import { adminOf, findEnsemble, whyNoAdmin } from '../find-ensemble.ts'
 import type { MemberFacts } from '../members/facts.ts'
@@ -20,19 +20,18 @@ const SIZE_ROUNDS_MAX = 15
 const ROUNDS_PER_SEARCH = 10
 const REFUSED_LOGIN = [401, 403, 429]
 
-const OPTIONS = {
-  once: { help: 'measure for two seconds, print the result and exit (the default without a terminal)' },
-  json: { help: 'like --once, as JSON' },
-} as const
-
-export const SYNTAX: Syntax & { readonly options: typeof OPTIONS & typeof SERVER_OPTIONS } = {
+const SYNTAX = {
   command: 'tskeeper top',
   operands: '[HOST:PORT]',
   description:
     'Shows the busiest clients of an ensemble, and its busiest, fastest growing and largest subtrees.\n' +
     'In a terminal it refreshes every two seconds, until you press q. It exits with 0 if at least one member has answered.',
-  options: { ...OPTIONS, ...SERVER_OPTIONS },
-}
+  options: {
+    once: { help: 'measure for two seconds, print the result and exit (the default without a terminal)' },
+    json: { help: 'like --once, as JSON' },
+    ...SERVER_OPTIONS,
+  },
+} as const
 
 export async function runTop(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
