@@ -95,6 +95,15 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: CLIENTS,
     command: `${COMPAT} --except ${TOOLS},our-shell,ensemble,mixed,configuration,tls,protocol,kazoo`,
   },
+  {
+    stage: 3,
+    lane: 3,
+    name: 'ClickHouse',
+    node: 'threads',
+    packages: 'python3-venv',
+    setUp: 'tests/applications/install-chdb.sh',
+    command: 'npx vitest run --config tests/applications/vitest.config.ts chdb',
+  },
   { stage: 3, lane: 4, name: 'limits', node: 'threads', packages: DISKS, command: `${QUICK_FAULTS} --only ${LIMITS},non-reader` },
   {
     stage: 3,
@@ -167,7 +176,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   {
     name: 'applications',
-    packages: `${NIGHTLY_PACKAGES} postgresql-15 python3-venv krb5-kdc krb5-admin-server krb5-user`,
+    packages: `${NIGHTLY_PACKAGES} postgresql-15 clickhouse-common python3-venv krb5-kdc krb5-admin-server krb5-user`,
     command: 'npm run test:applications',
   },
   {

@@ -1,0 +1,12 @@
+#!/bin/sh
+# Installs ClickHouse as a Python module, unless it is there, and prints the path of the interpreter. Needs python3-venv and PyPI.
+set -eu
+version=26.11.1
+directory=${TMPDIR:-/tmp}/tskeeper-chdb-$version
+if [ ! -e "$directory/installed" ]; then
+  python3 -m venv --clear "$directory" >&2
+  # The dependencies are large, and only serve data frames.
+  "$directory/bin/pip" install --quiet --disable-pip-version-check --no-deps --only-binary :all: "chdb-core==$version" >&2
+  touch "$directory/installed"
+fi
+echo "$directory/bin/python"
