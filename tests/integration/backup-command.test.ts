@@ -56,20 +56,20 @@ test('followers come first, and another member takes over from one that has just
   )
 })
 
-test('--keep removes only older backups and abandoned downloads, and never the new backup', async () => {
+test('--keep removes only older backups and abandoned downloads, and never a newer backup', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   const [future, abandoned, running] = ['backup-29990101T000000.000Z.snap', `.${OLD}.7.part`, `.${OLD}.8.part`]
   for (const name of [future, abandoned, running, 'backup-by-hand.snap']) writeFileSync(join(directory, name), '')
   utimesSync(join(directory, abandoned), 0, 0)
   const first = JSON.parse((await backUp(server.port, '.', '--keep', '2', '--json')).out)
-  expect(first.removed).toEqual([join(directory, OLD)])
+  expect(first.removed).toEqual([])
   if (process.platform !== 'win32') expect(statSync(first.path).mode & 0o777).toBe(0o600)
   const second = JSON.parse((await backUp(server.port, '.', '--keep', '1', '--json')).out)
   expect(
     readdirSync(directory)
       .map((name) => join(directory, name))
       .toSorted(),
-  ).toEqual([join(directory, running), second.path, join(directory, 'backup-by-hand.snap')].toSorted())
+  ).toEqual([join(directory, running), join(directory, future), second.path, join(directory, 'backup-by-hand.snap')].toSorted())
 })
 
 test('a missing login names the variable', async () => {
@@ -80,6 +80,21 @@ test('a missing login names the variable', async () => {
   expect((await backUp(server.port, 'new', '--auth', 'digest root:secret')).out).toMatch(
     /^Saved and checked .*new: 5 nodes of zxid 0x/,
   )
+})
+
+test('a restore warns before it opens a closed root', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await backUp(server.port, 'open')
+  await using client = await connect(`127.0.0.1:${server.port}`)
+  await client.setAcl('/', [{ scheme: 'digest', id: generateDigest('root:secret'), perms: Perm.all }])
+  await backUp(server.port, 'closed', '--auth', 'digest root:secret')
+  const warnings = []
+  for (const name of ['closed', 'open', 'open']) {
+    const environment = new FakeEnvironment({ TSKEEPER_AUTH: 'digest root:secret' }, directory)
+    expect(await runCommand(['restore', name, `127.0.0.1:${server.port}`, '--yes'], environment)).toBe(0)
+    warnings.push(environment.stderr)
+  }
+  expect(warnings).toEqual(['', expect.stringContaining('everybody has all permissions on /'), ''])
 })
 
 test('a full disk', async () => {
@@ -138,6 +153,7 @@ test.each([
   [['.', '--keep', '0'], '--keep must be a number of backups above 0, as in --keep 24, not 0'],
   [[OLD, '--keep', '3'], '--keep needs a directory, but'],
   [['absent/file'], 'absent does not exist'],
+  [['zk1:2181'], 'FILE is missing'],
   [['-'], 'it needs a file or a directory, not "-"'],
   [['one', 'two'], 'Expected one file and at most an address such as zk1:2181, but also got two'],
 ])('%j is refused', async (words, message) => {

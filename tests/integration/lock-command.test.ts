@@ -15,6 +15,8 @@ import { bundleProgram } from '../../scripts/bundle.ts'
 import { freePort } from '../support/server-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { until } from '../support/waiting.ts'
+import { ADMIN } from './admin-properties.ts'
+import { EnsembleFixture } from './ensemble-fixture.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
@@ -176,13 +178,48 @@ test.concurrent('the command survives a broken connection', async () => {
   expect(await new Lock(zk, '/blink').contenders()).toEqual([])
 })
 
-test.concurrent('a missing login is named, and TSKEEPER_AUTH provides it', async () => {
+test.concurrent('a missing login is named, TSKEEPER_AUTH provides it, and a closed parent protects the lock', async () => {
   await using owner = await connect(server.connectString, { auth: [{ scheme: 'digest', auth: 'bob:secret' }] })
   await owner.create('/private', '', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
   using refused = start(['/private/job', '--', 'true'])
   expect(await refused.ended).toMatchObject({ code: 125, error: expect.stringMatching(/^No permission.*TSKEEPER_AUTH/) })
-  using admitted = start(['/private/job', '--', 'true'], { TSKEEPER_AUTH: 'digest bob:secret' })
+  using admitted = start(['/private/job', '--', 'sh', '-c', 'echo $$; cat'], { TSKEEPER_AUTH: 'digest bob:secret' })
+  await admitted.started()
+  const [node] = await owner.children('/private/job')
+  await expect(zk.delete(`/private/job/${node}`)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await expect(zk.getAcl(`/private/job/${node}`)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  admitted.child.stdin.end()
   expect((await admitted.ended).code).toBe(0)
+})
+
+test('Ctrl-Z stops the command, and fg continues it', async () => {
+  using run = start(['/stopped', '--', 'sh', '-c', 'trap "echo TERM" TERM; echo $$; until read line; do :; done'])
+  const [command] = await run.started()
+  // A signal that has passed the watchdog shows that it has reported the command's group.
+  run.child.kill('SIGTERM')
+  await until(() => run.seen.out.includes('TERM'))
+  const isStopped = (pid: number | undefined): boolean =>
+    spawnSync('ps', ['-o', 'stat=', '-p', `${pid}`], { encoding: 'utf8' }).stdout.includes('T')
+  run.child.kill('SIGTSTP')
+  await until(() => isStopped(command) && isStopped(run.child.pid))
+  run.child.kill('SIGCONT')
+  run.child.stdin.end('line\n')
+  expect((await run.ended).code).toBe(0)
+})
+
+test('with one address, the command outlives that member', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN, tellsClientPorts: true })
+  let ownPackets = await ensemble.metric(2, 'packets_received')
+  using run = start(['/moved', '--', 'sh', '-c', 'echo $$; cat'], { TSKEEPER_SERVER: `127.0.0.1:${ensemble.clientPort(1)}` })
+  await run.started()
+  // Once the search has reached another member, it no longer needs the named one.
+  await until(async () => (await ensemble.metric(2, 'packets_received')) > ++ownPackets)
+  await ensemble.stopServer(1)
+  run.child.stdin.end()
+  expect(await run.ended).toMatchObject({ code: 0, error: '' })
+  const observer = await ensemble.connect(2)
+  await observer.sync('/')
+  expect(await observer.getChildren('/moved')).toEqual([])
 })
 
 test.each(['node', 'watchdog'])('the command is killed at once when the lock loses its %s', async (part) => {

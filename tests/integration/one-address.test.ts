@@ -1,7 +1,10 @@
 // How commands find the members and their admin ports from one address, and `tskeeper status`.
 
+import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
+import { type AddressInfo, connect as connectSocket, createServer } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { connect } from '@tskeeper/client'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -66,6 +69,40 @@ test('status finds the members without admin ports, as with Apache, and counts a
   await using quiet = await EnsembleFixture.prepare(3, { properties: { ...ADMIN, leaderServes: 'no' }, tellsClientPorts: true })
   await Promise.all(quiet.ids.map((id) => quiet.startServer(id)))
   expect(await status(quiet.clientPort(1), '--wait')).toMatchObject({ code: 0, voters: { upCount: 3 } })
+})
+
+test('an address that leads to another member each time, and one that is no member, disturb nothing', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN, tellsClientPorts: true })
+  const leaderId = await ensemble.whenServing()
+  let count = 0
+  const balancer = createServer((socket) => {
+    const member = connectSocket(ensemble.clientPort(1 + (count++ % 3)), '127.0.0.1')
+    pipeline(socket, member, socket, () => undefined)
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => void balancer.close())
+  await once(balancer, 'listening')
+  const port = `${(balancer.address() as AddressInfo).port},127.0.0.1:${await freePort()}`
+  for (let round = 0; round < 3; round++) {
+    const { code, out } = await run(port, 'status', '--wait', '--json')
+    const { members, ...rest } = JSON.parse(out)
+    expect({ code, ...rest }).toMatchObject({ code: 0, leaderId })
+    expect(members).toMatchObject([
+      { id: null, problem: expect.stringContaining('take it out of TSKEEPER_SERVER') },
+      ...[1, 2, 3].map((id) => ({ id, address: `127.0.0.1:${ensemble.clientPort(id)}`, isUp: true })),
+    ])
+    count++
+  }
+  expect(await run(port, 'backup', 'file')).toMatchObject({ code: 0, error: '' })
+})
+
+test('members whose client ports are not in the membership count as unknown, not as down', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN })
+  expect(await status(ensemble.clientPort(1))).toMatchObject({ code: 0, voters: { upCount: 1, unknownCount: 2 } })
+  expect(await run(ensemble.clientPort(1), 'status', '--wait')).toMatchObject({
+    code: 1,
+    error: 'Cannot wait for members that are unknown.\n',
+  })
+  expect(JSON.parse((await run(ensemble.clientPort(1), 'doctor', '--json')).out).passed).toContain('quorum')
 })
 
 test('get, why, history, diff and revert need only the client address, and respect its chroot', async () => {

@@ -107,3 +107,21 @@ test('top explains an unreachable server and a missing login', async () => {
     stderr: expect.stringMatching(/must log in with digest.*TSKEEPER_AUTH/),
   })
 })
+
+test('a guessed user name is not confirmed, and callers beyond the limit get status 503', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const client = await server.connect()
+  await client.auth('digest', 'alice:pw')
+  await client.create('/vault', '', RawCreateMode.persistent, [{ perms: 31, scheme: 'auth', id: '' }])
+  const ask = async (authorization: string): Promise<[number, string]> => {
+    const response = await fetch(`${server.adminUrl}/commands/top`, { headers: { authorization } })
+    return [response.status, await response.text()]
+  }
+  const [status, text] = await during(ask('digest alice:wrong'), () => client.getData('/vault'))
+  expect([status, text.includes('alice')]).toEqual([200, false])
+  // On a slow machine the callers may be spread over several measurements.
+  await vi.waitFor(async () => {
+    const statuses = (await Promise.all(Array.from({ length: 50 }, () => ask('ip')))).map(([each]) => each)
+    expect(new Set(statuses)).toEqual(new Set([200, 503]))
+  }, 50_000)
+})

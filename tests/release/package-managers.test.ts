@@ -9,7 +9,7 @@ import { CleanMachine, REPOSITORY } from './released.ts'
 const SOURCE = `git+file://${REPOSITORY.replace(/\/$/, '')}`
 const BUILD_TIMEOUT_MS = 600_000
 const SYSTEM = `${process.platform}-${process.arch}`
-const PACK = `npm pack --silent ${SOURCE}`
+const PACK = `npm pack ${SOURCE}`
 /** At night, the test also covers the older managers, and the lines that need a build of their own. */
 const IS_NIGHTLY = process.env['TSKEEPER_GIT_DEPENDENCIES'] !== undefined
 
@@ -61,13 +61,13 @@ test.concurrent.each(cases)(
   { timeout: BUILD_TIMEOUT_MS },
   async (manager) => {
     using machine = new CleanMachine({ isOnline: true })
-    symlinkSync(installRuntime(manager).command[0], join(machine.home, 'programs', manager.line.split(' ')[0] ?? ''))
+    symlinkSync(installRuntime(manager).command[0], join(machine.home, 'programs', /(\w+) add /.exec(manager.line)?.[1] ?? ''))
     const project = join(machine.home, 'project')
     mkdirSync(project)
     writeFileSync(join(project, 'package.json'), '{ "name": "project", "private": true }')
     writeFileSync(join(project, 'main.mjs'), PROGRAM)
     const sh = async (command: string): Promise<string> => (await machine.mustIn(project, 'sh', '-c', command)).stdout
-    await sh(manager.line.replace(PACK, `cp ${join(builder.home, tarball)} . && echo ${tarball}`))
+    await sh(manager.line.replace(PACK, `cp ${join(builder.home, tarball)} .`))
     expect(await sh(`${manager.run} main.mjs`)).toBe('it works\n')
     expect(await sh(`${manager.exec} tskeeper version`)).toContain(/[\d.]+\d/.exec(tarball)?.[0])
     expect(await sh('find . -type d -name typescript')).toBe('')

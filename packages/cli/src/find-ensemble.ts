@@ -46,6 +46,11 @@ export async function startOf(target: Target, environment: Environment): Promise
   const start =
     named ??
     (ownPath === null ? await clientStart([DEFAULT_CLIENT_ADDRESS], 'A server') : ownStart(readOwnFile(ownPath, environment)))
+  return withMembershipReader(start, target, environment)
+}
+
+/** Lets the search open a session, if a member does not list the others at its admin port. */
+export function withMembershipReader(start: Start, target: Target, environment: Environment): Start {
   return { ...start, readMembership: (address) => readMembership(address, target, environment) }
 }
 
@@ -206,7 +211,7 @@ export async function adminTarget(target: Target, environment: Environment, opti
     const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
     return { servers: (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option)), authorization }
   }
-  const named = (await askEnsemble(start)).members.filter(({ isNamed }) => isNamed)
+  const named = (await askEnsemble(withMembershipReader(start, target, environment))).members.filter(({ isNamed }) => isNamed)
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
   if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
   return { servers, authorization }

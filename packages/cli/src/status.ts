@@ -7,7 +7,7 @@ import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
 import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
-import { capital, softwareOf, whyNot } from './members/facts.ts'
+import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
 import { lagOf, type MemberStanding, measure, type Standing } from './members/standing.ts'
 
 const TIMEOUT_SECONDS = 300
@@ -68,8 +68,11 @@ async function untilInSync(
     membership = ensemble.membership
     const standing = await measure(ensemble)
     const { members, hasQuorum, leader } = standing
-    if (hasQuorum && areOthersUnknown(standing)) return { standing, problem: 'Cannot wait for members that are unknown.' }
-    const behind = members.filter(({ isUp, lag, zxid }) => !isUp || ((lag ?? 0) > 0 && lagOf(zxid, earlierZxid) !== 0))
+    if (hasQuorum && (areOthersUnknown(standing) || members.some(({ facts }) => isUnlocated(facts))))
+      return { standing, problem: 'Cannot wait for members that are unknown.' }
+    const behind = members.filter(
+      ({ isMember, isUp, lag, zxid }) => isMember && (!isUp || ((lag ?? 0) > 0 && lagOf(zxid, earlierZxid) !== 0)),
+    )
     if (hasQuorum && behind.length === 0) return { standing, problem: null }
     const awaited = behind.map(({ facts }) => facts.name).join(', ') || 'a leader'
     if (performance.now() >= endMs) return { standing, problem: `Not in sync after ${seconds} s: still waiting for ${awaited}.` }
@@ -108,7 +111,8 @@ function statusJson({ members, leader, hasQuorum, voters }: Standing): object {
   }
 }
 
-function problemOf({ facts, isUp }: MemberStanding): string | null {
+function problemOf({ facts, isUp, isMember }: MemberStanding): string | null {
+  if (!isMember) return STRANGER_ADVICE
   const hung = facts.diagnosis?.hung_disk
   if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
   if (isUp) return null
@@ -135,26 +139,29 @@ function statusText(standing: Standing): string {
   return [...table, '', ...problems, verdictOf(standing), ''].join('\n')
 }
 
-function rowOf({ facts, isUp, role, lag, connections, latencyMs }: MemberStanding): string[] {
+function rowOf({ facts, isUp, isMember, role, lag, connections, latencyMs }: MemberStanding): string[] {
   const { id, address, diagnosis, client } = facts
   const isRunning = diagnosis !== null || client.kind === 'not serving' || client.kind === 'report'
-  const state = isUp ? 'serving' : isRunning ? 'not serving' : 'unreachable'
+  const state = isUp ? 'serving' : isRunning ? 'not serving' : isUnlocated(facts) ? 'unknown' : 'unreachable'
   const latency = latencyMs === null ? null : `${latencyMs.average.toFixed(1)}/${latencyMs.max} ms`
-  return [id, address, role ?? state, softwareOf(facts), lag, connections, latency].map((cell) => shownText(String(cell ?? '-')))
+  return [id, address, isMember ? (role ?? state) : 'no member', softwareOf(facts), lag, connections, latency].map((cell) =>
+    shownText(String(cell ?? '-')),
+  )
 }
 
 function verdictOf(standing: Standing): string {
   const { hasQuorum, voters } = standing
   if (voters === null) {
     if (!hasQuorum)
-      return 'No server serves. Name a member by its client port, as in tskeeper status zk1:2181, or set TSKEEPER_SERVER.'
+      return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
     return areOthersUnknown(standing)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
       : 'A standalone server has no other voter to take over.'
   }
-  const { count, upCount, spareCount } = voters
+  const { count, upCount, unknownCount, spareCount } = voters
   if (!hasQuorum)
     return `No quorum serves: ${upCount} of ${count} voters are up, and no leader has a majority. Run tskeeper doctor.`
+  if (unknownCount > 0) return `A quorum serves: ${upCount} of ${count} voters are up, and ${unknownCount} could not be asked.`
   const spare =
     spareCount === 0 ? 'No further voter may fail' : spareCount === 1 ? '1 more may fail' : `${spareCount} more may fail`
   return `A quorum serves: ${upCount} of ${count} voters are up. ${spare}.`

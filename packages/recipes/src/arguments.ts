@@ -73,7 +73,8 @@ const REASON_LENGTH_MAX = 1_000
 /** Any thrown value as text of a limited length. Never throws. */
 export function reasonOf(thrown: unknown): string {
   try {
-    const text = String(thrown)
+    const cause = thrown instanceof Error && thrown.cause instanceof Error ? ` (${String(thrown.cause)})` : ''
+    const text = String(thrown) + cause
     return (text.startsWith('[object ') ? JSON.stringify(thrown) : text).slice(0, REASON_LENGTH_MAX)
   } catch {
     return 'a value that has no text'

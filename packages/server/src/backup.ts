@@ -15,7 +15,7 @@ import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { PastTree } from '@tskeeper/history/past-tree'
 import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
-import { type ByteReader, utf8Read } from '@tskeeper/protocol/server'
+import { type ByteReader, Perm, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
@@ -63,6 +63,8 @@ export interface Backup {
    * writing.
    */
   readonly pathsWithoutAcl: readonly string[]
+  /** Everybody has all permissions on `/`. */
+  readonly isRootOpen: boolean
   readonly sizeBytes: number
   /** Streams the snapshot, for upload to a server. */
   read(): AsyncIterable<Uint8Array>
@@ -160,6 +162,7 @@ async function lookThrough(path: string, replayedCount: number | null): Promise<
     isExact: true,
     lacksLogs: false,
     pathsWithoutAcl: target.pathsWithoutAcl,
+    isRootOpen: target.isRootOpen,
     sizeBytes: new NodeDisk().size(path),
     read: () => piecesOf(path),
   }
@@ -186,7 +189,9 @@ class LookingTarget implements SnapshotTarget {
   newestMs = 0
   readonly sessionIds = new Set<bigint>()
   readonly pathsWithoutAcl: string[] = []
+  isRootOpen = false
   private readonly aclIds = new Set([OPEN_ACL_ID])
+  private readonly openAclIds = new Set([OPEN_ACL_ID])
 
   restoreSession({ id }: { readonly id: bigint }): void {
     this.sessionIds.add(id)
@@ -194,6 +199,7 @@ class LookingTarget implements SnapshotTarget {
 
   restoreAclList({ id, acl }: SnapshotAclList): void {
     if (!isPlaceholderAcl(acl)) this.aclIds.add(id)
+    if (acl.some(({ scheme, perms }) => scheme === 'world' && perms === Perm.all)) this.openAclIds.add(id)
   }
 
   restoreNode(reader: ByteReader): void {
@@ -202,6 +208,7 @@ class LookingTarget implements SnapshotTarget {
     // Ignore the nodes below /zookeeper, which servers change themselves.
     if (changedMs > this.newestMs && !pathOf(reader).startsWith('/zookeeper/')) this.newestMs = changedMs
     if (!this.aclIds.has(numberAt(view, end - ACL_ID_FROM_END))) this.pathsWithoutAcl.push(pathOf(reader))
+    if (reader.sliceLength <= 0) this.isRootOpen = this.openAclIds.has(numberAt(view, end - ACL_ID_FROM_END))
     reader.position = end
   }
 

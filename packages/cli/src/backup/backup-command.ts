@@ -37,7 +37,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
   if (given === null) return 0
   const { keep, json: isJson } = given.values
   const [typed, ...addresses] = given.positionals
-  if (typed === undefined) throw new CommandError(`FILE is missing. ${helpText(SYNTAX)}`)
+  if (typed === undefined || /^[\w.-]+:\d+$/.test(typed)) throw new CommandError(`FILE is missing. ${helpText(SYNTAX)}`)
   if (addresses.some((word) => !/:\d/.test(word)))
     throw new CommandError(`Expected one file and at most an address such as zk1:2181, but also got ${addresses.join(' ')}`)
   if (keep !== undefined && !/^[1-9]\d*$/.test(keep))
@@ -67,7 +67,7 @@ async function takeBackup(
   environment: Environment,
 ): Promise<{ backup: Backup; source: MemberStanding }> {
   const failures: string[] = []
-  for (const source of members.toSorted((one, other) => rankOf(one) - rankOf(other))) {
+  for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { facts, isUp } = source
     // An unverified port may belong to another ensemble, whose backups would then push out the right ones.
     const admin = facts.isAdminVerified ? facts.place.admin : null

@@ -102,11 +102,13 @@ export class PartialBackup implements Disposable {
 /** A failure of this machine, at which another member would not help. */
 export class LocalDiskError extends CommandError {}
 
-/** Keeps `newest` and the latest others, `count` in all. Returns the removed paths. */
-export function rotate(newest: string, count: number): string[] {
-  const directory = dirname(newest)
-  // The clock may have been set back, so the new backup need not have the highest name.
-  const others = readdirSync(directory).filter((name) => ROTATED_NAME.test(name) && name !== basename(newest))
+/**
+ * Keeps `own` and the backups just before it, `count` in all. Returns the removed paths. Later names stay: they come from a command
+ * that runs at the same time, or from before the clock was set back.
+ */
+export function rotate(own: string, count: number): string[] {
+  const directory = dirname(own)
+  const others = readdirSync(directory).filter((name) => ROTATED_NAME.test(name) && name < basename(own))
   const removed = others
     .toSorted()
     .toReversed()

@@ -6,9 +6,10 @@ import { SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { type CommandLine, readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
-import { knownFrom, namedStart, ownStart } from '../find-ensemble.ts'
+import { knownFrom, namedStart, ownStart, withMembershipReader } from '../find-ensemble.ts'
 import { askEnsemble } from '../members/ask-ensemble.ts'
 import { diagnosed, type EnsembleFacts } from '../members/facts.ts'
+import { checkFiles } from './checks/files.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
 import type { Finding, Severity } from './finding.ts'
@@ -68,7 +69,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     throw new CommandError(
       'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config, or set TSKEEPER_SERVER',
     )
-  const asked = await askEnsemble(own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) })
+  const withFile = own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) }
+  const asked = await askEnsemble(withMembershipReader(withFile, {}, environment))
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
   return { facts: { ...asked, file: own?.facts ?? null }, keytabs, ownName }
@@ -78,7 +80,7 @@ function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArgu
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
   const checks = [
-    ...CHECKS,
+    ...CHECKS.filter(({ run }) => run !== checkFiles || facts.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(checksSecurity ? securityChecks(facts) : []),

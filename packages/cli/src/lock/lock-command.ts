@@ -3,7 +3,8 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
+import { type Acl, isZooKeeperError, type OperationOptions, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
+import { parentPath } from '@tskeeper/protocol'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
 import { DEFAULT_CLIENT_ADDRESS, serverVariable } from '../admin-options.ts'
@@ -13,6 +14,7 @@ import { readCommandLine, type Values } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
 import { programArguments } from '../program-file.ts'
 import { ShellError } from '../shell/shell-error.ts'
+import { isMasked } from '../shell/text/acl-text.ts'
 import { ProcessGroup } from './process-group.ts'
 import {
   EXIT_LOST,
@@ -59,7 +61,7 @@ Exit code: that of the command; 75 if the lock was not obtained, 76 if it was lo
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
     server: {
       value: 'HOST:PORT,...',
-      help: 'the client ports of all members (default: TSKEEPER_SERVER, or else localhost:2181)',
+      help: 'the client port of a member, or of several (default: TSKEEPER_SERVER, or else localhost:2181)',
     },
     auth: {
       value: 'LOGIN',
@@ -121,19 +123,27 @@ function durationMs(option: string, text: string, leastMs: number): number {
 async function runJob(job: Job, environment: Environment): Promise<number> {
   const { values, waitMs } = job
   const timeout = values['session-timeout']
-  const client = new ZooKeeper(values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS, {
-    ...(await clientOptions(values, environment)),
+  const servers = values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS
+  const options = await clientOptions(values, environment)
+  const client = new ZooKeeper(servers, {
+    ...options,
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),
     // A waiting command joins the line again after an outage. A lease never continues in a new session.
     renewSession: true,
     logger: silentLogger,
   })
-  const lock = new Lock(client, job.path, { data: `${hostname()}, process ${process.pid}` })
+  const data = `${hostname()}, process ${process.pid}`
+  // The constructor checks the path.
+  const { path } = new Lock(client, job.path)
   const signals = new Signals()
   const { interrupted } = signals
   try {
     const deadlineMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, waitMs ?? CONNECT_MS_MAX))
     await client.connect({ deadlineMs, signal: interrupted })
+    // A member that hangs delays the search, so that may end in the background.
+    if (options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
+      await Promise.race([addOtherMembers(client, servers, environment), environment.sleep(COURTESY_MS)])
+    const lock = new Lock(client, path, { data, ...(await inheritedAcl(client, path, { deadlineMs, signal: interrupted })) })
     const lease = await acquire(lock, waitMs, interrupted)
     interrupted.throwIfAborted()
     const { exitCode, message } = await (lease === null
@@ -150,6 +160,42 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
   } finally {
     await client.close({ deadlineMs: COURTESY_MS })
     signals.close()
+  }
+}
+
+/** Lets the command outlive the one named member. An unverified address could lead to another ensemble, and so to another lock. */
+async function addOtherMembers(client: ZooKeeper, server: string, environment: Environment): Promise<void> {
+  try {
+    const [{ namedStart }, { askEnsemble }] = await Promise.all([
+      import('../find-ensemble.ts'),
+      import('../members/ask-ensemble.ts'),
+    ])
+    const start = await namedStart({ server: [server] }, environment)
+    const members =
+      start === null ? [] : (await askEnsemble(start)).members.filter((each) => each.isNamed || each.isAdminVerified)
+    if (members.length > 1) client.updateServers(members.map(({ address }) => address).join(','))
+  } catch {
+    // The named member is enough to hold the lock.
+  }
+}
+
+/**
+ * The ACL of the nearest existing node, so that a closed parent also protects the lock. Without the admin permission there, the
+ * server masks or withholds the ACL, and the recipe's open one applies.
+ */
+async function inheritedAcl(
+  client: ZooKeeper,
+  path: string,
+  options: OperationOptions,
+): Promise<{ readonly acl?: readonly Acl[] }> {
+  try {
+    const { acl } = await client.getAcl(path, options)
+    return acl.some(isMasked) ? {} : { acl }
+  } catch (error) {
+    if (isZooKeeperError(error, 'CONNECTION_LOSS')) return inheritedAcl(client, path, options)
+    if (isZooKeeperError(error, 'NO_NODE') && path !== '/') return inheritedAcl(client, parentPath(path), options)
+    if (isZooKeeperError(error, 'NO_AUTH') || isZooKeeperError(error, 'NO_NODE')) return {}
+    throw error
   }
 }
 
@@ -221,7 +267,15 @@ async function supervise(
   signals.forward = (signal) => send({ type: 'signal', signal })
   if (lease.signal.aborted) lose()
   else lease.signal.addEventListener('abort', lose)
+  // After Ctrl-Z a running command would take the shell's input. Its group has no terminal, so it would ignore SIGTSTP.
+  const suspend = (): void => {
+    known.group?.signal('SIGSTOP')
+    process.kill(process.pid, 'SIGSTOP')
+  }
+  const resume = (): void => known.group?.signal('SIGCONT')
+  process.on('SIGTSTP', suspend).on('SIGCONT', resume)
   await once(watchdog, 'close')
+  process.off('SIGTSTP', suspend).off('SIGCONT', resume)
   signals.forward = null
   const { group, outcome } = known
   if (outcome !== undefined) return outcome

@@ -27,18 +27,48 @@ export async function askEnsemble(start: Start): Promise<Ensemble> {
   const first = identified.map(({ answer }) => answer)
   const membership = newest(identified.flatMap((each) => each.membership ?? [])) ?? start.membership
   if (membership === null) return { members: first.map((answer) => memberFacts(answer, null, true)), membership }
-  const asked = first.map(({ place, diagnosis }) => ({ ...place, id: diagnosis?.server_id ?? place.id }))
+  // A named address may be another name of a member, a tunnel, or a balancer that leads to another member each time. So the members
+  // are also asked at their own addresses, unless they were named by those or by their admin ports.
+  const isDirect = ({ place }: MemberAnswer, index: number): boolean => {
+    const { id, client } = start.places[index] ?? place
+    return id !== null || client === null || [...membership.members.values()].some((member) => isAt(member, client))
+  }
+  const direct = first.filter(isDirect)
+  const aliases = first.filter((answer) => !direct.includes(answer))
   const known = [...first.flatMap((answer) => knownPlace(answer, membership)), ...start.known]
-  const places = membersElsewhere(membership, asked).map((member) => placeOfMember(member, known, start.areAdminsNamed))
-  const [others, isValid] = await Promise.all([
-    Promise.all(places.map(ask)),
-    places.length > 0 && areAddressesValid(first, membership, known),
-  ])
-  const answers = [...first, ...others.map((answer) => ({ ...answer, isAdminVerified: answer.isAdminVerified && isValid }))]
-  const members = await Promise.all(
-    answers.map((answer) => withPorts(memberFacts(answer, memberAt(answer, membership), first.includes(answer)), membership)),
+  const places = membersElsewhere(
+    membership,
+    direct.map((answer) => ({ ...answer.place, id: idOf(answer) })),
   )
+  const found = await Promise.all(places.map((member) => ask(placeOfMember(member, known, start.areAdminsNamed))))
+  const isValid = await areAddressesValid(first, found, membership, known)
+  const others = found.map((answer) => {
+    const alias = aliases.find((each) => idOf(each) === idOf(answer))
+    const isNamed = answer.instance !== undefined && aliases.some(({ instance }) => instance === answer.instance)
+    if (alias !== undefined && !isBetter(answer, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
+    return memberFacts(
+      { ...answer, isAdminVerified: answer.isAdminVerified && isValid },
+      memberAt(answer, membership),
+      isNamed || alias !== undefined,
+    )
+  })
+  // A second name of a member is left out.
+  const strangers = aliases.filter((answer) => memberAt(answer, membership) === null)
+  const named = [...direct, ...strangers].map((answer) => memberFacts(answer, memberAt(answer, membership), true))
+  const members = await Promise.all([...named, ...others].map((facts) => withPorts(facts, membership)))
   return { members: members.toSorted((left, right) => (left.id ?? 0) - (right.id ?? 0)), membership }
+}
+
+function idOf({ diagnosis, place }: MemberAnswer): number | null {
+  return diagnosis?.server_id ?? place.id
+}
+
+/** Whether a member's answer at its own address should replace its answer at the address that the user named. */
+function isBetter(own: MemberAnswer, alias: MemberAnswer, areAddressesRight: boolean): boolean {
+  if (alias.instance !== undefined && !areAddressesRight) return false
+  return (
+    own.diagnosis !== null || (alias.diagnosis === null && (own.client.kind === 'report' || own.client.kind === 'not serving'))
+  )
 }
 
 async function identify(answer: MemberAnswer, start: Start): Promise<{ answer: MemberAnswer; membership: Membership | null }> {
@@ -61,24 +91,31 @@ function newest(memberships: readonly Membership[]): Membership | null {
  */
 async function areAddressesValid(
   named: readonly MemberAnswer[],
+  found: readonly MemberAnswer[],
   membership: Membership,
   known: readonly KnownPlace[],
 ): Promise<boolean> {
   const results = named.map(async (answer) => {
+    const instance = answer.instance ?? answer.diagnosis?.instance
+    if (found.length === 0 || found.some((each) => instance !== undefined && each.instance === instance)) return true
     const member = memberAt(answer, membership)
     const client = member === null ? null : placeOfMember(member, known, true).client
-    const instance = answer.diagnosis?.instance
-    return client !== null && instance !== undefined && (await announcementAt(client))?.instance === instance
+    if (client === null || answer.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
+    if (answer.place.client !== null && textOf(client) === textOf(answer.place.client)) return true
+    return instance !== undefined && (await announcementAt(client))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }
 
-function knownPlace({ place, diagnosis }: MemberAnswer, { members }: Membership): KnownPlace[] {
-  if (diagnosis === null || diagnosis.server_id === null || place.admin === null) return []
-  const { server_id: id, client_port: plainPort } = diagnosis
+function knownPlace(answer: MemberAnswer, { members }: Membership): KnownPlace[] {
+  const { place, diagnosis } = answer
+  const id = idOf(answer)
+  const host =
+    id === null ? undefined : (members.get(id)?.addresses[0]?.host ?? (place.admin === null ? undefined : hostOf(place.admin)))
+  const plainPort = diagnosis?.client_port ?? place.client?.port
+  if (id === null || host === undefined || plainPort === undefined || place.admin === null) return []
   // If the server has no plain client port, the port in its `server.N` line is the TLS port.
   const clientPort = plainPort < 0 ? (members.get(id)?.client?.port ?? plainPort) : plainPort
-  const host = members.get(id)?.addresses[0]?.host ?? hostOf(place.admin)
   return [{ id, host, clientPort, adminPort: Number(place.admin.port || (place.admin.protocol === 'https:' ? 443 : 80)) }]
 }
 

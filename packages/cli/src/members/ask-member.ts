@@ -13,9 +13,15 @@ const USUAL_ADMIN_PORT = '8080'
 /** The releases that lack the word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
 const SAYS_NOTHING =
-  'it accepts the connection but sends nothing. The server is hung, or at its limit of connections, or this is a TLS port, in which case pass its admin port with --admin'
+  'it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass its admin port with --admin'
+const DROPS =
+  'it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass its admin port with --admin'
 
-export type MemberAnswer = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> & Examination
+export type MemberAnswer = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> &
+  Examination & {
+    /** The instance that the client port has announced. */
+    readonly instance?: string
+  }
 type Examination = Pick<MemberFacts, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
 
 /** The answer to the word `admn`. */
@@ -56,20 +62,22 @@ async function askByClientPort(place: Place, client: HostPort, isTlsRequired: bo
     answer.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(answer.report.software) : answer.kind === 'not serving'
   const announced = mayAnnounce ? await announcementAt(client) : null
   if (announced === null) return byGuess(usual ?? (await examine(guess, isPlausible)), answer)
-  if (announced.admin === null) return byGuess(unexamined('its admin server is not running'), answer)
+  const { instance } = announced
+  if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), answer), instance }
 
   // Port numbers prove nothing where ports are forwarded, as to containers. Only the instance does.
-  const isSame = ({ instance, server_id: serverId }: Diagnosis): boolean =>
-    instance === announced.instance && (id ?? serverId) === serverId
+  const isSame = ({ instance: other, server_id: serverId }: Diagnosis): boolean =>
+    other === instance && (id ?? serverId) === serverId
   const urls = adminUrls(client.host, announced.admin, isTlsRequired)
   let problem: string | null = null
   for (const admin of guess === null || urls.some(({ href }) => href === guess.href) ? urls : [...urls, guess]) {
     const isAsked = usual !== null && admin.href === guess?.href && (usual.diagnosis === null || isSame(usual.diagnosis))
     const examined = isAsked ? usual : await examine(admin, isSame)
-    if (examined.diagnosis !== null) return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true }
+    if (examined.diagnosis !== null)
+      return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true, instance }
     problem ??= examined.adminProblem
   }
-  return byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer)
+  return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer), instance }
 }
 
 function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL[] {
@@ -99,8 +107,8 @@ export async function announcementAt(client: HostPort): Promise<Announcement | n
 export async function askClientPort({ host, port }: HostPort): Promise<ClientPortAnswer> {
   const problem = await problemAt(host, port)
   if (problem !== null) return { kind: 'silent', problem }
-  const { text } = await askServer({ host, port, isSecure: false }, 'srvr')
-  return text === '' ? { kind: 'silent', problem: SAYS_NOTHING } : parseSrvrAnswer(text)
+  const { text, isDropped } = await askServer({ host, port, isSecure: false }, 'srvr')
+  return text === '' ? { kind: 'silent', problem: isDropped ? DROPS : SAYS_NOTHING } : parseSrvrAnswer(text)
 }
 
 /** `isWanted` tells the intended server from another one. */

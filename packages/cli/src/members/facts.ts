@@ -116,6 +116,18 @@ export function isServing({ diagnosis, client }: MemberFacts): boolean {
   return client.kind === 'refused' || (client.kind === 'report' && client.report.mode !== 'read-only')
 }
 
+/** The membership does not say where the member listens, so it may well be serving. */
+export function isUnlocated({ place, diagnosis, adminProblem }: MemberFacts): boolean {
+  return place.client === null && diagnosis === null && adminProblem === null
+}
+
+/** A named server that the membership lacks, for example because it was removed. */
+export function isStranger({ id }: MemberFacts, membership: Membership | null): boolean {
+  return membership !== null && (id === null || !membership.members.has(id))
+}
+
+export const STRANGER_ADVICE = 'No member has this address. If the server was removed, take it out of TSKEEPER_SERVER.'
+
 /** Explains why a member is not serving, using its own reason if it reports one. */
 export function whyNot({ diagnosis, client, adminProblem }: MemberFacts): string {
   if (diagnosis?.reason != null) return diagnosis.reason
@@ -124,7 +136,9 @@ export function whyNot({ diagnosis, client, adminProblem }: MemberFacts): string
   if (client.kind === 'not serving') return 'It is looking for a leader, or still starting.'
   if (client.kind === 'foreign') return 'Something other than a ZooKeeper server answers on its client port.'
   if (client.kind === 'silent') return `Its client port does not answer: ${client.problem}.`
-  return `Its admin port does not answer: ${adminProblem ?? 'the port is unknown'}.`
+  if (adminProblem === null)
+    return 'Its client port is unknown. Append it to its server.N line, as in ;2181, or name all members.'
+  return `Its admin port gives no diagnosis: ${adminProblem}.`
 }
 
 /** The members that returned a diagnosis. */

@@ -4,12 +4,14 @@ import { counterOf, epochOf } from '@tskeeper/protocol/basics'
 import { makeQuorumVerifier, quorumStatus } from '@tskeeper/server/tools'
 import type { Ensemble } from './ask-ensemble.ts'
 import { askClientPort, examine } from './ask-member.ts'
-import { isServing, type MemberFacts } from './facts.ts'
+import { isServing, isStranger, isUnlocated, type MemberFacts } from './facts.ts'
 
 export interface MemberStanding {
   readonly facts: MemberFacts
   /** It follows a leader, leads, or serves alone. */
   readonly isUp: boolean
+  /** See `isStranger`. */
+  readonly isMember: boolean
   /** As `srvr` shows it. Null unless the member is up and says it. */
   readonly role: string | null
   readonly zxid: number | null
@@ -25,10 +27,15 @@ export interface Standing {
   readonly leader: MemberStanding | null
   readonly hasQuorum: boolean
   /** Null for a standalone server, and if the membership is unknown. */
-  readonly voters: { readonly count: number; readonly upCount: number; readonly spareCount: number } | null
+  readonly voters: {
+    readonly count: number
+    readonly upCount: number
+    readonly unknownCount: number
+    readonly spareCount: number
+  } | null
 }
 
-type Reading = Omit<MemberStanding, 'lag'>
+type Reading = Omit<MemberStanding, 'lag' | 'isMember'>
 
 export async function measure({ members, membership }: Ensemble): Promise<Standing> {
   // The leader is read before the others. Otherwise the writes between two answers would count as lag.
@@ -37,16 +44,23 @@ export async function measure({ members, membership }: Ensemble): Promise<Standi
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each))))
   // A deposed leader may not have noticed it yet.
   const [newest] = readings.filter(({ role }) => role === 'leader').toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  const standings = readings.map((each) => ({ ...each, lag: lagOf(each.zxid, newest?.zxid ?? null) }))
+  const standings = readings.map((each) => ({
+    ...each,
+    isMember: !isStranger(each.facts, membership),
+    lag: lagOf(each.zxid, newest?.zxid ?? null),
+  }))
   const leader = standings.find(({ facts }) => facts === newest?.facts) ?? null
-  const up = standings.filter(({ isUp }) => isUp)
+  const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
   // A member serves only while it has a leader, so without a membership it stands for a quorum.
   if (membership === null) return { members: standings, leader, hasQuorum: up.length > 0, voters: null }
-  const ids = new Set(up.flatMap(({ facts }) => facts.id ?? []))
-  const { voterCount, upCount, spareCount, hasQuorum } = quorumStatus(makeQuorumVerifier(membership), ids, new Set())
-  // Followers keep serving for a while after their leader has stopped.
-  const isLed = leader !== null || up.some(({ role }) => role === null)
-  return { members: standings, leader, hasQuorum: hasQuorum && isLed, voters: { count: voterCount, upCount, spareCount } }
+  const verifier = makeQuorumVerifier(membership)
+  const ids = up.flatMap(({ facts }) => facts.id ?? [])
+  const unknownIds = members.flatMap((facts) => (isUnlocated(facts) ? (facts.id ?? []) : []))
+  const { voterCount: count, upCount, unknownCount, spareCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
+  // Followers keep serving for a while after their leader has stopped. But a leader that cannot be asked is taken on their word.
+  const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
+  const hasQuorum = isLed && verifier.containsQuorum(new Set([...ids, ...unknownIds]))
+  return { members: standings, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
 }
 
 /** The number of transactions from `zxid` to `leaderZxid`. A member that serves has all transactions of the earlier epochs. */

@@ -24,6 +24,8 @@ export interface Forecast {
   /** The zxid of the last restore, or 0 if there was none. */
   readonly restored_at: number
   readonly node_count: number
+  /** Everybody has all permissions on `/`. Missing in earlier releases. */
+  readonly is_root_open?: boolean
   readonly session_ids: readonly string[]
   readonly members: readonly ForecastMember[]
 }

@@ -28,6 +28,8 @@ const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
 const LOGS_LACKING =
   'The logs end before the snapshot was finished, so the backup may hold parts of later transactions. Add the later logs, or name their directory with --logs\n'
+const OPENS_ROOT =
+  'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
 /** A larger upload takes long enough to need a progress message. */
 const LARGE_BYTES = 16 * MIB
 
@@ -77,6 +79,7 @@ async function restore(
   const { server, forecast } = await chooseServer(given, environment)
   environment.out(replacedText(forecast, backup))
   refuseHopeless(forecast)
+  if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
     return 'declined'

@@ -57,7 +57,11 @@ const SYNTAX = {
 } as const
 
 export async function runRevert(args: readonly string[], environment: Environment): Promise<number> {
-  const given = readCommandLine(SYNTAX, args, environment)
+  const given = readCommandLine(
+    SYNTAX,
+    args.map((word) => (word === '-y' ? '--yes' : word)),
+    environment,
+  )
   if (given === null) return 0
   const { values } = given
   const typed = onlyPath(given.positionals, SYNTAX)

@@ -31,7 +31,12 @@ const ATTEMPTS_MAX = rules.rule(
 const OPTIONS = rules.options<QueueOptions>(
   {
     attemptsMax: rules.lenient('attemptsMax', rules.numeric(ATTEMPTS_MAX)),
-    codec: rules.implementing('a codec such as textCodec or schemaCodec(schema)', 'encode', 'decode'),
+    // A schema of zod has `encode` and `decode`, too, but would fail every job.
+    codec: rules.rule(
+      'a codec such as textCodec or schemaCodec(schema)',
+      (value) =>
+        ['encode', 'decode'].every((name) => typeof Object(value)[name] === 'function') && !('~standard' in Object(value)),
+    ),
     ...ACCESS_TABLE,
   },
   { instead: rules.each(ATTEMPTS, 'attemptsMax') },

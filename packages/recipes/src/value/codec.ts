@@ -94,7 +94,8 @@ const SCHEMA = rules.rule(
 /**
  * JSON in UTF-8, checked by a schema in both directions. `encode` checks the value as readers will parse it, and throws
  * `BAD_ARGUMENTS` if they would refuse it, so nothing is written. The schema must be synchronous. If it transforms values, it must
- * accept the JSON of its own output, as `z.coerce.date()` does.
+ * accept the JSON of its own output and leave it unchanged, as `z.coerce.date()` does. `encode` refuses a value otherwise, because
+ * each update would transform it again.
  *
  * ```ts
  * import { z } from 'zod'
@@ -117,7 +118,12 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
   return {
     encode(value) {
       const data = encodeJson(value)
-      read(data, (message) => new ZooKeeperError('BAD_ARGUMENTS', message))
+      const refusal = (message: string): Error => new ZooKeeperError('BAD_ARGUMENTS', message)
+      const once = encodeJson(read(data, refusal))
+      if (decodeText(encodeJson(read(once, refusal))) !== decodeText(once))
+        throw refusal(
+          'the schema changes its own output, so each update would change the value again: transform it after reading',
+        )
       return data
     },
     decode: (data) => read(data, (message) => new TypeError(message)),

@@ -1,4 +1,4 @@
-import { silentLogger } from '@tskeeper/client'
+import { silentLogger, ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { z } from 'zod'
 import { AtomicValue, Configuration, FifoQueue, jsonCodec, schemaCodec } from '../../src/index.ts'
@@ -52,4 +52,16 @@ test('jsonCodec writes an invalid value but logs an error, and ready() names tha
     message,
     cause: 'stop',
   })
+})
+
+test('schemaCodec refuses a schema that would transform a stored value again at each update', () => {
+  const scaled = schemaCodec(z.object({ ttl: z.number().transform((seconds) => seconds * 1000) }))
+  expect(() => scaled.encode({ ttl: 5 })).toThrow('the schema changes its own output')
+  const stable = schemaCodec(z.object({ at: z.coerce.date(), name: z.string().trim() }))
+  expect(stable.decode(stable.encode({ at: new Date(7), name: ' a ' }))).toEqual({ at: new Date(7), name: 'a' })
+})
+
+test('a queue refuses a bare schema as its codec', () => {
+  const codec = z.object({ to: z.string() }) as never
+  expect(() => new FifoQueue(new ZooKeeper('127.0.0.1:1'), '/jobs', { codec })).toThrow('schemaCodec(schema)')
 })

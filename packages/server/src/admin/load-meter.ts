@@ -1,5 +1,5 @@
 // Measures one member's load for `top`. A measurement starts when somebody asks, and lasts two seconds. Callers that ask meanwhile
-// share it, so its cost does not depend on their number. Each caller gets the part that it may see.
+// share it. Each caller gets the part that it may see.
 
 import { type Database, type DataTree, type Identity, whoAmI } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
@@ -18,6 +18,8 @@ import { countGrowth, countSizes, SUBTREES_MAX } from '../telemetry/top/tree-siz
 
 const MEASUREMENT_MS = 2000
 const CLIENTS_MAX = 100
+/** Each caller needs access checks and an answer of its own. */
+const CALLERS_MAX = 32
 const CONNECTIONS_PER_STEP = 512
 const PATHS_PER_STEP = 32
 /** A client chooses its logins, so their number and length are cut. */
@@ -44,6 +46,7 @@ export class LoadMeter {
   private running: Promise<TopReport | null> | null = null
   private sizes: { readonly list: readonly SubtreeFigures[]; readonly dueMs: number; readonly whole: number } | null = null
   private endedMs = 0
+  private callerCount = 0
   private isWalking = false
   private isStopped = false
   private wake = (): void => {}
@@ -54,7 +57,13 @@ export class LoadMeter {
   }
 
   /** Returns null if the server does not serve at the end, or has replaced its tree. */
-  async report(access: Access): Promise<TopReport | null> {
+  async report(access: Access): Promise<TopReport | 'too many callers' | null> {
+    if (this.callerCount >= CALLERS_MAX) return 'too many callers'
+    this.callerCount++
+    return this.reportTo(access).finally(() => this.callerCount--)
+  }
+
+  private async reportTo(access: Access): Promise<TopReport | null> {
     this.running ??= this.measure().finally(() => {
       this.running = null
       this.endedMs = this.parts.runtime.clock.monotonicMs()
@@ -64,12 +73,9 @@ export class LoadMeter {
     if (report === null || this.parts.view.servingState === 'not serving') return null
     if (access.mayReadAll()) return report
     // The history names a session's users only to callers who may read its changes. Here that could be any node.
-    const ownUser = this.userOf(access.identities)
     return {
       ...report,
-      clients: report.clients.map((client) =>
-        client.user === '' || client.user === ownUser ? client : { ...client, user: null },
-      ),
+      clients: report.clients.map((client) => (client.user === '' ? client : { ...client, user: null })),
       busy: this.visible(report.busy, access),
       growth: this.visible(report.growth, access),
       sizes: report.sizes === null ? null : this.visible(report.sizes, access),

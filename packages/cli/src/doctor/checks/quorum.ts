@@ -1,17 +1,31 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/tools'
-import { capital, type EnsembleFacts, isServing, type MemberFacts, whyNot } from '../../members/facts.ts'
+import {
+  capital,
+  type EnsembleFacts,
+  isServing,
+  isStranger,
+  isUnlocated,
+  type MemberFacts,
+  STRANGER_ADVICE,
+  whyNot,
+} from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
 /** Reports a lost quorum, or else each member that is not serving. */
 export function checkQuorum({ members, membership }: EnsembleFacts): readonly Finding[] {
-  const away = members.filter((member) => !isServing(member))
+  // A member that serves has a quorum. So members that cannot be asked are left to the check of the admin ports.
+  const mayServe = (member: MemberFacts): boolean => isServing(member) || (isUnlocated(member) && members.some(isServing))
+  const away = members.filter((member) => !mayServe(member))
   if (membership === null) return away.map(aloneAndAway)
   const verifier = makeQuorumVerifier(membership)
-  const up = new Set(members.flatMap((member) => (member.id !== null && isServing(member) ? [member.id] : [])))
+  const up = new Set(members.flatMap((member) => (member.id !== null && mayServe(member) ? [member.id] : [])))
   const missing = [...verifier.voters].filter((id) => !up.has(id))
   if (!verifier.containsQuorum(up)) return [noQuorum(membership, missing, away)]
   const isFragile = missing.length > 0 && missing.length * 2 + 1 >= verifier.voters.size
-  return away.map((member) => oneAway(member, isFragile))
+  return away.map((member) => ({
+    ...oneAway(member, isFragile),
+    ...(isStranger(member, membership) && { remedy: STRANGER_ADVICE }),
+  }))
 }
 
 function aloneAndAway(member: MemberFacts): Finding {

@@ -46,7 +46,8 @@ export function checkConnections(facts: EnsembleFacts): readonly Finding[] {
         severity: count >= max ? 'error' : 'note',
         problem: `${capital(name)} has ${count} of the ${max} connections that maxCnxns allows.`,
         meaning: 'At the limit it refuses new clients, but keeps serving connected ones.',
-        remedy: 'Look for clients that leak connections with tskeeper top, or raise maxCnxns and restart the server.',
+        remedy:
+          'Look for clients that leak connections with tskeeper top --admin HOST:ADMINPORT, or raise maxCnxns and restart the server.',
       },
     ]
   })

@@ -3,8 +3,8 @@
 
 import { type ByteReader, isWriteOp, Op, standsFor } from '@tskeeper/protocol/server'
 
-/** A longer path counts for its deepest ancestor that fits. */
-export const PATH_BYTES_MAX = 4096
+/** A longer path counts for its deepest ancestor that fits. This bounds a report's size, and the cost of its access checks. */
+export const PATH_BYTES_MAX = 512
 /** The average gap grows by one after this many requests. */
 const REQUESTS_PER_GAP = 256
 /** A part of a multi begins with int type, boolean done and int error. */

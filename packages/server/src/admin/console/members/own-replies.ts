@@ -44,6 +44,7 @@ export const OWN_REPLIES: {
     const { access } = treeOf(parts, inquiry)
     requireLogin(access)
     const report = await (await parts.loadMeter()).report(access)
+    if (report === 'too many callers') throw new Refused('busy', 'Too many callers are waiting for a measurement.')
     if (report === null) throw new Refused('not serving', 'It lost its leader, or replaced its data, while it measured.')
     return report
   },

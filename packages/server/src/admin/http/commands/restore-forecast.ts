@@ -17,6 +17,7 @@ export async function restoreForecast({ view, runtime, data }: CommandContext): 
     last_zxid: view.lastZxid,
     restored_at: restoredAt,
     node_count: readings.znodeCount,
+    is_root_open: view.openSystemNodes().isRootAdministered,
     session_ids: sessionIds.map(hexText),
     members: members.map(({ id, address, isVoter, state, problem, report }) => ({
       id,

@@ -14,6 +14,8 @@ export const top: Command = {
   takesPost: false,
   async answer({ loadMeter, scheduler }, _request, access): Promise<HttpResponse> {
     const report = await (await loadMeter()).report(access)
+    if (report === 'too many callers')
+      return commandFailure(NAME, 'too many callers are waiting: try again in a few seconds', 503)
     return report === null ? commandFailure(NAME, NOT_SERVING_TEXT) : longResponse(NAME, report, scheduler)
   },
 }
