@@ -88,7 +88,7 @@ test("A256: the values of Apache's JMX beans are where the admin server's docume
   const leader = await ensemble.whenServing()
   const client = await ensemble.connect(leader)
   await client.create('/mine', '', RawCreateMode.ephemeral)
-  const page = readFileSync(new URL('../../docs/operating/admin.md', import.meta.url), 'utf8')
+  const page = readFileSync(new URL('../../docs/operating/migration.md', import.meta.url), 'utf8')
   const rows = [...page.matchAll(/^\| .+ \| `(\w+)` \| `(\w+)` \| `([\w.]+)` \|$/gm)]
   expect(rows.length).toBeGreaterThan(60)
   const answers = new Map<string, unknown>()
