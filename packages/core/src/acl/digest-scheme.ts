@@ -1,5 +1,5 @@
+import type { Acl } from '@tskeeper/protocol/server'
 import type { AclScheme } from './acl-scheme.ts'
-import type { AclList } from './acl-table.ts'
 
 /** User name and password. Ids have the form "user:hash" and are compared as strings. */
 export const digestScheme: AclScheme = {
@@ -29,7 +29,7 @@ const COLON = 0x3a
  * The ACL as shown to a client without ADMIN permission. Digest hashes are hidden, because they allow offline password guessing.
  * The ids of other schemes contain no secrets.
  */
-export function maskAcl(list: AclList): AclList {
+export function maskAcl(list: readonly Acl[]): readonly Acl[] {
   if (!list.some((entry) => entry.scheme === 'digest')) return list
   return list.map((entry) => (entry.scheme === 'digest' ? { ...entry, id: maskDigestId(entry.id) } : entry))
 }

@@ -23,6 +23,7 @@ import { NewNode } from '../tree/new-node.ts'
 import { CONFIG_PATH, QUOTA_PATH } from '../tree/reserved-paths.ts'
 import { WatchTable } from '../watch/watch-table.ts'
 import { ChangeApplier } from './change-applier.ts'
+import type { DatabaseState } from './database-state.ts'
 import { isLong, LongTransaction } from './long-transaction.ts'
 import { MultiApplier } from './multi-applier.ts'
 import { RecentChanges } from './recent-changes.ts'
@@ -69,7 +70,7 @@ const COMPACTED_PER_UNIT = 64
 const COMPACTED_PER_BYTE = 2
 const TWO_TO_32 = 4294967296
 
-export class Database {
+export class Database implements DatabaseState {
   readonly tree: DataTree
   readonly changes: TreeChanges
   readonly recent: RecentChanges

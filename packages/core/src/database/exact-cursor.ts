@@ -6,8 +6,9 @@
 
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { DATA_LENGTH, PARENT } from '../nodes/node-fields.ts'
-import type { DataTree, TreeCursor } from '../tree/data-tree.ts'
+import type { DataTree } from '../tree/data-tree.ts'
 import { FrozenWalk, nodesBelow } from '../tree/frozen-walk.ts'
+import type { TreeCursor } from '../tree/tree-access.ts'
 import { FIXED_BYTES, writeNode } from './snapshot-cursor.ts'
 
 /** The estimated heap overhead of one copy. */

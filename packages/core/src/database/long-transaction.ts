@@ -13,7 +13,7 @@ import { type DataTree, parentLengthOf } from '../tree/data-tree.ts'
 import { isBelowReserved } from '../tree/reserved-paths.ts'
 import { NODES_PER_CHANGE } from '../tree/tree-reading.ts'
 import type { Watcher } from '../watch/watcher.ts'
-import type { Database } from './database.ts'
+import type { DatabaseState } from './database-state.ts'
 import { endSession } from './session-end.ts'
 
 /** The number of steps in one slice of `DataTree.sliceNodes` nodes. */
@@ -42,7 +42,7 @@ export function changesPerStep(tree: DataTree): number {
 }
 
 export class LongTransaction {
-  private readonly database: Database
+  private readonly database: DatabaseState
   private readonly tree: DataTree
   private readonly reader: ByteReader
   /** The hashes of the paths whose data, Stat or children the transaction changes. */
@@ -52,7 +52,7 @@ export class LongTransaction {
   private readonly eventSerial: number
 
   /** `reader` is the database's reader, positioned after the header. */
-  constructor(database: Database, reader: ByteReader) {
+  constructor(database: DatabaseState, reader: ByteReader) {
     this.database = database
     this.tree = database.tree
     this.reader = reader

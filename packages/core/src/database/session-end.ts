@@ -1,7 +1,7 @@
 import { type ByteReader, DIGEST_VERSION, TXN_DIGEST_SIZE } from '@tskeeper/protocol/server'
 import type { Steps } from '../lib/steps.ts'
 import { KIND_EPHEMERAL, STORED_OWNER } from '../nodes/node-fields.ts'
-import type { Database } from './database.ts'
+import type { DatabaseState } from './database-state.ts'
 
 /**
  * Applies a closeSession transaction, with about `changesPerStep` changes in each step. `reader` is positioned after the header.
@@ -9,7 +9,7 @@ import type { Database } from './database.ts'
  * It deletes the paths that the transaction lists and all nodes that the session owns. The two sets differ only if the list is missing, or
  * if a fuzzy snapshot contains parts of later transactions.
  */
-export function* endSession(database: Database, reader: ByteReader, changesPerStep: number): Steps {
+export function* endSession(database: DatabaseState, reader: ByteReader, changesPerStep: number): Steps {
   const { sessionId, appliedZxid } = database
   yield* deleteListedOthers(database, reader, changesPerStep)
   const deletion = database.changes.beginOwnedDeletion(sessionId, appliedZxid)
@@ -18,7 +18,7 @@ export function* endSession(database: Database, reader: ByteReader, changesPerSt
 }
 
 /** Deletes the listed paths that the session does not own. */
-function* deleteListedOthers({ tree, changes, sessionId, appliedZxid }: Database, reader: ByteReader, step: number): Steps {
+function* deleteListedOthers({ tree, changes, sessionId, appliedZxid }: DatabaseState, reader: ByteReader, step: number): Steps {
   const { nodes } = tree
   const owned = tree.ephemerals.numbersOf(sessionId)
   let position = 0

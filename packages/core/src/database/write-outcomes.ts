@@ -8,7 +8,7 @@ import { ByteWriter, ErrorCode, isKeptXid, Op, txnCxid } from '@tskeeper/protoco
 import type { AclList } from '../acl/acl-table.ts'
 import { writeSlice } from '../lib/byte-area.ts'
 import { CHANGE_PAGE_BYTES, ChangeField, type ChangePage, OUTCOME } from './change-page.ts'
-import type { Database } from './database.ts'
+import type { DatabaseState } from './database-state.ts'
 
 const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 36 } as const
 
@@ -16,13 +16,13 @@ const OutcomeField = { SESSION: 16, XID: 24, CODE: 28, ACL_COUNT: 32, ACL_IDS: 3
 const PAGES_PER_ANSWER = 16
 
 export class WriteOutcomes {
-  private readonly database: Database
+  private readonly database: DatabaseState
   private readonly body = new ByteWriter(256)
   /** Receives the results of a multi whose client is not connected to this server. */
   private readonly multiResults = new ByteWriter(256)
   private readonly parentAcls = new Map<number, AclList>()
 
-  constructor(database: Database) {
+  constructor(database: DatabaseState) {
     this.database = database
   }
 

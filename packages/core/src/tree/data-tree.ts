@@ -45,6 +45,7 @@ import type { NewNode } from './new-node.ts'
 import { PathReaders } from './path-readers.ts'
 import { QuotaTable } from './quota-table.ts'
 import { isBelowReserved } from './reserved-paths.ts'
+import type { TreeAccess, TreeCursor } from './tree-access.ts'
 import { findNode, SLICE_NODES, writeChildNames } from './tree-reading.ts'
 
 export interface TreeOptions {
@@ -57,23 +58,9 @@ export interface TreeOptions {
   readonly isShared?: boolean
 }
 
-/** An iteration that stays valid while the tree changes. The tree notifies it of each change. */
-export interface TreeCursor {
-  /** Called after a node is inserted. */
-  nodeAdded?(node: number): void
-  /** Called before a node's record is removed. */
-  nodeRemoved?(node: number): void
-  /** Called before a node, with its subtree, becomes its parent's first child. */
-  nodeMoved?(node: number): void
-  /** Called when `successor` replaces the node's record. */
-  nodeRenumbered?(node: number, successor: number): void
-  /** Called before a node's data, ACL or Stat changes, and before a delete transaction removes it. */
-  nodeChanging?(node: number): void
-}
-
 const SLASH = 0x2f
 
-export class DataTree {
+export class DataTree implements TreeAccess {
   /** Work on more nodes than this is done in slices. */
   sliceNodes: number = SLICE_NODES
   readonly nodes: NodeTable

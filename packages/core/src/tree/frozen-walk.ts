@@ -3,7 +3,7 @@
 
 import { FIRST_CHILD, OWNER, PARENT } from '../nodes/node-fields.ts'
 import { nextInPreorder, nextOutside } from '../nodes/node-links.ts'
-import type { DataTree, TreeCursor } from './data-tree.ts'
+import type { TreeAccess, TreeCursor } from './tree-access.ts'
 
 /** The set of nodes that a walk covers. */
 export interface NodeRange {
@@ -17,13 +17,13 @@ export interface NodeRange {
 }
 
 export class FrozenWalk implements TreeCursor {
-  private readonly tree: DataTree
+  private readonly tree: TreeAccess
   private readonly range: NodeRange
   private readonly meet: (node: number) => void
   private readonly done = new NodeBits()
 
   /** `meet` is called once for each node, and must not change the tree. A walk that is abandoned must be closed. */
-  constructor(tree: DataTree, range: NodeRange, meet: (node: number) => void) {
+  constructor(tree: TreeAccess, range: NodeRange, meet: (node: number) => void) {
     this.tree = tree
     this.range = range
     this.meet = meet
@@ -76,7 +76,7 @@ export class FrozenWalk implements TreeCursor {
 }
 
 /** The children of a node, newest first. With `isDeep`, all descendants in preorder. */
-export function nodesBelow({ nodes }: DataTree, parent: number, isDeep: boolean): NodeRange {
+export function nodesBelow({ nodes }: TreeAccess, parent: number, isDeep: boolean): NodeRange {
   let top = parent
   /** -1 before the first `take`. */
   let next = -1
@@ -103,7 +103,7 @@ export function nodesBelow({ nodes }: DataTree, parent: number, isDeep: boolean)
 }
 
 /** The ephemeral nodes of a session, the oldest first. */
-export function nodesOwnedBy({ nodes, ephemerals }: DataTree, owner: bigint): NodeRange {
+export function nodesOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): NodeRange {
   // A copy, because changes to the tree may compact the original array.
   const owned = ephemerals.numbersOf(owner).slice()
   let place = 0

@@ -2,7 +2,7 @@
 // so that a reader that still needs the path can read it first.
 
 import { PARENT, PATH_HASH } from '../nodes/node-fields.ts'
-import type { DataTree } from './data-tree.ts'
+import type { TreeAccess } from './tree-access.ts'
 
 export interface PathReader {
   /** The reader needs the data or Stat of a path's children, so their changes are also announced as changes of that path. */
@@ -20,10 +20,10 @@ const SLASH = 0x2f
 export class PathReaders {
   /** The number of readers. It is checked before every change, and is nearly always 0. */
   count = 0
-  private readonly tree: DataTree
+  private readonly tree: TreeAccess
   private readonly readers: Set<PathReader> = new Set()
 
-  constructor(tree: DataTree) {
+  constructor(tree: TreeAccess) {
     this.tree = tree
   }
 

@@ -2,19 +2,19 @@
 // `QuotaTable` adds the changes made since. The result equals that of a count in one step.
 
 import { DATA_LENGTH, MZXID, VERSION } from '../nodes/node-fields.ts'
-import type { DataTree, TreeCursor } from './data-tree.ts'
 import { FrozenWalk, nodesBelow } from './frozen-walk.ts'
+import type { TreeAccess, TreeCursor } from './tree-access.ts'
 
 export class QuotaCount implements TreeCursor {
   count = 0
   bytes = 0
-  private readonly tree: DataTree
+  private readonly tree: TreeAccess
   private readonly walk: FrozenWalk
   /** The mzxid and version of the stats node when the count began. */
   private readonly statsZxid: number
   private readonly statsVersion: number
 
-  constructor(tree: DataTree, top: number, stats: number) {
+  constructor(tree: TreeAccess, top: number, stats: number) {
     this.tree = tree
     this.statsZxid = tree.nodes.getNumber(stats, MZXID)
     this.statsVersion = tree.nodes.getInt(stats, VERSION)

@@ -5,9 +5,9 @@
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { DATA_LENGTH, MZXID } from '../nodes/node-fields.ts'
 import { nextInPreorder } from '../nodes/node-links.ts'
-import type { DataTree } from './data-tree.ts'
 import { QuotaCount } from './quota-count.ts'
 import { QUOTA_PATH } from './reserved-paths.ts'
+import type { TreeAccess } from './tree-access.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
 const STATS_NAME = '/zookeeper_stats'
@@ -51,7 +51,7 @@ export interface QuotaCheck {
 const WITHIN_QUOTA: QuotaCheck = { code: ErrorCode.OK, excess: null }
 
 export class QuotaTable {
-  private readonly tree: DataTree
+  private readonly tree: TreeAccess
   /** Paths with a limits node; never "/". */
   private readonly prefixes: Set<string> = new Set()
   private readonly top = new QuotaPlace()
@@ -66,7 +66,7 @@ export class QuotaTable {
   /** A count has begun since the last call of `afterCounts`. */
   hasNewCount = false
 
-  constructor(tree: DataTree) {
+  constructor(tree: TreeAccess) {
     this.tree = tree
   }
 

@@ -3,7 +3,8 @@
 
 import { PARENT } from '../nodes/node-fields.ts'
 import { nextInPreorder, nextOutside } from '../nodes/node-links.ts'
-import type { DataTree, TreeCursor } from './data-tree.ts'
+import type { DataTree } from './data-tree.ts'
+import type { TreeCursor } from './tree-access.ts'
 
 export class TreeWalk implements TreeCursor {
   /** The node that comes next; 0 at the end. */

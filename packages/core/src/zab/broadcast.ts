@@ -3,15 +3,8 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { CommitTracker } from './commit-tracker.ts'
 import { ConfirmationRounds } from './confirmation-rounds.ts'
 import { designateLeader } from './designated-leader.ts'
-import type { LeaderEffects } from './leader-effects.ts'
+import type { LeaderConfigs, LeaderEffects } from './leader-effects.ts'
 import type { LearnerLinks } from './learner-links.ts'
-
-/** The configurations that apply to a leader. */
-export interface LeaderConfigs {
-  committed: QuorumVerifier
-  /** The last proposed configuration; the committed one if none is newer. */
-  lastSeen: QuorumVerifier
-}
 
 interface PendingSync<Link extends object> {
   /** Null for a client of the leader itself. */

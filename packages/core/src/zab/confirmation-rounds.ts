@@ -1,6 +1,6 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { verifiersInForce } from '../membership/quorum-tracker.ts'
-import type { LeaderConfigs } from './broadcast.ts'
+import type { LeaderConfigs } from './leader-effects.ts'
 
 /**
  * Proves that a leader still leads. Each PING carries the number of the latest round, and every learner, including Apache's,

@@ -122,3 +122,10 @@ export interface LeaderOptions {
   /** Like `snapshotSyncsMax`, for synchronisations without a snapshot. */
   readonly diffSyncsMax: number
 }
+
+/** The configurations that apply to a leader. */
+export interface LeaderConfigs {
+  committed: QuorumVerifier
+  /** The last proposed configuration; the committed one if none is newer. */
+  lastSeen: QuorumVerifier
+}

@@ -2,7 +2,7 @@ import { partnerOf } from '../membership/partner.ts'
 import { verifiersInForce } from '../membership/quorum-tracker.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import { serverNames } from '../membership/server-names.ts'
-import type { LeaderConfigs } from './broadcast.ts'
+import type { LeaderConfigs } from './leader-effects.ts'
 import type { LearnerLinks } from './learner-links.ts'
 
 /**

@@ -5,8 +5,7 @@
 // `RequestLimits` holds requests back, and `ReplyFlusher` sends the replies.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { ClientConnection } from '../connections/listener/client-connection.ts'
-import type { ConnectionService } from '../connections/listener/connection-service.ts'
+import type { ClientConnection, ConnectionService } from '../connections/listener/client-connection.ts'
 import { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
 import type { FanOut, ServedReads } from '../runtime/network.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'

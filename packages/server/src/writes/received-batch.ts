@@ -1,7 +1,9 @@
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
 import { beginEntry, ENTRY_PREFIX_SIZE, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import type { CommittedTransaction } from './commit-stage.ts'
-import type { ForwardedRequest } from './forwarded-requests.ts'
+
+/** The facts about a transaction that only the member with the client's request knows. */
+type RequestDetails = Pick<CommittedTransaction, 'connection' | 'op' | 'xid' | 'arrivedMs' | 'askedParts'>
 
 /** Transactions, encoded as log entries: those from one chunk of the leader's packets, or the unapplied end of the log. */
 export class ReceivedBatch {
@@ -43,7 +45,7 @@ export class ReceivedBatch {
   }
 
   /** Fills in `transaction` with the one at `index`, and with the request that it answers. */
-  describe(index: number, request: ForwardedRequest | null, transaction: CommittedTransaction): CommittedTransaction {
+  describe(index: number, request: RequestDetails | null, transaction: CommittedTransaction): CommittedTransaction {
     transaction.bytes = this.entries.bytes
     transaction.view = this.entries.view
     transaction.start = this.starts[index] as number

@@ -2,18 +2,13 @@
 // ones.
 
 import { type CreateOptions, isZooKeeperError, type NodeValue, type Stat, type WatchEvent, ZooKeeper } from '@tskeeper/client'
-import { type Asked, type ClientPromises, SessionView } from '../invariants/client-promises.ts'
-import type { KeeperModel } from '../invariants/keeper-model.ts'
-import type { LockWatch } from '../invariants/lock-watch.ts'
-import type { NodeHistory, SeenNode } from '../invariants/node-history.ts'
-import type { QueueWatch } from '../invariants/queue-watch.ts'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import { type Asked, SessionView } from '../invariants/client-promises.ts'
+import type { SeenNode } from '../invariants/node-history.ts'
 import { Violation } from '../invariants/violation.ts'
 import { type Operation, SHARED_KEYS } from '../scenario/scenario.ts'
-import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import type { VirtualNetwork } from '../world/virtual-network.ts'
-import { type CountingParts, CountingWork } from './counting-work.ts'
+import type { ClientParts } from './client-parts.ts'
+import { CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { KeeperWork } from './keeper-work.ts'
@@ -25,27 +20,6 @@ const DEADLINE_MS = 20_000
 const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
 const [SPLIT_REQUEST_BYTES, SPLIT_PATH_LENGTH] = [300, 60]
-
-export interface ClientParts extends CountingParts {
-  readonly machine: Machine
-  readonly network: VirtualNetwork
-  readonly connectString: string
-  readonly sessionTimeoutMs: number
-  readonly areWatchesSplit: boolean
-  readonly areWritesRetried: boolean
-  readonly promises: ClientPromises
-  readonly locks: LockWatch
-  readonly queue: QueueWatch
-  readonly history: ReplicatedHistory
-  readonly nodes: NodeHistory
-  readonly keeper: KeeperModel
-  /** The client watches the whole tree and compares its events with the committed changes. */
-  readonly isFollowing: boolean
-  /** Adds a line to the transcript. */
-  readonly note: (who: string, what: string) => void
-  /** The error ends the run. */
-  readonly onViolation: (error: unknown) => void
-}
 
 interface ReadManner {
   readonly isWatched?: boolean

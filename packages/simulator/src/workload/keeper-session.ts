@@ -25,7 +25,7 @@ import { text } from '../invariants/transaction.ts'
 import { Violation } from '../invariants/violation.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT } from '../world/server-node.ts'
-import type { ClientParts } from './client.ts'
+import type { ClientParts } from './client-parts.ts'
 
 const FLAGS_XID = 1
 const OPEN_ACL = [{ perms: Perm.all, scheme: 'world', id: 'anyone' }]

@@ -6,7 +6,7 @@ import { CreateMode, KeeperOp, Op, Perm, type Stat } from '@tskeeper/protocol/se
 import { hasParts, isRead, type KeeperRequest, type Part, tryWrite } from '../invariants/keeper-model.ts'
 import { deletion } from '../invariants/transaction.ts'
 import { parentOf, type Stamp, type TreeModel } from '../invariants/tree-model.ts'
-import type { ClientParts } from './client.ts'
+import type { ClientParts } from './client-parts.ts'
 import { KeeperSession, READ_OPTION_COUNTS } from './keeper-session.ts'
 
 const ROOT = '/house'

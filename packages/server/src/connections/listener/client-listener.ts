@@ -8,9 +8,9 @@ import type { RequestMemory } from '../../runtime/process-memory.ts'
 import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
+import type { ConnectionService } from './client-connection.ts'
 import { ClientConnection } from './client-connection.ts'
 import { ConnectionList } from './connection-list.ts'
-import type { ConnectionService } from './connection-service.ts'
 import type { DescriptorBudget } from './descriptor-budget.ts'
 
 export interface ClientListenerParts {
@@ -40,13 +40,13 @@ const SHORTAGE_WARNING_INTERVAL_MS = 60_000
 type PortKind = 'plain' | 'secure'
 
 export class ClientListener {
-  readonly connections: ConnectionList = new ConnectionList()
+  readonly connections: ConnectionList<ClientConnection> = new ConnectionList()
   /** The service for new connections. */
   service: ConnectionService
   /** Null unless `top` is measuring. */
   onClosed: ((connection: ClientConnection) => void) | null = null
   /** Closing connections, and surplus ones that may only send a four-letter word. They do not count against the client limits. */
-  private readonly ending: ConnectionList = new ConnectionList()
+  private readonly ending: ConnectionList<ClientConnection> = new ConnectionList()
   private readonly parts: ClientListenerParts
   private readonly countByAddress: Map<string, number> = new Map()
   private listener: Listener | null = null

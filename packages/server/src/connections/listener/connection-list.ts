@@ -1,4 +1,9 @@
-import type { ClientConnection } from './client-connection.ts'
+/** The fields that a list keeps in each of its connections. */
+interface ListLinks<Connection> {
+  list: object | null
+  previousInList: Connection | null
+  nextInList: Connection | null
+}
 
 /**
  * An intrusive linked list of connections, in insertion order. A connection is in at most one list.
@@ -7,12 +12,12 @@ import type { ClientConnection } from './client-connection.ts'
  * entries. Once such a table is in the old generation, it keeps closed connections alive until the next full collection. At 7,000
  * connections per second, each minor collection then took 5 ms.
  */
-export class ConnectionList {
+export class ConnectionList<Connection extends ListLinks<Connection>> {
   size = 0
-  private first: ClientConnection | null = null
-  private last: ClientConnection | null = null
+  private first: Connection | null = null
+  private last: Connection | null = null
 
-  add(connection: ClientConnection): void {
+  add(connection: Connection): void {
     connection.list = this
     connection.previousInList = this.last
     if (this.last === null) this.first = connection
@@ -22,7 +27,7 @@ export class ConnectionList {
   }
 
   /** False if the connection is not in this list. */
-  delete(connection: ClientConnection): boolean {
+  delete(connection: Connection): boolean {
     if (connection.list !== this) return false
     const { previousInList: previous, nextInList: next } = connection
     if (previous === null) this.first = next
@@ -37,13 +42,13 @@ export class ConnectionList {
   }
 
   /** The connection that was added first; null if the list is empty. */
-  oldest(): ClientConnection | null {
+  oldest(): Connection | null {
     return this.first
   }
 
   /** Iterates over a copy, so that the list may change meanwhile. */
-  [Symbol.iterator](): IterableIterator<ClientConnection> {
-    const members: ClientConnection[] = []
+  [Symbol.iterator](): IterableIterator<Connection> {
+    const members: Connection[] = []
     for (let connection = this.first; connection !== null; connection = connection.nextInList) members.push(connection)
     return members.values()
   }

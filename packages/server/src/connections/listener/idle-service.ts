@@ -3,8 +3,7 @@
 
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import type { ClientConnection } from './client-connection.ts'
-import type { ConnectionService } from './connection-service.ts'
+import type { ClientConnection, ConnectionService } from './client-connection.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
 import { answerWord, type WordService } from './word-service.ts'
 

@@ -5,7 +5,6 @@ import type { FanOut } from '../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import { type EventLoop, Scheduler } from '../../runtime/scheduler.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import type { ClientConnection } from './client-connection.ts'
 import { OutputPool } from './output-pool.ts'
 import { SharedEvent } from './shared-event.ts'
 
@@ -16,6 +15,11 @@ const UNFLUSHED_MAX = 64
 /** The limit on the unsent events of all blocked clients together. */
 const EVENT_BYTES_OWED_MAX = 64 * 1024 * 1024
 
+/** A connection that buffers its output. */
+interface Flushable {
+  flush(): void
+}
+
 export class ReplyFlusher {
   readonly buffers: OutputPool = new OutputPool()
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
@@ -24,7 +28,7 @@ export class ReplyFlusher {
   eventBytesOwed = 0
   private readonly metrics: ServerMetrics
   private readonly timers: Timers
-  private readonly unflushed: ClientConnection[] = []
+  private readonly unflushed: Flushable[] = []
   private isFlushing = false
   /** Set while replies are held back. */
   private timer: TimerHandle | null = null
@@ -41,7 +45,7 @@ export class ReplyFlusher {
   }
 
   /** Registers a connection that is about to buffer output. */
-  add(connection: ClientConnection): void {
+  add(connection: Flushable): void {
     // Flush early, so that an event for 10,000 clients does not occupy 10,000 buffers. This is safe because the earlier buffers
     // hold only complete frames.
     if (this.unflushed.length >= UNFLUSHED_MAX && !this.isFlushing) this.flushAll()
@@ -56,7 +60,7 @@ export class ReplyFlusher {
     const { unflushed } = this
     this.isFlushing = true
     // Flushing one connection may close others, which can add to the list.
-    for (let i = 0; i < unflushed.length; i++) (unflushed[i] as ClientConnection).flush()
+    for (let i = 0; i < unflushed.length; i++) (unflushed[i] as Flushable).flush()
     unflushed.length = 0
     this.isFlushing = false
   }

@@ -6,11 +6,19 @@
 
 import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
 import { Ring } from '@tskeeper/protocol/basics'
-import type { FanOut } from '../../runtime/network.ts'
+import type { FanOut, NetworkConnection } from '../../runtime/network.ts'
 import { Priority, type Scheduler, type Task } from '../../runtime/scheduler.ts'
-import type { ClientConnection } from './client-connection.ts'
+import type { ConnectionStatistics } from './connection-statistics.ts'
 
 const NO_BYTES = new Uint8Array(0)
+
+/** The members of `ClientConnection` through which it receives shared events. */
+interface Recipient {
+  readonly socket: NetworkConnection
+  readonly statistics: ConnectionStatistics
+  sharedEvents: Uint8Array | null
+  sharedEventsOffered(): void
+}
 
 export class SharedEvent {
   private readonly fanOut: FanOut
@@ -18,7 +26,7 @@ export class SharedEvent {
   /** Writes the output buffers of all connections to their sockets. */
   private readonly flush: () => void
   /** The waiting connections. Some may already have moved their events into their own buffers. */
-  private readonly line = new Ring<ClientConnection>()
+  private readonly line = new Ring<Recipient>()
   /**
    * The last result of `joined`, and the earlier events that it extended. With this cache, clients that wait for the same events
    * share one array.
@@ -36,7 +44,7 @@ export class SharedEvent {
   /**
    * Queues an event for a connection that has no other output. Returns false if the event is too long or has too few recipients.
    */
-  add(connection: ClientConnection, frame: Uint8Array, length: number, audience: number): boolean {
+  add(connection: Recipient, frame: Uint8Array, length: number, audience: number): boolean {
     const before = connection.sharedEvents
     if (before === null && audience < this.fanOut.audienceMin) return false
     if ((before?.length ?? 0) + length > this.fanOut.lengthMax) return false
@@ -75,18 +83,18 @@ export class SharedEvent {
   private sendSome(): void {
     // A connection is in the queue twice if it moved its events to its own buffer and then got new shared events. The sets remove
     // duplicates.
-    const groups = new Map<Uint8Array, Set<ClientConnection>>()
+    const groups = new Map<Uint8Array, Set<Recipient>>()
     for (let left = this.fanOut.countMax; left > 0; left--) {
       const connection = this.line.shift()
       if (connection === null) break
       const { sharedEvents } = connection
       if (sharedEvents === null) continue
-      groups.set(sharedEvents, (groups.get(sharedEvents) ?? new Set<ClientConnection>()).add(connection))
+      groups.set(sharedEvents, (groups.get(sharedEvents) ?? new Set<Recipient>()).add(connection))
     }
     for (const [bytes, group] of groups) this.sendTo(group, bytes)
   }
 
-  private sendTo(group: ReadonlySet<ClientConnection>, bytes: Uint8Array): void {
+  private sendTo(group: ReadonlySet<Recipient>, bytes: Uint8Array): void {
     // Sending to the previous group may have closed some of these connections.
     const connections = [...group].filter(({ sharedEvents }) => sharedEvents === bytes)
     const taken = this.fanOut.offer(

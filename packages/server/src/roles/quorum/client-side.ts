@@ -19,7 +19,7 @@ import { ServingStack } from '../../serving/serving-stack.ts'
 import { CommittedTransaction } from '../../writes/commit-stage.ts'
 import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
 import { applyFailureOf } from '../../writes/learner-pipeline.ts'
-import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } from './role-parts.ts'
+import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } from './member-parts.ts'
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_MS = 5000

@@ -1,7 +1,7 @@
 import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { Replica } from '../../serving/replica.ts'
-import type { RoleMembership } from './role-parts.ts'
+import type { RoleMembership } from './member-parts.ts'
 
 /** Stores dynamic configurations on disk. Each change is durable when the method returns. */
 export interface ConfigurationFiles {

@@ -31,10 +31,11 @@ import { MemberLimits } from './leader/member-limits.ts'
 import { LeaderMoves } from './leader-moves.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
+import type { MemberParts } from './member-parts.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
-import type { ForeignData, MemberParts, Role, RoleParts } from './role-parts.ts'
+import type { ForeignData, Role, RoleParts } from './role-parts.ts'
 
 /** The last zxid that a server votes with if it may have lost acknowledged data. */
 const UNTRUSTED_ZXID = -1

@@ -5,7 +5,8 @@ import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-view.ts'
 import type { EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
 import { observerViewOf } from './leader/observer-link.ts'
-import type { Role, RoleMembership } from './role-parts.ts'
+import type { RoleMembership } from './member-parts.ts'
+import type { Role } from './role-parts.ts'
 
 export interface PeerFacts {
   readonly serverId: number

@@ -4,7 +4,8 @@
 import { LocalSessions } from '../../requests/local-sessions.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { ReadOnlyPath } from '../../writes/read-only-path.ts'
-import { type RoleParts, stackPartsOf } from './role-parts.ts'
+import { stackPartsOf } from './member-parts.ts'
+import type { RoleParts } from './role-parts.ts'
 
 export class ReadOnlyService {
   private readonly parts: RoleParts

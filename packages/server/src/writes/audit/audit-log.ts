@@ -9,7 +9,8 @@ import { escapeControls } from '@tskeeper/protocol/basics'
 import { LogTime } from '../../runtime/log-text.ts'
 import { processUser } from '../../runtime/node/machine.ts'
 import type { Clock, StartOptions } from '../../runtime/runtime.ts'
-import { AuditTrail } from './audit-trail.ts'
+import { type AuditedClient, type AuditResult, AuditTrail, type AuditWriter } from './audit-trail.ts'
+import type { AuditedOperation } from './audited-request.ts'
 import { RollingFile } from './rolling-file.ts'
 
 const FILE_NAME = 'zookeeper_audit.log'
@@ -18,26 +19,7 @@ const FULL_FILES_MAX = 10
 const GATHERING_MS = 50
 const WAITING_LENGTH_MAX = 16 * 1024 * 1024
 
-/** The originator of an operation. Null fields are omitted from the line. */
-export interface AuditedClient {
-  /** The session id in hexadecimal; null for an operation outside any session. */
-  readonly session: string | null
-  readonly user: string
-  readonly ip: string | null
-}
-
-/** The operation that a line records. */
-export interface AuditedOperation {
-  readonly operation: string
-  /** The type of a created node. */
-  readonly znodeType: string | null
-  /** The new ACL of a `setAcl`. */
-  readonly acl: string | null
-}
-
-type AuditResult = 'success' | 'failure' | 'invoked'
-
-export class AuditLog {
+export class AuditLog implements AuditWriter {
   /** The user name for operations of the server itself. */
   readonly serverUser: string
   private readonly file: RollingFile

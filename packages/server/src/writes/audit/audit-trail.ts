@@ -16,8 +16,7 @@ import { ByteReader, ErrorCode, Op, TXN_HEADER_SIZE, txnSessionId, txnType, utf8
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../connections/listener/request-cursor.ts'
 import { withoutSecretNames } from '../../security/auth/digest-provider.ts'
-import type { AuditedClient, AuditedOperation, AuditLog } from './audit-log.ts'
-import { type AuditedChange, changesOf, isAudited } from './audited-request.ts'
+import { type AuditedChange, type AuditedOperation, changesOf, isAudited } from './audited-request.ts'
 
 const EPHEMERAL_DELETION: AuditedOperation = {
   operation: 'ephemeralZNodeDeletionOnSessionCloseOrExpire',
@@ -25,6 +24,22 @@ const EPHEMERAL_DELETION: AuditedOperation = {
   acl: null,
 }
 const FAILED_MULTI: AuditedOperation = { operation: 'multiOperation', znodeType: null, acl: null }
+
+/** The originator of an operation. Null fields are omitted from the line. */
+export interface AuditedClient {
+  /** The session id in hexadecimal; null for an operation outside any session. */
+  readonly session: string | null
+  readonly user: string
+  readonly ip: string | null
+}
+
+export type AuditResult = 'success' | 'failure' | 'invoked'
+
+/** Writes the lines of a trail: see `AuditLog`. */
+export interface AuditWriter {
+  readonly serverUser: string
+  write(client: AuditedClient, action: AuditedOperation, znode: string | null, result: AuditResult): void
+}
 
 interface AuditedRequest {
   readonly op: number
@@ -43,7 +58,7 @@ interface ConnectionTrail {
 }
 
 export class AuditTrail {
-  private readonly log: AuditLog
+  private readonly log: AuditWriter
   private readonly database: Database
   private readonly schemes: AclSchemes
   /** A weak map, so that unanswered requests are released with their connection. */
@@ -52,7 +67,7 @@ export class AuditTrail {
   private readonly transaction = new ByteReader(new Uint8Array(0))
   private start = 0
 
-  constructor(log: AuditLog, database: Database, schemes: AclSchemes) {
+  constructor(log: AuditWriter, database: Database, schemes: AclSchemes) {
     this.log = log
     this.database = database
     this.schemes = schemes

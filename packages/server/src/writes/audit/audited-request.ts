@@ -11,7 +11,15 @@ import {
   readSetAclRequest,
   standsFor,
 } from '@tskeeper/protocol/server'
-import type { AuditedOperation } from './audit-log.ts'
+
+/** The operation that a line records. */
+export interface AuditedOperation {
+  readonly operation: string
+  /** The type of a created node. */
+  readonly znodeType: string | null
+  /** The new ACL of a `setAcl`. */
+  readonly acl: string | null
+}
 
 /** One requested change, as the audit log records it. */
 export interface AuditedChange extends AuditedOperation {

@@ -4,7 +4,7 @@ import { ConnectionList } from '../../../src/connections/listener/connection-lis
 
 /** The fields of a connection that the list uses. */
 interface Listed {
-  list: ConnectionList | null
+  list: ConnectionList<ClientConnection> | null
   previousInList: Listed | null
   nextInList: Listed | null
 }
@@ -23,7 +23,7 @@ function placesOf(members: Iterable<ClientConnection>, connections: readonly Cli
 
 test('connections are listed in insertion order, whichever of them have been deleted', () => {
   for (const gone of [[0], [1], [2], [0, 2], [2, 1], [1, 0, 2]]) {
-    const list = new ConnectionList()
+    const list = new ConnectionList<ClientConnection>()
     const connections = makeConnections(4)
     for (const connection of connections.slice(0, 3)) list.add(connection)
     for (const index of gone) expect(list.delete(connections.at(index) as ClientConnection)).toBe(true)
@@ -37,7 +37,7 @@ test('connections are listed in insertion order, whichever of them have been del
 })
 
 test('a deleted connection keeps no links to other connections', () => {
-  const list = new ConnectionList()
+  const list = new ConnectionList<ClientConnection>()
   const [first, second, third] = makeConnections(3) as [ClientConnection, ClientConnection, ClientConnection]
   for (const connection of [first, second, third]) list.add(connection)
   list.delete(second)
@@ -45,8 +45,8 @@ test('a deleted connection keeps no links to other connections', () => {
 })
 
 test('deleting a connection that is in another list, or in none, does nothing', () => {
-  const list = new ConnectionList()
-  const other = new ConnectionList()
+  const list = new ConnectionList<ClientConnection>()
+  const other = new ConnectionList<ClientConnection>()
   const [connection] = makeConnections(1) as [ClientConnection]
   other.add(connection)
   expect(list.delete(connection)).toBe(false)
@@ -56,7 +56,7 @@ test('deleting a connection that is in another list, or in none, does nothing', 
 })
 
 test('an iteration visits the connections that were present at its start, even if all are deleted meanwhile', () => {
-  const list = new ConnectionList()
+  const list = new ConnectionList<ClientConnection>()
   const connections = makeConnections(3)
   for (const connection of connections) list.add(connection)
   const met: ClientConnection[] = []

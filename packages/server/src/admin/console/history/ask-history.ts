@@ -1,9 +1,8 @@
 import { maskAcl } from '@tskeeper/core'
 import { answerLine, parseAnswerLine } from '@tskeeper/history/answer-text'
-import { type Answer, combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
+import type { Answer } from '@tskeeper/history/combined-answer'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
-import { type Call, type ConsoleParts, type Inquiry, inquiryOf } from '../call.ts'
-import type { Members } from '../members/members.ts'
+import type { ConsoleParts, Inquiry } from '../call.ts'
 import { Refused } from '../refused.ts'
 import { checkedPath } from '../request-body.ts'
 import { requireLogin } from '../visible-tree.ts'
@@ -14,7 +13,7 @@ export const NODE_DATA_BYTES = 4096
 
 /** The kinds of query that are answered with a single item. The item's type has the same name as the query. */
 type ShortAsk = 'page' | 'version' | 'story' | 'journal' | 'ensemble'
-type Item<Ask extends ShortAsk> = Extract<AnswerItem, { readonly item: Ask }>
+export type Item<Ask extends ShortAsk> = Extract<AnswerItem, { readonly item: Ask }>
 
 /** Queries this server's history with the operator's permissions. Throws `Refused`. */
 export async function askHistory<Ask extends ShortAsk>(
@@ -23,29 +22,6 @@ export async function askHistory<Ask extends ShortAsk>(
   inquiry: Inquiry,
 ): Promise<Item<Ask>> {
   return itemOf(question.ask, await ownAnswer(parts, question, inquiry))
-}
-
-/**
- * Like `askHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
- * operator's credentials itself. `isUnreached` is set if no responding member is known to have all transactions up to the queried
- * time.
- */
-export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
-  parts: ConsoleParts,
-  members: Members,
-  question: Question & { readonly ask: Ask },
-  call: Call,
-): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
-  let answer = await ownAnswer(parts, question, inquiryOf(call))
-  if (!isWhole(question, answer) && parts.view.ensemble !== null) {
-    const query = new URLSearchParams({ question: JSON.stringify(question) })
-    const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
-    answer = combineAnswers(question, [answer, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
-  }
-  const isUnreached = answer.some(
-    (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
-  )
-  return { ...itemOf(question.ask, answer), isUnreached }
 }
 
 /** Answers a history query from another member, as lines. */
@@ -68,7 +44,7 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 }
 
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
-async function ownAnswer(
+export async function ownAnswer(
   { historyQueue, accessControl }: ConsoleParts,
   question: Question,
   { identities, remoteAddress, ended }: Inquiry,
@@ -90,7 +66,7 @@ async function ownAnswer(
   })
 }
 
-function itemOf<Ask extends ShortAsk>(ask: Ask, answer: Answer): Item<Ask> {
+export function itemOf<Ask extends ShortAsk>(ask: Ask, answer: Answer): Item<Ask> {
   const item = answer.at(-1)
   if (item?.item === 'failure') throw new Refused('no history', item.message)
   if (item?.item === 'denied') throw new Refused('not allowed', `The ACLs do not let you read the history of ${item.path}.`)

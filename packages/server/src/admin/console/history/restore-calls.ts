@@ -13,7 +13,7 @@ import { Refused } from '../refused.ts'
 import { checkedPath, numberOf, textOf } from '../request-body.ts'
 import { aclView } from '../tree-reader.ts'
 import { findReadable, requireLogin, treeOf } from '../visible-tree.ts'
-import { askEnsemble } from './ask-history.ts'
+import { askEnsemble } from './ask-ensemble.ts'
 import { base64Of } from './past-views.ts'
 
 interface VersionPlace extends ChangePlace {

@@ -1,6 +1,6 @@
 import { ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteReader, DecodeError, TXN_HEADER_SIZE, utf8Read } from '@tskeeper/protocol/server'
-import type { RoleMembership } from '../role-parts.ts'
+import type { RoleMembership } from '../member-parts.ts'
 
 /**
  * The configurations that a leader has proposed to a learner. Each is stored durably on arrival, and looked up by zxid when it is

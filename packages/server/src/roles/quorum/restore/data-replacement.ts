@@ -22,7 +22,8 @@ import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import type { Replica } from '../../../serving/replica.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
 import { LeaderRole } from '../leader/leader-role.ts'
-import { orFail, type Role, type RoleEpochs, type RoleMembership } from '../role-parts.ts'
+import type { RoleMembership } from '../member-parts.ts'
+import { orFail, type Role, type RoleEpochs } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */

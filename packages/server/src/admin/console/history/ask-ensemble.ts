@@ -1,0 +1,29 @@
+import { parseAnswerLine } from '@tskeeper/history/answer-text'
+import { combineAnswers, isWhole } from '@tskeeper/history/combined-answer'
+import type { Question } from '@tskeeper/history/question'
+import { type Call, type ConsoleParts, inquiryOf } from '../call.ts'
+import type { Members } from '../members/members.ts'
+import { type Item, itemOf, ownAnswer } from './ask-history.ts'
+
+/**
+ * Like `askHistory`, but also queries the other members if this server's history is incomplete. Each member verifies the
+ * operator's credentials itself. `isUnreached` is set if no responding member is known to have all transactions up to the queried
+ * time.
+ */
+export async function askEnsemble<Ask extends 'page' | 'version' | 'story'>(
+  parts: ConsoleParts,
+  members: Members,
+  question: Question & { readonly ask: Ask },
+  call: Call,
+): Promise<Item<Ask> & { readonly isUnreached: boolean }> {
+  let answer = await ownAnswer(parts, question, inquiryOf(call))
+  if (!isWhole(question, answer) && parts.view.ensemble !== null) {
+    const query = new URLSearchParams({ question: JSON.stringify(question) })
+    const { answers } = await members.gather('past', { ...call, query }, { skipsSelf: true })
+    answer = combineAnswers(question, [answer, ...answers.map(({ reply }) => reply.map(parseAnswerLine))])
+  }
+  const isUnreached = answer.some(
+    (each) => each.item === 'moment' && (each.moment.missing === 'gap' || each.moment.missing === 'end'),
+  )
+  return { ...itemOf(question.ask, answer), isUnreached }
+}

@@ -1,0 +1,113 @@
+import type { QuorumVerifier } from '@tskeeper/core'
+import type { Journal } from '@tskeeper/history/journal'
+import type { Logger } from '@tskeeper/protocol/basics'
+import type { ServerConfig } from '../../config/server-config.ts'
+import { LocalSessions } from '../../requests/local-sessions.ts'
+import type { Runtime } from '../../runtime/runtime.ts'
+import type { Endpoints } from '../../serving/endpoints.ts'
+import type { Replica } from '../../serving/replica.ts'
+import type { ServingStackParts } from '../../serving/serving-stack.ts'
+import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
+import type { AuditLog } from '../../writes/audit/audit-log.ts'
+import type { WritePath } from '../../writes/write-path.ts'
+
+/** A role's access to the member's configurations. Changes are durable when a method returns. */
+export interface RoleMembership {
+  readonly committed: QuorumVerifier
+  readonly lastSeen: QuorumVerifier
+  /** Stores the last proposed configuration. */
+  keepProposed(config: QuorumVerifier): void
+  /** Drops the proposed configuration if it is newer than both the committed one and `known`, the leader's configuration. */
+  dropProposed(known: QuorumVerifier): void
+  /**
+   * Commits the configuration and applies its effects, except for ending the role. Returns true if the role must end, because the
+   * configuration changes the role or the leader.
+   */
+  activate(config: QuorumVerifier, suggestedLeader: number | null, zxid: number): boolean
+  /** Writes the committed configuration to /zookeeper/config. */
+  writeConfigNode(): void
+}
+
+/** The dependencies that a member's client side shares with its roles. */
+export interface MemberParts {
+  readonly config: ServerConfig
+  readonly runtime: Runtime
+  readonly logger: Logger
+  readonly metrics: ServerMetrics
+  readonly replica: Replica
+  readonly endpoints: Endpoints
+  readonly auditLog: AuditLog | null
+  readonly journal: Journal | null
+  readonly serverId: number
+  readonly membership: RoleMembership
+  /** Called on a fatal error. The server must stop. */
+  readonly onFailure: (error: Error) => void
+}
+
+/** Creates the store for sessions that only this server knows. Returns null if local sessions are disabled. */
+export function localSessionsOf({ config, runtime, logger, metrics }: MemberParts): LocalSessions | null {
+  const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = config.quorum
+  if (!areLocalSessionsEnabled) return null
+  const { clock, timers } = runtime
+  return new LocalSessions({
+    tickMs: config.tickTimeMs,
+    clock,
+    timers,
+    logger,
+    ephemerals: areLocalSessionsUpgraded ? 'upgrade' : 'refuse',
+    onExpired: () => {
+      metrics.sessions.expired++
+    },
+  })
+}
+
+/** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
+export function stackPartsOf(
+  parts: MemberParts,
+): Pick<
+  ServingStackParts<WritePath>,
+  | 'config'
+  | 'runtime'
+  | 'logger'
+  | 'metrics'
+  | 'authentication'
+  | 'auditLog'
+  | 'journal'
+  | 'database'
+  | 'serverId'
+  | 'words'
+  | 'threads'
+  | 'onEnding'
+  | 'onClosed'
+> {
+  const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = parts
+  const { authentication, listener } = endpoints
+  return {
+    config,
+    runtime,
+    logger,
+    metrics,
+    authentication,
+    auditLog,
+    journal,
+    database: replica.database,
+    serverId: idByteOf(serverId),
+    words: endpoints,
+    threads: endpoints.threads,
+    onEnding: (connection) => listener.ended(connection),
+    onClosed: (connection) => listener.closed(connection),
+  }
+}
+
+/** Returns this member's share of `globalOutstandingLimit`, so that the followers together cannot overload the leader. */
+export function outstandingLimitOf({ config, membership }: MemberParts): number {
+  const voterCount = membership.committed.voters.size
+  return voterCount > 2
+    ? Math.max(1, Math.floor(config.globalOutstandingLimit / (voterCount - 1)))
+    : config.globalOutstandingLimit
+}
+
+/** The first byte of a server's session ids. */
+export function idByteOf(serverId: number): number {
+  return ((serverId % 256) + 256) % 256
+}

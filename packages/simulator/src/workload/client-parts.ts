@@ -1,0 +1,30 @@
+import type { ClientPromises } from '../invariants/client-promises.ts'
+import type { KeeperModel } from '../invariants/keeper-model.ts'
+import type { LockWatch } from '../invariants/lock-watch.ts'
+import type { NodeHistory } from '../invariants/node-history.ts'
+import type { QueueWatch } from '../invariants/queue-watch.ts'
+import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { Machine } from '../world/machine.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+import type { CountingParts } from './counting-work.ts'
+
+export interface ClientParts extends CountingParts {
+  readonly machine: Machine
+  readonly network: VirtualNetwork
+  readonly connectString: string
+  readonly sessionTimeoutMs: number
+  readonly areWatchesSplit: boolean
+  readonly areWritesRetried: boolean
+  readonly promises: ClientPromises
+  readonly locks: LockWatch
+  readonly queue: QueueWatch
+  readonly history: ReplicatedHistory
+  readonly nodes: NodeHistory
+  readonly keeper: KeeperModel
+  /** The client watches the whole tree and compares its events with the committed changes. */
+  readonly isFollowing: boolean
+  /** Adds a line to the transcript. */
+  readonly note: (who: string, what: string) => void
+  /** The error ends the run. */
+  readonly onViolation: (error: unknown) => void
+}
