@@ -65,7 +65,7 @@ export class Member {
   }
 
   /** Keeps the membership equal to the StatefulSet's pods. Resolves when this pod is terminating and its server may stop. */
-  async tend(password: string): Promise<void> {
+  async reconcileUntilStopped(password: string): Promise<void> {
     for (;;) {
       const isDone = await this.attempt('The membership could not be changed yet', () => this.step(password))
       if (isDone === true) return

@@ -41,7 +41,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   const password = readPassword(pod)
   writeConfiguration(pod, membersFile, password)
   const ended = runServer([configPath(pod)], { signals, intent: () => member.intent })
-  void member.tend(password).then(() => signals.emit('SIGTERM'))
+  void member.reconcileUntilStopped(password).then(() => signals.emit('SIGTERM'))
   return ended
 }
 

@@ -78,7 +78,7 @@ async function restore(
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
   environment.out(replacedText(forecast, backup))
-  refuseHopeless(forecast)
+  checkRestorable(forecast)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')
@@ -116,7 +116,7 @@ async function chooseServer(
   return chosen
 }
 
-function refuseHopeless({ has_quorum, members }: Forecast): void {
+function checkRestorable({ has_quorum, members }: Forecast): void {
   if (!has_quorum) {
     throw new CommandError('The ensemble has no quorum. Start more members: a restore needs an ensemble that is serving')
   }

@@ -68,10 +68,10 @@ export async function checkSteps(
   await forEachWide(trials.values(), async (step) => {
     const error = await tryStep(client, step)
     if (error === null || (isZooKeeperError(error) && CHANGED.has(error.code))) return
-    const deed = { create: 'create', delete: 'delete', set: 'write', 'set-acl': 'set the ACL of' }[step.type]
+    const verb = { create: 'create', delete: 'delete', set: 'write', 'set-acl': 'set the ACL of' }[step.type]
     const what = step === trials.get('ttl') ? 'TTL nodes' : shownText(step.path)
     throw new CommandError(
-      `Nothing was changed: the servers refuse to ${deed} ${what}\n${describeFailure(error, step.path).message}`,
+      `Nothing was changed: the servers refuse to ${verb} ${what}\n${describeFailure(error, step.path).message}`,
     )
   })
 }

@@ -77,7 +77,7 @@ export async function wantedCounters(
     // create could take a child's name first.
     if (to <= from + (isSequential ? 0 : count) || isUnusedContainer(past)) continue
     const least = byName(past.children.filter((name) => created.has(childPath(path, name)))) - count
-    const mayVanish = live?.stat.cversion === 0 && count === 0 && (source.mortalPaths?.has(path) ?? path !== '/')
+    const mayVanish = live?.stat.cversion === 0 && count === 0 && (source.reapablePaths?.has(path) ?? path !== '/')
     wanted.push({ path, from, to, least, isOwn: live === undefined, mayVanish })
   }
   return [...(await parentCounter(source, request, created)), ...wanted]

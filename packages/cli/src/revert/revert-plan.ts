@@ -61,8 +61,8 @@ export function unreadable(path: string): CommandError {
  * Adds a pin child to each past node that was persistent and had data, if the live node is a container or TTL node. Without a
  * persistent child, the servers would delete the reverted node.
  */
-export function addPins(then: Map<string, PastNode>, mortalPaths: readonly string[]): void {
-  for (const path of mortalPaths) {
+export function addPins(then: Map<string, PastNode>, reapablePaths: readonly string[]): void {
+  for (const path of reapablePaths) {
     const node = then.get(path)
     if (node?.kind !== 'persistent' || (node.data?.length ?? 0) === 0) continue
     if (node.children.some((name) => then.get(childPath(path, name))?.kind === 'persistent')) continue

@@ -40,7 +40,7 @@ export interface RevertSource {
   /** The counter of the subtree's parent at the target moment, if the root may be a sequential node. */
   readonly parentCounter: number | null
   /** See `HistoryEnd`; null if the history was not compared with the servers. */
-  readonly mortalPaths: ReadonlySet<string> | null
+  readonly reapablePaths: ReadonlySet<string> | null
 }
 
 /** The result of comparing the newest tree of a history with the servers. */
@@ -58,7 +58,7 @@ interface HistoryEnd {
    */
   readonly hasOtherChildren: boolean
   /** The live containers and TTL nodes. Apache's servers do not reveal a node's kind to clients. */
-  readonly mortalPaths: readonly string[]
+  readonly reapablePaths: readonly string[]
 }
 
 export const TRUST_HINT = 'If you are sure, add --trust-history'
@@ -91,7 +91,7 @@ async function readOne(place: HistoryPlace, request: RevertRequest): Promise<Rev
   const end = isTrusted ? null : await checkEnsemble(owner ?? place, request)
   const tree = await openTree(place, { path, isDeep: true, at: moment }, withoutWarnings(environment))
   const nodes = new Map(pastNodes(tree, path))
-  addPins(nodes, end?.mortalPaths ?? [])
+  addPins(nodes, end?.reapablePaths ?? [])
   const momentText = tree.moment === null ? hexText(tree.zxid) : pointText(tree.moment)
   const isReached = 'zxid' in moment || tree.moment?.missing === null || (end?.isLevel === true && owner === null)
   if (!isReached) {
@@ -106,8 +106,8 @@ async function readOne(place: HistoryPlace, request: RevertRequest): Promise<Rev
   if (!tree.isExact && !isTrusted) throw new CommandError(`${DOUBT}Choose a later moment or another member. ${TRUST_HINT}`)
   if (!tree.isExact) environment.error(DOUBT)
   const parentCounter = await readParentCounter(place, tree, request)
-  const mortalPaths = end === null ? null : new Set(end.mortalPaths)
-  return { place, nodes, zxid: tree.zxid, momentText, successor: owner, parentCounter, mortalPaths }
+  const reapablePaths = end === null ? null : new Set(end.reapablePaths)
+  return { place, nodes, zxid: tree.zxid, momentText, successor: owner, parentCounter, reapablePaths }
 }
 
 async function readParentCounter(
@@ -183,7 +183,7 @@ async function compareEnd(place: HistoryPlace, { client, path, environment }: Re
   let commonZxid = 0
   let commonChildZxid = 0
   let hasOtherChildren = false
-  const mortalPaths: string[] = []
+  const reapablePaths: string[] = []
   // Nodes outside the subtree can be compared only if the history comes from a data directory. With --admin, the server sends
   // only the subtree.
   for (const [each, stat] of await liveStats(client, path, place.admin === undefined)) {
@@ -197,12 +197,12 @@ async function compareEnd(place: HistoryPlace, { client, path, environment }: Re
       commonChildZxid = Math.max(commonChildZxid, Number(stat.pzxid))
     // The built-in nodes are the same in every ensemble, so they prove nothing.
     if (stat.ctime > 0) commonZxid = Math.max(commonZxid, Number(stat.mzxid <= end.zxid ? stat.mzxid : stat.czxid))
-    if (node.kind === 'container' || node.kind === 'ttl') mortalPaths.push(each)
+    if (node.kind === 'container' || node.kind === 'ttl') reapablePaths.push(each)
   }
   // The only trace of a deletion is the parent's pzxid. A pzxid has no timestamp and could match by chance, so it counts as proof
   // only if a node already matches.
   if (commonZxid > 0) commonZxid = Math.max(commonZxid, commonChildZxid)
-  return { zxid: end.zxid, serversZxid: before, isLevel: end.zxid >= before, commonZxid, hasOtherChildren, mortalPaths }
+  return { zxid: end.zxid, serversZxid: before, isLevel: end.zxid >= before, commonZxid, hasOtherChildren, reapablePaths }
 }
 
 function isHidden(tree: TreeView, path: string): boolean {

@@ -207,7 +207,7 @@ export class ShellSession {
     this.wake()
   }
 
-  private async waitUntilConnected(path: string | null, signal: AbortSignal, isHopeless: () => boolean): Promise<void> {
+  private async waitUntilConnected(path: string | null, signal: AbortSignal, shouldGiveUp: () => boolean): Promise<void> {
     const lost = (): ShellError =>
       this.openClient?.state === 'auth-failed'
         ? loginRefused(
@@ -228,7 +228,7 @@ export class ShellSession {
       }
       const check = (): void => {
         if (isConnected()) settle(null)
-        else if (!this.isAlive || isHopeless()) settle(lost())
+        else if (!this.isAlive || shouldGiveUp()) settle(lost())
         else if (signal.aborted) settle(new ShellError('cancelled', { code: 'ABORTED', path }))
       }
       const timer = setTimeout(() => settle(lost()), this.options.patienceMs)

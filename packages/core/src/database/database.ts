@@ -63,9 +63,9 @@ export const CONFIG_NODE_VERSION = -1
 
 const DIGEST_HISTORY_INTERVAL = 128
 const DIGEST_HISTORY_COUNT_MAX = 1024
-/** Nodes that a quota count visits for each unit of `tidy` work. */
+/** Nodes that a quota count visits for each unit of `cleanUp` work. */
 const COUNTED_PER_UNIT = 4
-/** Records that compaction visits for each unit of `tidy` work, and for each byte of an applied transaction. */
+/** Records that compaction visits for each unit of `cleanUp` work, and for each byte of an applied transaction. */
 const COMPACTED_PER_UNIT = 64
 const COMPACTED_PER_BYTE = 2
 const TWO_TO_32 = 4294967296
@@ -254,7 +254,7 @@ export class Database implements DatabaseState {
     firstHint = 0,
     hintEnd = 0,
   ): void {
-    // Compaction also advances here, because `tidy` is not called during log replay.
+    // Compaction also advances here, because `cleanUp` is not called during log replay.
     if (this.tree.compaction.isDue) this.tree.compaction.step((end - start) * COMPACTED_PER_BYTE)
     if (hints === null) this.tree.hint.drop()
     else this.tree.hint.use(hints, firstHint, hintEnd)
@@ -359,12 +359,12 @@ export class Database implements DatabaseState {
    * Does about `countMax` units of each kind of background work: delivering deferred events, removing the watches of closed
    * connections, counting new quotas and compacting memory. Returns true if work is left.
    */
-  tidy(countMax: number): boolean {
+  cleanUp(countMax: number): boolean {
     this.watches.deferred.tellSome(countMax)
     this.watches.forgetSome(countMax)
     this.tree.quotas.countSome(countMax * COUNTED_PER_UNIT)
     if (this.unfinished === null && this.tree.compaction.isDue) this.tree.compaction.step(countMax * COMPACTED_PER_UNIT)
-    return this.isUntidy
+    return this.isCleanupDue
   }
 
   /**
@@ -375,7 +375,7 @@ export class Database implements DatabaseState {
     return this.unfinished === null && this.watches.deferred.count === 0
   }
 
-  get isUntidy(): boolean {
+  get isCleanupDue(): boolean {
     const { watches, tree } = this
     if (tree.quotas.isCounting || tree.compaction.isDue) return true
     return watches.deferred.count > 0 || watches.hasLeaving

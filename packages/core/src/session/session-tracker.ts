@@ -40,7 +40,7 @@ export class SessionTracker<Attachment extends object = object> {
    * than usual. The reason: the unreachable server keeps answering for that long after it last reported the session, and each
    * answer restarts the client's own timeout.
    */
-  isOutOfSight: (session: Session<Attachment>) => boolean = () => false
+  isOwnerUnheard: (session: Session<Attachment>) => boolean = () => false
   private readonly byId = new SessionMap<Attachment>()
   private readonly buckets = new Map<number, ExpiryBucket<Attachment>>()
   /** The buckets up to this tick have been processed. No new bucket is created at or before it. */
@@ -88,7 +88,7 @@ export class SessionTracker<Attachment extends object = object> {
   /** Records activity of the session's client. Returns false, and changes nothing, if the session is closing. */
   touch(session: Session<Attachment>, nowMs: number): boolean {
     if (session.isClosing) return false
-    session.isReprieved = false
+    session.isExpiryExtended = false
     const tick = Math.floor((nowMs + session.timeoutMs) / this.tickMs) + 1
     if (tick === session.expiryTick) return true
     this.reschedule(session, tick)
@@ -209,8 +209,8 @@ export class SessionTracker<Attachment extends object = object> {
   private emptyBucket(bucket: ExpiryBucket<Attachment>, nowTick: number, expired: Session<Attachment>[]): void {
     for (let session = bucket.first; session !== null; session = bucket.first) {
       this.leaveBucket(session)
-      if (session.expiryTick <= nowTick && !session.isReprieved && this.isOutOfSight(session)) {
-        session.isReprieved = true
+      if (session.expiryTick <= nowTick && !session.isExpiryExtended && this.isOwnerUnheard(session)) {
+        session.isExpiryExtended = true
         session.expiryTick += Math.ceil(session.timeoutMs / 3 / this.tickMs)
       }
       if (session.expiryTick > nowTick) {

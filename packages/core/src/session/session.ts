@@ -42,8 +42,8 @@ export class Session<Attachment extends object = object> {
 
   /** When the session expires, in ticks. The tracker owns this field and all following ones. */
   expiryTick = 0
-  /** `expiryTick` includes the extension described at `SessionTracker.isOutOfSight`. */
-  isReprieved = false
+  /** `expiryTick` includes the extension described at `SessionTracker.isOwnerUnheard`. */
+  isExpiryExtended = false
   /** The session's bucket, whose tick is at most `expiryTick`. Null for a closing session. */
   bucket: ExpiryBucket<Attachment> | null = null
   /** Links in the bucket's doubly linked list. */

@@ -57,7 +57,7 @@ export class LearnerSync {
   private lastOffered = -1
   /** This server's last transaction before the learner's last one, -1 if none was offered. */
   private lastShared = -1
-  private isHopeless = false
+  private needsSnapshot = false
   private hasClients = false
 
   constructor(window: CommittedWindow, learnerZxid: number, sink: SyncSink) {
@@ -102,11 +102,11 @@ export class LearnerSync {
   offerLogEntry(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     // If the log begins after the learner's last transaction, or has a gap, the missing transactions are unknown.
     const isContinued = this.lastOffered < 0 ? zxid <= this.learnerZxid : isSuccessor(this.lastOffered, zxid)
-    if (!isContinued) this.isHopeless = true
-    if (this.isHopeless || zxid > this.logEnd()) return false
+    if (!isContinued) this.needsSnapshot = true
+    if (this.needsSnapshot || zxid > this.logEnd()) return false
     this.lastOffered = zxid
     this.offer(zxid, bytes, start, end)
-    return !this.isHopeless
+    return !this.needsSnapshot
   }
 
   /**
@@ -116,7 +116,7 @@ export class LearnerSync {
   endOfLog(isReadable: boolean, lastProcessed: number): void {
     this.lastProcessed = lastProcessed
     const hasGap = this.queued < this.logEnd()
-    if (!isReadable || this.isHopeless || this.begun === null || hasGap) this.startOver()
+    if (!isReadable || this.needsSnapshot || this.begun === null || hasGap) this.startOver()
     else this.streamWindow()
   }
 
@@ -181,11 +181,11 @@ export class LearnerSync {
 
   private streamWindow(): 'planned' {
     const { window } = this
-    for (let index = this.firstIndex(); index < window.committedCount && !this.isHopeless; index++) {
+    for (let index = this.firstIndex(); index < window.committedCount && !this.needsSnapshot; index++) {
       this.offer(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
     }
     if (this.begun === null && isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())
-    return this.begun === null || this.isHopeless ? this.startOver() : 'planned'
+    return this.begun === null || this.needsSnapshot ? this.startOver() : 'planned'
   }
 
   private offer(zxid: number, bytes: Uint8Array, start: number, end: number): void {
@@ -208,8 +208,8 @@ export class LearnerSync {
   private beginAt(zxid: number): boolean {
     if (zxid === this.learnerZxid || isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())
     else if (this.hasClients && this.lastShared >= 0) this.cutBackTo(this.lastShared)
-    else this.isHopeless = true
-    return !this.isHopeless
+    else this.needsSnapshot = true
+    return !this.needsSnapshot
   }
 
   private newestCommitted(): number {

@@ -55,7 +55,7 @@ class Busy {
     else if (kind < 29) bench.run(bench.delete(path))
     else if (kind < 32) bench.run(bench.setData(path, data))
     else if (kind < 35) bench.run(bench.setAcl(path, [{ perms: 31, scheme: 'digest', id: `user${random.below(1000)}:x` }]))
-    else if (kind < 37) bench.database.tidy(1 + random.below(3))
+    else if (kind < 37) bench.database.cleanUp(1 + random.below(3))
     else if (kind < 38) {
       const create = { op: Op.create, request: { path, data: null, acl: openAcl, flags: 0 } } as const
       bench.run(bench.multi({ op: Op.delete, request: { path, version: -1 } }, create))

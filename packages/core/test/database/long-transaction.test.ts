@@ -72,7 +72,7 @@ test('applying in steps gives the same results, trees and events, and readable n
         else {
           expect(entry).toEqual(whole.entry)
           const after = describeDatabase(plain.database).nodes
-          for (const applying = applyInSteps(sliced, entry); applying.next(false).done !== true; database.tidy(1)) {
+          for (const applying = applyInSteps(sliced, entry); applying.next(false).done !== true; database.cleanUp(1)) {
             expect(database.lastZxid).toBe(whole.header.zxid - 1)
             for (const path of Object.keys({ ...before, ...after })) {
               const area = areaOf(path)
@@ -88,7 +88,7 @@ test('applying in steps gives the same results, trees and events, and readable n
         ])
         expect(describeDatabase(database)).toEqual(describeDatabase(plain.database))
       }
-      while (database.tidy(100));
+      while (database.cleanUp(100));
       expectSound(database)
       expect([database.digestMismatchCount, sliced.preparer.view.size]).toEqual([0, 0])
       expect(watchers[1]?.take()).toEqual(watchers[0]?.take())

@@ -118,7 +118,7 @@ function slicedSide(seed: number): Side {
 }
 
 function tidyAll({ database }: Workbench): void {
-  while (database.tidy(3));
+  while (database.cleanUp(3));
 }
 
 test('transactions, trees, snapshots and events are the same whether a session ends at once or in steps', () => {
@@ -129,7 +129,7 @@ test('transactions, trees, snapshots and events are the same whether a session e
     const { database } = sliced.bench
     sliced.onStep = () => {
       stepCount++
-      database.tidy(1)
+      database.cleanUp(1)
     }
     for (let step = 0; step < 400; step++) for (const side of sides) side.act()
     for (const side of sides) side.apply(side.pending.length)
@@ -174,7 +174,7 @@ test('a frozen walk visits each node that existed at its start exactly once', ()
     const random = new SeededRandom(seed + 1e6)
     const change = (): void => {
       for (let left = random.below(30); left > 0; left--) side.act()
-      database.tidy(random.below(4))
+      database.cleanUp(random.below(4))
     }
     for (let round = 0; round < 12; round++) {
       change()

@@ -37,8 +37,8 @@ class Compacting {
     return (this.lengths[part] ?? []).reduce((sum, bytes) => sum + bytes, 0)
   }
 
-  tidy(): void {
-    while (this.bench.database.tidy(100));
+  cleanUp(): void {
+    while (this.bench.database.cleanUp(100));
   }
 }
 
@@ -127,7 +127,7 @@ test.each([
   const snapshot = new SnapshotInProgress(bench.database)
   snapshot.writeSlice(1000)
   for (let i = 0; i < count; i++) if (i % 10 !== 0) bench.run(bench.delete(`/n${i}`))
-  moving.tidy()
+  moving.cleanUp()
   expect(moving.bytesOf(part)).toBeLessThan(fullBytes / 2)
   expect(kept.every((path, i) => readingOf(moving.reader, path) === before[i])).toBe(true)
   const written = new Set(pathsIn(snapshot.finish().nodes))
@@ -142,13 +142,13 @@ test('the pages of full records are released, and their numbers can be reused', 
     for (let i = 0; i < 8500; i++) bench.run(bench.create(`/n${i}`, '', CreateMode.ephemeral))
     expect(moving.bytesOf('nodes')).toBe(3 * 512 * KIB)
     bench.run(bench.closeSession(1n))
-    moving.tidy()
+    moving.cleanUp()
     expect(moving.bytesOf('nodes')).toBe(512 * KIB)
     expectSound(bench.database)
   }
 })
 
-test('shorter values need no new memory, and the surplus is released without a call to tidy', () => {
+test('shorter values need no new memory, and the surplus is released without a call to cleanUp', () => {
   const moving = new Compacting(256 * KIB)
   const { bench } = moving
   for (let i = 0; i < 300; i++) bench.run(bench.create(`/n${i}`, 'x'.repeat(20_000)))

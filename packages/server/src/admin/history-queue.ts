@@ -1,99 +1,127 @@
-// Queues the history queries from the command line and the console. A query's thread may need as much memory as the live tree, so
-// only one runs at a time.
+// Runs history queries one at a time. A query is aborted if its client reads slowly while other queries wait, or if memory runs
+// short.
 
-import { type Database, NodeField } from '@tskeeper/core'
-import type { Question } from '@tskeeper/history/question'
-import type { ListInForce } from '@tskeeper/history/readable-changes'
-import { Perm, parentPath } from '@tskeeper/protocol/server'
-import type { Access } from '../security/auth/access.ts'
-import type { HistoryOrder, LiveReader } from './history-thread.ts'
-import { HistoryTurns } from './history-turns.ts'
-import type { AdminContext } from './http/admin-context.ts'
+import { answerLine } from '@tskeeper/history/answer-text'
+import type { RequestMemory } from '../runtime/process-memory.ts'
+import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 
-/** Queries that may build a past tree are refused when the server uses more than this share of its memory. */
-const MEMORY_SHARE_MAX = 0.4
-const NO_MEMORY =
-  'the query may need a second copy of the tree, and there is not enough free memory for one: ask another member, or query the data directory'
-/** The maximum number of queued queries, including the running one. */
-const WAITING_MAX = 8
-const BUSY = `${WAITING_MAX} history queries are already waiting at this server: try again later, or ask another member`
+const CHECK_INTERVAL_MS = 20
+/** The most memory that a worker loading a snapshot can allocate between two checks. */
+const BYTES_PER_CHECK = 8 << 20
+/** While other queries wait, a client may lag this far behind a reading rate of 1 MB per second. */
+const LAG_MS_MAX = 3000
+const BYTES_PER_MS_MIN = 1000
+const WAIT_MS_MAX = 30_000
 
-const NO_LEADER =
-  'this server has no leader, so its ACLs may be outdated: ask another member, ask as the super user, or read its directory'
+const TOO_SLOW = `the answer was read at less than 1 MB a second for ${LAG_MS_MAX / 1000} s while other queries waited`
+const WAITED = `other queries have kept this server busy for ${WAIT_MS_MAX / 1000} s: try again, or ask another member`
 
-/** The reason why a query is refused. */
-export interface HistoryRefusal {
-  readonly status: 429 | 503
-  readonly error: string
-}
-
-export interface Asker {
-  readonly access: Access
-  /** True for a signed-in console user, who may read the whole journal. */
-  readonly isVisitor: boolean
-  /** Aborts when the caller disconnects. */
-  readonly ended: AbortSignal
+interface Turn {
+  /** Only such queries are aborted when memory runs short. The others need little. */
+  readonly mayNeedTree: boolean
+  readonly stop: AbortController
+  /** Resumes the query when it reaches the head of the queue. */
+  wake: () => void
+  waitedMs: number
+  /** The client has not consumed the last chunk yet. */
+  isWithReader: boolean
+  lagMs: number
+  /** Why the query was aborted. */
+  failure: string | null
 }
 
 export class HistoryQueue {
-  private readonly context: AdminContext
-  private readonly turns: HistoryTurns
+  private readonly timers: Timers
+  private readonly memory: RequestMemory
+  /** The first entry is the running query. */
+  private readonly turns: Turn[] = []
+  private timer: TimerHandle | null = null
 
-  constructor(context: AdminContext) {
-    this.context = context
-    this.turns = new HistoryTurns(context.runtime.timers, context.memory)
+  constructor(timers: Timers, memory: RequestMemory) {
+    this.timers = timers
+    this.memory = memory
   }
 
-  /** Returns the answer in batches of lines, or a refusal. */
-  ask(question: Question, asker: Asker): AsyncIterable<string> | HistoryRefusal {
-    const { config, runtime, view, accessControl } = this.context
-    const { access, ended } = asker
-    const { threads } = runtime
-    if (!config.admin.isHistoryAllowed) return { status: 503, error: 'admin.history.enabled=false' }
-    if (threads === undefined) return { status: 503, error: 'this server cannot start a thread for history queries' }
-    if (this.turns.count >= WAITING_MAX) return { status: 429, error: BUSY }
-    // A restricted caller sees only the journal entries of sessions whose changes it may read, and that check may need a tree.
-    const mayNeedTree = question.ask === 'journal' ? !asker.isVisitor && !access.isUnrestricted : question.ask !== 'ensemble'
-    if (mayNeedTree && !hasMemory(this.context)) return { status: 503, error: NO_MEMORY }
-    if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
-      return { status: 503, error: NO_LEADER }
-    const answer = async (stopped: AbortSignal): Promise<AsyncIterable<string>> => {
-      const { askInThread } = await import('./history-thread.ts')
-      const order = { question, dataDir: config.dataDir, dataLogDir: config.dataLogDir, rights: rightsOf(asker, this.context) }
-      return askInThread(threads, order, liveReader(question, access, accessControl.database), stopped)
+  get count(): number {
+    return this.turns.length
+  }
+
+  /**
+   * Waits in the queue, then yields the chunks of `answer`, which must end when its signal aborts. After an abort, the last line
+   * gives the reason.
+   */
+  async *take(
+    answer: (stopped: AbortSignal) => Promise<AsyncIterable<string>>,
+    ended: AbortSignal,
+    mayNeedTree: boolean,
+  ): AsyncGenerator<string> {
+    if (ended.aborted) return
+    const turn: Turn = {
+      mayNeedTree,
+      stop: new AbortController(),
+      wake: () => {},
+      waitedMs: 0,
+      isWithReader: false,
+      lagMs: 0,
+      failure: null,
     }
-    return this.turns.take(answer, ended, mayNeedTree)
+    const leave = (): void => this.end(turn, null)
+    ended.addEventListener('abort', leave)
+    this.turns.push(turn)
+    this.scheduleCheck()
+    try {
+      if (this.turns[0] !== turn)
+        await new Promise<void>((resolve) => {
+          turn.wake = resolve
+        })
+      const { signal } = turn.stop
+      const texts = signal.aborted ? [] : await answer(signal)
+      for await (const text of signal.aborted ? [] : texts) {
+        turn.isWithReader = true
+        yield text
+        turn.isWithReader = false
+        turn.lagMs = Math.max(0, turn.lagMs - text.length / BYTES_PER_MS_MIN)
+      }
+      if (turn.failure !== null) yield answerLine({ item: 'failure', message: turn.failure, begin: null })
+    } finally {
+      ended.removeEventListener('abort', leave)
+      leave()
+    }
   }
-}
 
-function rightsOf({ access, isVisitor }: Asker, { accessControl }: AdminContext): HistoryOrder['rights'] {
-  if (access.isUnrestricted) return null
-  return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
-}
-
-function liveReader(question: Question, access: Access, database: () => Database): LiveReader {
-  const asked = ('path' in question ? question.path : null) ?? '/'
-  return {
-    mayRead: (acl) => access.isGranted(acl, Perm.read),
-    present: (path, top) => ({
-      isVisible: access.maySee(path, top),
-      isParentVisible: access.maySee(parentPath(path)),
-      firstList: firstList(database(), path),
-    }),
-    mayStillSee: (paths) => paths.every((path) => access.maySee(path, asked)),
+  /** Removes a query from the queue without waiting for its client, which may never read the rest. */
+  private end(turn: Turn, failure: string | null): void {
+    const index = this.turns.indexOf(turn)
+    if (index < 0) return
+    this.turns.splice(index, 1)
+    turn.failure = failure
+    turn.stop.abort()
+    turn.wake()
+    this.turns[0]?.wake()
+    if (this.turns.length > 0) return
+    this.timer?.cancel()
+    this.timer = null
   }
-}
 
-function firstList(database: Database, path: string): ListInForce | null {
-  const { nodes } = database.tree
-  const node = database.find(path)
-  if (node === 0 || nodes.getInt(node, NodeField.AVERSION) !== 0) return null
-  return { zxid: nodes.getNumber(node, NodeField.CZXID), acl: database.acls.list(nodes.getInt(node, NodeField.ACL_ID)) }
-}
+  private scheduleCheck(): void {
+    if (this.turns.length > 0) this.timer ??= this.timers.after(CHECK_INTERVAL_MS, () => this.check())
+  }
 
-/** Whether there is room for a second tree. If memory ran out, the server would refuse writes that add data. */
-function hasMemory({ config, runtime }: AdminContext): boolean {
-  const { memoryLimitBytes } = config
-  const reading = runtime.memory?.read(memoryLimitBytes > 0 ? memoryLimitBytes : null)
-  return reading === undefined || reading.usedBytes < MEMORY_SHARE_MAX * reading.limitBytes
+  private check(): void {
+    this.timer = null
+    const [running, ...waiting] = this.turns
+    if (running === undefined) return
+    for (const turn of waiting) {
+      turn.waitedMs += CHECK_INTERVAL_MS
+      if (turn.waitedMs >= WAIT_MS_MAX) this.end(turn, WAITED)
+    }
+    if (running.isWithReader && waiting.length > 0) running.lagMs += CHECK_INTERVAL_MS
+    if (running.lagMs >= LAG_MS_MAX) this.end(running, TOO_SLOW)
+    else if (running.mayNeedTree && !this.memory.takeSpare(BYTES_PER_CHECK))
+      this.end(
+        running,
+        `the server has no memory for this answer: ${this.memory.shortage}. Ask another member, or query the data directory`,
+      )
+    this.scheduleCheck()
+  }
 }

@@ -92,8 +92,8 @@ export class ClientService implements ConnectionService {
     this.reader.read(connection, bytes, view, length)
   }
 
-  readElsewhere(connection: ClientConnection, reads: ServedReads): void {
-    this.reader.readElsewhere(connection, reads)
+  recordThreadReads(connection: ClientConnection, reads: ServedReads): void {
+    this.reader.recordThreadReads(connection, reads)
   }
 
   inputEnded(connection: ClientConnection): void {
@@ -158,7 +158,7 @@ export class ClientService implements ConnectionService {
   private countEnd(connection: ClientConnection): void {
     const { clock, metrics } = this.parts
     const { connections } = metrics
-    if (!connection.isFarewell) connections.dropped++
+    if (!connection.isClosedByClient) connections.dropped++
     if (connection.closingSinceMs >= 0) connections.socketClosingTimeMs.record(clock.monotonicMs() - connection.closingSinceMs)
     this.stale.countDropped(connection)
   }

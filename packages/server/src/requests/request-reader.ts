@@ -98,7 +98,7 @@ export class RequestReader {
   }
 
   /** Records reads that an I/O thread has answered. They also keep the session alive. */
-  readElsewhere(connection: ClientConnection, { count, receivedBytes, sentBytes = 0, op, xid, zxid }: ServedReads): void {
+  recordThreadReads(connection: ClientConnection, { count, receivedBytes, sentBytes = 0, op, xid, zxid }: ServedReads): void {
     if (!connection.isOpen) return
     this.begin(connection)
     const { statistics } = connection

@@ -413,7 +413,7 @@ export class SessionService {
   closedLocally(connection: ClientConnection, session: Session<ClientConnection>): void {
     this.parts.local?.remove(session.id)
     connection.session = null
-    connection.isFarewell = true
+    connection.isClosedByClient = true
     connection.endAfterQueue()
   }
 
@@ -496,7 +496,7 @@ export class SessionService {
       requester.session = null
       // The connection may now close before the session object is dropped, so the session must not refer to it.
       if (session?.attachment === requester) session.attachment = null
-      requester.isFarewell = true
+      requester.isClosedByClient = true
       requester.endAfterQueue()
       return
     }

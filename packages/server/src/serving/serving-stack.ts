@@ -105,7 +105,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       audit,
       scheduler,
       frame: changing,
-      onUntidy: () => this.cleanup.wake(),
+      onCleanupDue: () => this.cleanup.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
       onSessionResumed: (id) => {
         const left = this.sessions.resumptionApplied(id)
@@ -239,7 +239,7 @@ function connectionThrottleOf(config: ServerConfig, { clock, random }: Runtime):
 }
 
 /**
- * Runs `Database.tidy` in steps: sends deferred events, removes the watches of closed connections, counts quotas and compacts
+ * Runs `Database.cleanUp` in steps: sends deferred events, removes the watches of closed connections, counts quotas and compacts
  * memory. A client may have had a million watches, and other clients must not wait for their removal.
  */
 class Cleanup {
@@ -256,11 +256,12 @@ class Cleanup {
 
   /** Starts the cleanup if there is work and it is not running. */
   wake(): void {
-    if (!this.task?.isActive && this.database.isUntidy) this.task = this.scheduler.run(this.steps(), Priority.HIGH, this.frame)
+    if (!this.task?.isActive && this.database.isCleanupDue)
+      this.task = this.scheduler.run(this.steps(), Priority.HIGH, this.frame)
   }
 
   private *steps(): Steps {
     const { database } = this
-    while (database.tidy(Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE))) yield OTHERS_FIRST
+    while (database.cleanUp(Math.ceil(database.tree.sliceNodes / NODES_PER_CHANGE))) yield OTHERS_FIRST
   }
 }

@@ -50,8 +50,8 @@ export interface CommitStageParts {
   readonly scheduler: Scheduler
   /** Hooks that run before and after each slice of a long transaction. */
   readonly frame?: SliceFrame
-  /** Called when a transaction has left background work for `Database.tidy`. */
-  readonly onUntidy: () => void
+  /** Called when a transaction has left background work for `Database.cleanUp`. */
+  readonly onCleanupDue: () => void
   /** Called when a createSession is applied, so that its client can be answered. */
   readonly onSessionCreated: (connection: ClientConnection, arrivedMs: number) => void
   /** Called when the record of a session's resumption is applied, on whichever server the client has resumed it. */
@@ -151,7 +151,7 @@ export class CommitStage {
   private finishAudited(connection: ClientConnection | null, request: CommittedTransaction, nowMs: number): void {
     const { database } = this.parts
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
-    if (database.tree.compaction.isDue) this.parts.onUntidy()
+    if (database.tree.compaction.isDue) this.parts.onCleanupDue()
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)
@@ -168,7 +168,7 @@ export class CommitStage {
   private awaitCount(connection: ClientConnection | null): void {
     const slot = connection?.reserveSlot()
     this.parts.database.tree.quotas.afterCounts(() => slot?.close())
-    this.parts.onUntidy()
+    this.parts.onCleanupDue()
   }
 
   /** A separate method, because V8 would otherwise allocate the closure's variables on every call of `finishAudited`. */

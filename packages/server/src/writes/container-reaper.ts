@@ -77,7 +77,7 @@ export class ContainerReaper {
     const due: Candidate[] = []
     const nowMs = runtime.clock.nowMs()
     let count = 0
-    for (const node of mortalNodes(tree)) {
+    for (const node of reapableNodes(tree)) {
       if (this.isDue(node, nowMs)) due.push({ node, path: tree.path(node), mzxid: tree.nodes.getNumber(node, NodeField.MZXID) })
       if (due.length >= dueMax) break
       if (++count % NODES_PER_STEP === 0) yield
@@ -109,7 +109,7 @@ export class ContainerReaper {
 }
 
 /** Yields the containers, then the TTL nodes. Clients may create and delete nodes during the iteration. */
-function* mortalNodes({ containers, ttlNodes }: DataTree): Generator<number> {
+function* reapableNodes({ containers, ttlNodes }: DataTree): Generator<number> {
   yield* containers
   yield* ttlNodes
 }

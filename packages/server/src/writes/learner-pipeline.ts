@@ -260,14 +260,14 @@ export class LearnerPipeline {
     commits.finish(transaction, nowMs)
     this.recordApplied(batch, index, request, nowMs)
     this.load += load
-    if (this.load >= commits.loadMax) this.giveWay()
+    if (this.load >= commits.loadMax) this.yieldToEventLoop()
   }
 
   /**
    * Pauses the link for one turn of the event loop. A lagging learner may have received more transactions than it should apply in
    * one turn.
    */
-  private giveWay(): void {
+  private yieldToEventLoop(): void {
     const { flow } = this.parts
     this.load = 0
     if (!flow.mayPause) return

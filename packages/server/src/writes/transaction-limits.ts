@@ -29,7 +29,7 @@ export class TooLongReports {
   private readonly clock: Clock
   private readonly logger: Logger
   private nextMs = Number.NEGATIVE_INFINITY
-  private unsaidCount = 0
+  private unloggedCount = 0
   /** The server that has the smallest limit. */
   limitedBy = 'this server'
   /** If set, replaces the default advice in the warning. */
@@ -60,14 +60,14 @@ export class TooLongReports {
   private warn(op: number, sessionId: bigint, reason: string): void {
     const nowMs = this.clock.monotonicMs()
     if (nowMs < this.nextMs) {
-      this.unsaidCount++
+      this.unloggedCount++
       return
     }
-    const others = this.unsaidCount === 0 ? '' : ` (${this.unsaidCount} more were refused since the last warning)`
+    const others = this.unloggedCount === 0 ? '' : ` (${this.unloggedCount} more were refused since the last warning)`
     this.logger.warn(
       `Refused a ${opName(standsFor(op))} of session ${hexText(sessionId)} with MARSHALLINGERROR: ${reason}${others}`,
     )
     this.nextMs = nowMs + WARNING_INTERVAL_MS
-    this.unsaidCount = 0
+    this.unloggedCount = 0
   }
 }

@@ -71,7 +71,7 @@ class Workbench {
       onSynced: () => {},
     })
     this.commits = new CommitStage({
-      onUntidy: () => {},
+      onCleanupDue: () => {},
       clock,
       scheduler: Scheduler.of(this, { ...DEFAULT_LIMITS, stepsPerTurn: 1 }),
       database: this.database,

@@ -27,10 +27,10 @@ export async function openPlace(text: string, context: CommandContext): Promise<
   return { client: await context.connectTo(servers), path, isHere: false, text }
 }
 
-/** Throws if the target is inside the source. `deed` is the verb for the message, such as "copied". */
-export function refuseInside(source: Place, target: Place, deed: string): void {
+/** Throws if the target is inside the source. `verb` goes into the message, such as "copied". */
+export function refuseInside(source: Place, target: Place, verb: string): void {
   const isInside = target.path === source.path || source.path === '/' || target.path.startsWith(`${source.path}/`)
   if (!source.isHere || !target.isHere || !isInside) return
-  const message = `${target.text} is inside ${source.text}: a subtree cannot be ${deed} into itself`
+  const message = `${target.text} is inside ${source.text}: a subtree cannot be ${verb} into itself`
   throw new ShellError(message, { code: 'BAD_ARGUMENTS', path: target.text })
 }

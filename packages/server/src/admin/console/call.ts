@@ -8,7 +8,7 @@ import type { Runtime } from '../../runtime/runtime.ts'
 import type { Scheduler } from '../../runtime/scheduler.ts'
 import type { AccessControl } from '../../security/auth/access.ts'
 import type { ServerView } from '../../telemetry/server-view.ts'
-import type { HistoryQueue } from '../history-queue.ts'
+import type { HistoryAdmission } from '../history-admission.ts'
 import type { MoveLeader } from '../leader-control.ts'
 import type { LoadMeter } from '../load-meter.ts'
 import type { WrongPasswords } from '../wrong-passwords.ts'
@@ -24,7 +24,7 @@ export interface ConsoleParts extends ConsoleAccess {
   readonly logger: Logger
   readonly view: ServerView
   readonly scheduler: Scheduler
-  readonly historyQueue: HistoryQueue
+  readonly historyAdmission: HistoryAdmission
   readonly loadMeter: () => Promise<LoadMeter>
   /** Null for a standalone server. */
   readonly moveLeader: MoveLeader | null

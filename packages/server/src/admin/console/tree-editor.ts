@@ -241,8 +241,8 @@ export class TreeEditor {
     }
   }
 
-  private tell({ name, remoteAddress }: Editor, deed: string): void {
-    this.parts.logger.info(`Console: ${name} at ${remoteAddress} ${deed}`)
+  private tell({ name, remoteAddress }: Editor, action: string): void {
+    this.parts.logger.info(`Console: ${name} at ${remoteAddress} ${action}`)
   }
 }
 

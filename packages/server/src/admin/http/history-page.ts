@@ -5,18 +5,18 @@ import type { Moment } from '@tskeeper/history/moment'
 import type { Question } from '@tskeeper/history/question'
 import { validatePath } from '@tskeeper/protocol/server'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { HistoryQueue } from '../history-queue.ts'
+import type { HistoryAdmission } from '../history-admission.ts'
 import { commandFailure } from './command.ts'
 import type { RouteHandler } from './router.ts'
 
 const NAME = 'history'
 
-export function historyHandler(queue: HistoryQueue): RouteHandler {
+export function historyHandler(admission: HistoryAdmission): RouteHandler {
   return (request, access): HttpResponse => {
     const question = parseQuestion(request.query.get('question') ?? '')
     if (question === null)
       return commandFailure(NAME, 'question must be a valid history query in JSON, as tskeeper history sends it', 400)
-    const body = queue.ask(question, { access, isVisitor: false, ended: request.ended })
+    const body = admission.ask(question, { access, isVisitor: false, ended: request.ended })
     if ('error' in body) return commandFailure(NAME, body.error, body.status)
     // JSON may begin with spaces.
     return { status: 200, headers: { 'Content-Type': 'application/x-ndjson' }, body, filler: ' ' }

@@ -1,7 +1,7 @@
 // The routes of the admin server, each with its access rule.
 
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
-import { HistoryQueue } from '../history-queue.ts'
+import { HistoryAdmission } from '../history-admission.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Admission } from './admission.ts'
 import { notFound, type Route, type RouteTable } from './router.ts'
@@ -10,7 +10,7 @@ const METHODS = 'GET, HEAD, POST, OPTIONS'
 
 export function adminRoutes(context: AdminContext): RouteTable {
   const { config, console } = context
-  const historyQueue = new HistoryQueue(context)
+  const historyAdmission = new HistoryAdmission(context)
   const admission = new Admission(context)
   const routes: Route[] = [
     // Each command also has its own rule.
@@ -20,7 +20,11 @@ export function adminRoutes(context: AdminContext): RouteTable {
       methods: METHODS,
       load: async () => (await import('./commands.ts')).commandHandler(context, admission),
     },
-    { prefix: '/history', rule: 'reader', load: async () => (await import('./history-page.ts')).historyHandler(historyQueue) },
+    {
+      prefix: '/history',
+      rule: 'reader',
+      load: async () => (await import('./history-page.ts')).historyHandler(historyAdmission),
+    },
     {
       prefix: '/metrics',
       rule: 'public',
@@ -30,7 +34,7 @@ export function adminRoutes(context: AdminContext): RouteTable {
     { prefix: '/health', rule: 'public', load: async () => (await import('./health.ts')).healthHandler(context) },
   ]
   if (console !== null) {
-    const parts = { ...context, ...console, historyQueue, wrongPasswords: admission.wrongPasswords }
+    const parts = { ...context, ...console, historyAdmission, wrongPasswords: admission.wrongPasswords }
     routes.push({
       prefix: '/console',
       rule: 'console',

@@ -41,7 +41,7 @@ export interface ConnectionService {
   /** The socket has delivered `bytes[0, length)`, which are valid during the call only. */
   received(connection: ClientConnection, bytes: Uint8Array, view: DataView, length: number): void
   /** An I/O thread has answered reads of the connection. */
-  readElsewhere(connection: ClientConnection, reads: ServedReads): void
+  recordThreadReads(connection: ClientConnection, reads: ServedReads): void
   /** The client has closed its sending side, and may still wait for replies. */
   inputEnded(connection: ClientConnection): void
   /** The connection's buffered requests may be able to continue. */
@@ -111,7 +111,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The monotonic time at which the server decided to close the connection; -1 before that. */
   closingSinceMs = -1
   /** The connection closes at the client's request, so it does not count as dropped. */
-  isFarewell = false
+  isClosedByClient = false
   /** The client has half-closed the connection. */
   hasClientLeft = false
   /** The connection closes once all pending replies have been sent. */
@@ -168,7 +168,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   }
 
   onReads(reads: ServedReads): void {
-    this.service.readElsewhere(this, reads)
+    this.service.recordThreadReads(this, reads)
   }
 
   onEnd(): void {

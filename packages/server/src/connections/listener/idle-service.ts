@@ -63,7 +63,7 @@ export class IdleService implements ConnectionService {
 
   continueInput(): void {}
 
-  readElsewhere(): void {}
+  recordThreadReads(): void {}
 
   writeAnswered(): void {}
 

@@ -31,7 +31,7 @@ export function answerWord(
     connection.destroy()
     return
   }
-  connection.isFarewell = true
+  connection.isClosedByClient = true
   connections.packetsSent++
   connection.statistics.sent++
   if (answer instanceof SlicedText) {

@@ -36,7 +36,7 @@ import { RecordWriter, readRecords, returnBatch } from './thread-records.ts'
 import { newTreeVersionMemory, TreeVersion } from './tree-version.ts'
 
 /** How long connections may take to close after the server has stopped. */
-const FAREWELL_MS = 2000
+const CLOSE_WAIT_MS = 2000
 
 export interface IoThreadsParts {
   readonly launcher: ThreadLauncher
@@ -62,7 +62,7 @@ interface ThreadState {
   readonly records: RecordWriter
   structure: StructureChange[]
   /** The timer that terminates the thread; set when the server stops. */
-  farewell: TimerHandle | null
+  stopTimer: TimerHandle | null
   /** Called when the thread acknowledges the message `sampling`. */
   onSampling: () => void
 }
@@ -105,7 +105,7 @@ export class IoThreads implements Network {
         connections: new Map(),
         records: new RecordWriter(),
         structure: [],
-        farewell: null,
+        stopTimer: null,
         onSampling: () => {},
       }
       return thread
@@ -283,18 +283,18 @@ export class IoThreads implements Network {
     for (const each of this.threads) if (!each.records.isEmpty || each.structure.length > 0) postBatch(each)
   }
 
-  /** Call after ending all connections. Each thread is terminated when its connections have closed, or after `FAREWELL_MS`. */
+  /** Call after ending all connections. Each thread is terminated when its connections have closed, or after `CLOSE_WAIT_MS`. */
   stop(): void {
     this.stopServing()
     for (const each of this.threads) {
-      each.farewell ??= this.parts.timers.after(FAREWELL_MS, () => each.thread.stop())
+      each.stopTimer ??= this.parts.timers.after(CLOSE_WAIT_MS, () => each.thread.stop())
       this.endIfIdle(each)
     }
   }
 
-  private endIfIdle({ thread, connections, farewell }: ThreadState): void {
-    if (farewell === null || connections.size > 0) return
-    farewell.cancel()
+  private endIfIdle({ thread, connections, stopTimer }: ThreadState): void {
+    if (stopTimer === null || connections.size > 0) return
+    stopTimer.cancel()
     thread.stop()
   }
 }

@@ -14,7 +14,7 @@ import type { TreeVersionReader } from './tree-version.ts'
 /** The maximum number of attempts at one read. An attempt fails if the tree changes during it. */
 const ATTEMPTS_MAX = 3
 /** A pseudo error code: the tree changed during the read. */
-const SPOILT = 1
+const RETRY = 1
 /** A pseudo error code: the main thread must answer the request. */
 const NOT_HERE = 2
 /** For the children cache of each thread. */
@@ -83,7 +83,7 @@ export class SharedReads {
       const start = beginReply(out)
       this.cachedNode = 0
       const code = this.readAt(version, request, out, permit)
-      if (code === SPOILT) this.children.forget(this.cachedNode)
+      if (code === RETRY) this.children.forget(this.cachedNode)
       if (code <= ErrorCode.OK) {
         const size = endReply(out, start, request.op === Op.ping ? Xid.ping : request.xid, this.lastZxid, code)
         this.lastReplyBytes = out.position - start
@@ -122,11 +122,11 @@ export class SharedReads {
     try {
       const code = this.read(request, out, permit)
       this.lastZxid = this.version.lastZxid
-      return this.version.isStill(version) ? code : SPOILT
+      return this.version.isStill(version) ? code : RETRY
     } catch (error) {
       // A concurrent change of the tree can cause any exception here. If the tree has not changed, the exception is a bug.
       if (this.version.isStill(version)) throw error
-      return SPOILT
+      return RETRY
     }
   }
 

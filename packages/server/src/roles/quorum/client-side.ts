@@ -26,7 +26,7 @@ export const LEADERLESS_MS = 5000
 /** A member that is receiving its leader's history waits up to this many times as long. */
 const CATCHING_UP_FACTOR = 3
 /** The longest time for which a stopping member waits for its clients to close their side, and the interval of that check. */
-const [FAREWELL_MS, FAREWELL_CHECK_MS] = [100, 5]
+const [CLOSE_WAIT_MS, CLOSE_CHECK_MS] = [100, 5]
 
 /** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
 const NOT_KEPT = {
@@ -317,9 +317,9 @@ export class ClientSide {
     for (const connection of connections) connection.end()
     const check = (leftMs: number): void => {
       if (leftMs <= 0 || connections.every(({ state }) => state === ConnectionState.CLOSED)) done()
-      else runtime.timers.after(FAREWELL_CHECK_MS, () => check(leftMs - FAREWELL_CHECK_MS))
+      else runtime.timers.after(CLOSE_CHECK_MS, () => check(leftMs - CLOSE_CHECK_MS))
     }
-    check(FAREWELL_MS)
+    check(CLOSE_WAIT_MS)
   }
 }
 

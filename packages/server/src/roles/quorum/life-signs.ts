@@ -98,7 +98,7 @@ export class LifeSigns {
     this.committedZxid = lastCommitted
   }
 
-  private waitsInVain(link: QuorumLink): boolean {
+  private awaitsStalledCommit(link: QuorumLink): boolean {
     const isStalled = this.interval - this.progressIn > NO_COMMIT_MS / LIFE_SIGN_INTERVAL_MS
     return isStalled && (this.ackedZxids.get(link) ?? -1) > this.leader.lastCommitted
   }
@@ -121,7 +121,7 @@ export class LifeSigns {
   private isUnheard(link: QuorumLink, hasQuorum: boolean): boolean {
     const sid = this.leader.sidOf(link)
     if (sid === null || !this.leader.committed.voters.has(sid)) return false
-    return !hasQuorum || this.waitsInVain(link) || this.interval - (this.heardIn.get(sid) ?? 0) >= UNHEARD_INTERVALS
+    return !hasQuorum || this.awaitsStalledCommit(link) || this.interval - (this.heardIn.get(sid) ?? 0) >= UNHEARD_INTERVALS
   }
 
   /**

@@ -10,7 +10,7 @@ import { stalls } from '@tskeeper/storage/disk/stalls'
 const WAITING_LENGTH_MAX = 4 * 1024 * 1024
 const RETRY_MS = 10
 /** How long a slow reader may delay the end of the process. */
-const FAREWELL_MS = 2000
+const EXIT_WAIT_MS = 2000
 const NO_BYTES = Buffer.alloc(0)
 
 export class ProcessOutput {
@@ -61,7 +61,7 @@ export class ProcessOutput {
       this.batch = NO_BYTES
       this.isInPool = false
     }
-    const endMs = performance.now() + FAREWELL_MS
+    const endMs = performance.now() + EXIT_WAIT_MS
     for (this.flush(); this.batch.length > 0 && performance.now() < endMs; this.flush()) sleep(RETRY_MS)
   }
 

@@ -45,13 +45,13 @@ function withoutHashes(item: AnswerItem): AnswerItem {
 
 /** Queries this server. If it cannot answer now, the result is a failure item, so that the caller can try other members. */
 export async function ownAnswer(
-  { historyQueue, accessControl }: ConsoleParts,
+  { historyAdmission, accessControl }: ConsoleParts,
   question: Question,
   { identities, remoteAddress, ended }: Inquiry,
 ): Promise<Answer> {
   const access = accessControl.of(identities, remoteAddress)
   if (question.ask !== 'journal' && question.ask !== 'ensemble') requireLogin(access)
-  const lines = historyQueue.ask(question, { access, isVisitor: true, ended })
+  const lines = historyAdmission.ask(question, { access, isVisitor: true, ended })
   if ('error' in lines) {
     const message = `The history is not available: ${lines.error}.`
     if (lines.status === 429) throw new Refused('busy', message)

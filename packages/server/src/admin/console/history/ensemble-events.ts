@@ -64,7 +64,7 @@ function belongsTo(event: Draft, server: number, timeMs: number): boolean {
 function troubleDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draft> {
   const drafts = new Map<ServerTrouble, Draft>()
   let leaderless: { readonly event: Draft; readonly toMs: number | null } | null = null
-  for (const trouble of withoutFarewells(troublesOf(entries))) {
+  for (const trouble of withoutShutdowns(troublesOf(entries))) {
     const { server, ...kind } = trouble
     const { type, fromMs, toMs } = kind
     const endsAlike = Math.abs((toMs ?? 0) - (leaderless?.toMs ?? 0)) < TOGETHER_MS
@@ -81,7 +81,7 @@ function troubleDrafts(entries: readonly ServerEntry[]): Map<ServerTrouble, Draf
 }
 
 /** Drops the brief "no leader" period of a server that is shutting down, which is not a separate outage. */
-function withoutFarewells(troubles: readonly ServerTrouble[]): ServerTrouble[] {
+function withoutShutdowns(troubles: readonly ServerTrouble[]): ServerTrouble[] {
   const stops = new Set(troubles.filter(({ type }) => type === 'stopped').map(({ server, fromMs }) => `${server} ${fromMs}`))
   return troubles.filter(
     ({ type, server, fromMs, toMs }) =>

@@ -15,7 +15,7 @@ export class SearchPause {
   private readonly config: ServerConfig
   private readonly random: Random
   /** The number of consecutive roles that have not served clients, including the current one. */
-  private joinsInVain = 0
+  private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
   private readonly attempts = new Map<number, number>()
   /** For each leader, how often a quorum has abandoned it since this server last served. */
@@ -27,7 +27,7 @@ export class SearchPause {
   }
 
   roleBegun(): void {
-    this.joinsInVain++
+    this.failedJoins++
   }
 
   joinFailed(leaderId: number): void {
@@ -35,7 +35,7 @@ export class SearchPause {
   }
 
   served(): void {
-    this.joinsInVain = 0
+    this.failedJoins = 0
     this.attempts.clear()
     this.givenUp.clear()
   }
@@ -66,8 +66,8 @@ export class SearchPause {
   }
 
   private joinPauseMs(): number {
-    if (this.joinsInVain < 2) return 0
-    return Math.min(FIRST_JOIN_PAUSE_MS * 2 ** (this.joinsInVain - 2), this.config.quorum.leaderConnectDelayMs)
+    if (this.failedJoins < 2) return 0
+    return Math.min(FIRST_JOIN_PAUSE_MS * 2 ** (this.failedJoins - 2), this.config.quorum.leaderConnectDelayMs)
   }
 
   private observerPauseMs(): number {

@@ -47,7 +47,7 @@ export class LeaderConnection {
     this.done = done
     this.addressesLeft = addresses.length
     for (const address of addresses) this.attempt(address, 1)
-    this.attemptAfresh(addresses)
+    this.repeatAttempts(addresses)
   }
 
   private attempt(address: MemberAddress, number: number): void {
@@ -55,9 +55,9 @@ export class LeaderConnection {
     this.connect(address, timeoutMs, (error) => this.failed(address, number, error))
   }
 
-  private attemptAfresh(addresses: readonly MemberAddress[]): void {
+  private repeatAttempts(addresses: readonly MemberAddress[]): void {
     this.after(FRESH_ATTEMPT_MS, () => {
-      this.attemptAfresh(addresses)
+      this.repeatAttempts(addresses)
       for (const address of addresses) this.connect(address, FRESH_ATTEMPT_MS, () => {})
     })
   }

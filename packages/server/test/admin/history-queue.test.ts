@@ -1,16 +1,16 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
-import { HistoryTurns } from '../../src/admin/history-turns.ts'
+import { HistoryQueue } from '../../src/admin/history-queue.ts'
 import { guardOf, MIB, meterOf } from '../fake-memory.ts'
 
 class Fixture {
   usedBytes = 100 * MIB
   readonly time = new ManualTime()
-  readonly turns = new HistoryTurns(this.time, guardOf(meterOf(() => this.usedBytes)))
+  readonly queue = new HistoryQueue(this.time, guardOf(meterOf(() => this.usedBytes)))
 
   /** An answer that repeats its text until it is stopped. */
   ask(text: string, ended: AbortSignal = new AbortController().signal): () => Promise<unknown> {
-    const texts = this.turns.take(async (stopped) => repeat(text, stopped), ended, true)
+    const texts = this.queue.take(async (stopped) => repeat(text, stopped), ended, true)
     return async () => (await texts.next()).value
   }
 }
@@ -27,7 +27,7 @@ test('a query with a slow client continues while no other query waits, and is ab
   expect(await slow()).toBe('slow')
   const next = fixture.ask('next')()
   fixture.time.advance(2900)
-  expect(fixture.turns.count).toBe(2)
+  expect(fixture.queue.count).toBe(2)
   fixture.time.advance(100)
   expect(await next).toBe('next')
   expect(await slow()).toMatch(/"failure".*less than 1 MB a second for 3 s/)
@@ -53,7 +53,7 @@ test('a query leaves the queue as soon as its client disconnects', async () => {
   const leaving = new AbortController()
   const waiting = fixture.ask('second', leaving.signal)()
   leaving.abort()
-  expect([await waiting, fixture.turns.count]).toEqual([undefined, 1])
+  expect([await waiting, fixture.queue.count]).toEqual([undefined, 1])
 })
 
 test('a query is aborted before memory runs out', async () => {

@@ -1,0 +1,99 @@
+// Admits or refuses the history queries from the command line and the console, and queues those that it admits. A query's thread
+// may need as much memory as the live tree, so only one runs at a time.
+
+import { type Database, NodeField } from '@tskeeper/core'
+import type { Question } from '@tskeeper/history/question'
+import type { ListInForce } from '@tskeeper/history/readable-changes'
+import { Perm, parentPath } from '@tskeeper/protocol/server'
+import type { Access } from '../security/auth/access.ts'
+import { HistoryQueue } from './history-queue.ts'
+import type { HistoryOrder, LiveReader } from './history-thread.ts'
+import type { AdminContext } from './http/admin-context.ts'
+
+/** Queries that may build a past tree are refused when the server uses more than this share of its memory. */
+const MEMORY_SHARE_MAX = 0.4
+const NO_MEMORY =
+  'the query may need a second copy of the tree, and there is not enough free memory for one: ask another member, or query the data directory'
+/** The maximum number of queued queries, including the running one. */
+const WAITING_MAX = 8
+const BUSY = `${WAITING_MAX} history queries are already waiting at this server: try again later, or ask another member`
+
+const NO_LEADER =
+  'this server has no leader, so its ACLs may be outdated: ask another member, ask as the super user, or read its directory'
+
+/** The reason why a query is refused. */
+export interface HistoryRefusal {
+  readonly status: 429 | 503
+  readonly error: string
+}
+
+export interface Asker {
+  readonly access: Access
+  /** True for a signed-in console user, who may read the whole journal. */
+  readonly isVisitor: boolean
+  /** Aborts when the caller disconnects. */
+  readonly ended: AbortSignal
+}
+
+export class HistoryAdmission {
+  private readonly context: AdminContext
+  private readonly queue: HistoryQueue
+
+  constructor(context: AdminContext) {
+    this.context = context
+    this.queue = new HistoryQueue(context.runtime.timers, context.memory)
+  }
+
+  /** Returns the answer in batches of lines, or a refusal. */
+  ask(question: Question, asker: Asker): AsyncIterable<string> | HistoryRefusal {
+    const { config, runtime, view, accessControl } = this.context
+    const { access, ended } = asker
+    const { threads } = runtime
+    if (!config.admin.isHistoryAllowed) return { status: 503, error: 'admin.history.enabled=false' }
+    if (threads === undefined) return { status: 503, error: 'this server cannot start a thread for history queries' }
+    if (this.queue.count >= WAITING_MAX) return { status: 429, error: BUSY }
+    // A restricted caller sees only the journal entries of sessions whose changes it may read, and that check may need a tree.
+    const mayNeedTree = question.ask === 'journal' ? !asker.isVisitor && !access.isUnrestricted : question.ask !== 'ensemble'
+    if (mayNeedTree && !hasMemory(this.context)) return { status: 503, error: NO_MEMORY }
+    if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
+      return { status: 503, error: NO_LEADER }
+    const answer = async (stopped: AbortSignal): Promise<AsyncIterable<string>> => {
+      const { askInThread } = await import('./history-thread.ts')
+      const order = { question, dataDir: config.dataDir, dataLogDir: config.dataLogDir, rights: rightsOf(asker, this.context) }
+      return askInThread(threads, order, liveReader(question, access, accessControl.database), stopped)
+    }
+    return this.queue.take(answer, ended, mayNeedTree)
+  }
+}
+
+function rightsOf({ access, isVisitor }: Asker, { accessControl }: AdminContext): HistoryOrder['rights'] {
+  if (access.isUnrestricted) return null
+  return { journal: isVisitor ? 'all' : accessControl.isTreeOpen() ? 'servers' : 'changes', readsAll: access.mayReadAll() }
+}
+
+function liveReader(question: Question, access: Access, database: () => Database): LiveReader {
+  const asked = ('path' in question ? question.path : null) ?? '/'
+  return {
+    mayRead: (acl) => access.isGranted(acl, Perm.read),
+    present: (path, top) => ({
+      isVisible: access.maySee(path, top),
+      isParentVisible: access.maySee(parentPath(path)),
+      firstList: firstList(database(), path),
+    }),
+    mayStillSee: (paths) => paths.every((path) => access.maySee(path, asked)),
+  }
+}
+
+function firstList(database: Database, path: string): ListInForce | null {
+  const { nodes } = database.tree
+  const node = database.find(path)
+  if (node === 0 || nodes.getInt(node, NodeField.AVERSION) !== 0) return null
+  return { zxid: nodes.getNumber(node, NodeField.CZXID), acl: database.acls.list(nodes.getInt(node, NodeField.ACL_ID)) }
+}
+
+/** Whether there is room for a second tree. If memory ran out, the server would refuse writes that add data. */
+function hasMemory({ config, runtime }: AdminContext): boolean {
+  const { memoryLimitBytes } = config
+  const reading = runtime.memory?.read(memoryLimitBytes > 0 ? memoryLimitBytes : null)
+  return reading === undefined || reading.usedBytes < MEMORY_SHARE_MAX * reading.limitBytes
+}
