@@ -1,6 +1,6 @@
 /**
  * The deliberate differences between the answers of our server and of Apache's: Debian's 3.8.0, or the one of `--apache`.
- * docs/using/divergence.md has all of them, too. If a difference no longer shows, the run fails, so the table stays correct.
+ * docs/using/divergence.md and differences.md explain them. If one no longer shows, the run fails, so the table stays correct.
  */
 export interface ExpectedDifference {
   readonly suite: string

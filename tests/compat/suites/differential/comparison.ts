@@ -1,4 +1,4 @@
-/** Compares the answers of two servers. A named rule allows each difference that `docs/using/divergence.md` describes. */
+/** Compares the answers of two servers. A named rule allows each difference that `tests/compat/differences.md` describes. */
 import { RawOp } from '../../../support/raw-records.ts'
 import type { Observation, Streams } from './player.ts'
 import type { ServerProfile } from './profile.ts'

@@ -1,6 +1,6 @@
 /**
  * The requests that may be drawn for one version of Apache's server. Requests whose effects differ between that version and ours,
- * and stay in the tree or among the watches, are left out. Each restriction names its line in `docs/using/divergence.md`.
+ * and stay in the tree or among the watches, are left out. Each restriction names its line in `tests/compat/differences.md`.
  */
 import type { SeededRandom } from '@tskeeper/protocol/basics'
 import { RawOp } from '../../../support/raw-records.ts'

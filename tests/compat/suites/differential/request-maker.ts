@@ -147,7 +147,7 @@ export class RequestMaker {
     return `${path} ${data} ${acl} flags=${flags} ttl=${ttlMs}`
   }
 
-  /** Omits node types that the servers store differently or that crash one of them; see `docs/using/divergence.md`. */
+  /** Omits node types that the servers store differently or that crash one of them; see `tests/compat/differences.md`. */
   #flags(opcode: number, isInMulti: boolean): number {
     const random = this.#random
     const isOdd = random.isLikely(0.03) && (!isInMulti || this.#profile.hasStrictMultiFlags)
