@@ -195,13 +195,13 @@ export class ClientListener {
     this.connections.add(new ClientConnection(this.service, socket, known, runtime.clock, memory))
   }
 
-  /** Logs whether native handles are in use. They are undocumented, so a new version of Node may lack them. */
+  /** Logs whether native handles are in use. They are undocumented, so the server uses them only on tested versions of Node. */
   private logSocketKind(isNative: boolean): void {
     this.isSocketKindLogged = true
     this.parts.logger.debug(
       isNative
         ? 'Clients are served on native handles'
-        : 'Clients are served on ordinary sockets, which takes more time and memory: this runtime does not expose the expected native handles',
+        : 'Clients are served on ordinary sockets, which takes more time and memory: this runtime has no native handles that this release was tested with',
     )
   }
 

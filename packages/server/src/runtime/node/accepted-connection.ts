@@ -4,14 +4,14 @@
 // that was a third of the server's work, and most of an idle client's memory. These connections read into one shared buffer
 // instead, and write straight to the handle.
 //
-// The handles are undocumented. If they do not have the expected shape, the server falls back to `net.Socket`.
+// The handles are undocumented. `stream-binding.ts` decides when the server uses `net.Socket` instead.
 
 import type { Server } from 'node:net'
 import { type ConnectionHandler, idleHandler, type NetworkConnection, peerAddress } from '../network.ts'
 import type { ActionQueue } from '../scheduler.ts'
 import { writeDirectly } from './direct-write.ts'
 import { sharedBytes, sharedView } from './shared-input-socket.ts'
-import { type ShutdownRequest, type StreamBinding, type StreamHandle, streamBinding } from './stream-binding.ts'
+import type { ShutdownRequest, StreamBinding, StreamHandle } from './stream-binding.ts'
 
 /** The native handle of a TCP connection. */
 export interface TcpHandle extends StreamHandle {
@@ -108,7 +108,7 @@ export class AcceptedConnection implements NetworkConnection {
 
   write(bytes: Uint8Array, length: number): boolean {
     if (this.handle === null) return true
-    const isTaken = writeDirectly(this.handle, bytes.subarray(0, length), this.completed)
+    const isTaken = writeDirectly(this.handle, bytes.subarray(0, length), this.completed, this.binding)
     this.isWaitingForDrain = !isTaken
     return isTaken
   }
@@ -174,17 +174,16 @@ interface InsideServer {
  * Passes the new connections of a listening `server` to `accept` instead of its `connection` event. If Node's internals do not
  * have the expected shape, the event keeps firing.
  */
-export function takeConnections(server: Server, accept: (handle: TcpHandle, binding: StreamBinding) => void): void {
+export function takeConnections(server: Server, accept: (handle: TcpHandle) => void): void {
   const { _handle: listening } = server as unknown as InsideServer
-  if (streamBinding === null || typeof listening !== 'object' || listening === null) return
-  const binding = streamBinding
+  if (typeof listening !== 'object' || listening === null) return
   const { onconnection: acceptSocket } = listening
   if (typeof acceptSocket !== 'function') return
   // All handles have the same shape, so one successful check is enough.
   let isKnown = false
   listening.onconnection = function (this: unknown, status: unknown, handle: unknown): void {
     isKnown ||= isTcpHandle(handle)
-    if (status === 0 && isKnown) accept(handle as TcpHandle, binding)
+    if (status === 0 && isKnown) accept(handle as TcpHandle)
     else acceptSocket.call(this, status, handle)
   }
 }

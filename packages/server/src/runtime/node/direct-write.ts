@@ -5,7 +5,7 @@
 
 import type { Socket } from 'node:net'
 import { assert } from '@tskeeper/core'
-import { type StreamHandle, streamBinding, type WriteRequest } from './stream-binding.ts'
+import { type StreamBinding, type StreamHandle, streamBinding, type WriteRequest } from './stream-binding.ts'
 
 /** The socket's native handle if it can be written to directly, else null. */
 export function directHandle(socket: Socket): StreamHandle | null {
@@ -21,15 +21,20 @@ let spareRequest: WriteRequest | null = null
  * Writes all of `bytes`. Returns true if the array may be reused now; otherwise it may be reused once `complete` is called. If
  * the connection is broken, `complete` receives false, possibly before this function returns.
  */
-export function writeDirectly(handle: StreamHandle, bytes: Uint8Array, complete: (isGood: boolean) => void): boolean {
-  assert(streamBinding !== null, 'the stream binding must exist if a native handle is in use')
-  const request = spareRequest ?? new streamBinding.WriteWrap()
+export function writeDirectly(
+  handle: StreamHandle,
+  bytes: Uint8Array,
+  complete: (isGood: boolean) => void,
+  binding: StreamBinding | null = streamBinding,
+): boolean {
+  assert(binding !== null, 'the stream binding must exist if a native handle is in use')
+  const request = spareRequest ?? new binding.WriteWrap()
   spareRequest = null
   if (handle.writeBuffer(request, bytes) !== 0) {
     complete(false)
     return true
   }
-  if (streamBinding.streamBaseState[streamBinding.kLastWriteWasAsync] === 0) {
+  if (binding.streamBaseState[binding.kLastWriteWasAsync] === 0) {
     spareRequest = request
     return true
   }

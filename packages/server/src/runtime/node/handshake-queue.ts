@@ -13,6 +13,7 @@ import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
 import { Priority, type Task } from '../scheduler.ts'
 import type { TcpHandle } from './accepted-connection.ts'
 import { nodeScheduler } from './node-timers.ts'
+import { hasTestedHandles } from './stream-binding.ts'
 
 /**
  * A waiting socket is read up to this length (one TLS record), to notice if its client disconnects. Further input stays in the
@@ -21,6 +22,8 @@ import { nodeScheduler } from './node-timers.ts'
 const HELD_BYTES_MAX = 16 * 1024
 const ENDS_PER_TURN_MAX = 4
 const RESUMED_PER_TURN = 2
+
+type ReadSwitch = Pick<TcpHandle, 'readStart' | 'readStop'>
 
 export class HandshakeQueue {
   /** The functions that start the waiting handshakes, in the order of arrival. */
@@ -31,6 +34,11 @@ export class HandshakeQueue {
   /** The number of handshakes that have ended in this turn. */
   private endCount = 0
   private task: Task | null = null
+  private readonly mayUseHandles: boolean
+
+  constructor(mayUseHandles: boolean = hasTestedHandles(process.versions)) {
+    this.mayUseHandles = mayUseHandles
+  }
 
   /**
    * Calls `begin` when the handshake may start, with the socket paused and its input unread. Closes a socket that is silent for
@@ -69,7 +77,7 @@ export class HandshakeQueue {
     this.schedule()
     if (++this.endCount < ENDS_PER_TURN_MAX) return
     for (const other of this.running) {
-      handleOf(other)?.readStop()
+      this.handleOf(other)?.readStop()
       this.suspended.add(other)
     }
     this.running.clear()
@@ -78,7 +86,17 @@ export class HandshakeQueue {
   private resume(socket: Socket): void {
     this.suspended.delete(socket)
     this.running.add(socket)
-    handleOf(socket)?.readStart()
+    this.handleOf(socket)?.readStart()
+  }
+
+  /**
+   * TLS reads from the native handle, so `socket.pause()` does not stop it. Null if the socket is closed, or the runtime has no
+   * tested handles.
+   */
+  private handleOf(socket: Socket): ReadSwitch | null {
+    if (!this.mayUseHandles || socket.destroyed) return null
+    const { _handle: handle } = socket as unknown as { _handle?: Partial<ReadSwitch> | null }
+    return typeof handle?.readStart === 'function' && typeof handle.readStop === 'function' ? (handle as ReadSwitch) : null
   }
 
   private schedule(): void {
@@ -103,16 +121,4 @@ export class HandshakeQueue {
       yield OTHERS_FIRST
     }
   }
-}
-
-type ReadSwitch = Pick<TcpHandle, 'readStart' | 'readStop'>
-
-/**
- * TLS reads from the native handle, so `socket.pause()` does not stop it. Null if the socket is closed, or the runtime has no
- * such handles.
- */
-function handleOf(socket: Socket): ReadSwitch | null {
-  const { _handle: handle } = socket as unknown as { _handle?: Partial<ReadSwitch> | null }
-  const isKnown = !socket.destroyed && typeof handle?.readStart === 'function' && typeof handle.readStop === 'function'
-  return isKnown && !('deno' in process.versions || 'bun' in process.versions) ? (handle as ReadSwitch) : null
 }

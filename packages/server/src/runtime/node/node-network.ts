@@ -22,7 +22,7 @@ import { nodeLookUp } from './node-names.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { ServerGroup } from './server-group.ts'
 import { connectSharing, receiveEvents } from './shared-input-socket.ts'
-import type { StreamBinding, StreamHandle } from './stream-binding.ts'
+import { type StreamBinding, type StreamHandle, streamBinding } from './stream-binding.ts'
 
 /** Implements `Network` with `node:net`. */
 export class NodeNetwork implements Network {
@@ -46,11 +46,13 @@ export class NodeNetwork implements Network {
         ready(error, 0)
         return
       }
-      for (const server of group.servers)
-        takeConnections(server, (handle, binding) => {
-          if (isRefused(ceiling, handle.fd)) handle.close(() => {})
-          else accept(listener.open(handle, binding, keepAlive))
-        })
+      const binding = streamBinding
+      if (binding !== null)
+        for (const server of group.servers)
+          takeConnections(server, (handle) => {
+            if (isRefused(ceiling, handle.fd)) handle.close(() => {})
+            else accept(listener.open(handle, binding, keepAlive))
+          })
       ready(null, listener.port)
     })
     return listener
@@ -65,7 +67,10 @@ export class NodeNetwork implements Network {
   }
 }
 
-/** Closes a newly accepted socket whose descriptor is reserved, and returns whether it did. */
+/**
+ * Closes a newly accepted socket whose descriptor is reserved, and returns whether it did. This looks at the undocumented handle on
+ * every runtime, because it only reads a number: without one, the socket stays open.
+ */
 export function closeIfAbove(ceiling: DescriptorCeiling | undefined, socket: Socket): boolean {
   const { _handle: handle } = socket as unknown as { _handle?: Partial<TcpHandle> | null }
   if (!isRefused(ceiling, handle?.fd ?? -1)) return false

@@ -1,4 +1,5 @@
-// The undocumented native layer of Node's sockets. If it is missing or has another shape, the server uses ordinary sockets.
+// The undocumented native layer of Node's sockets. The server uses ordinary sockets instead if it runs on an untested runtime, or
+// if the layer is missing or has another shape.
 
 /** A pending write. The binding calls `oncomplete` only if the write did not complete synchronously. */
 export interface WriteRequest {
@@ -26,9 +27,22 @@ export interface StreamBinding {
   readonly streamBaseState: Int32Array
 }
 
-export const streamBinding: StreamBinding | null = findBinding()
+/**
+ * The major versions of Node on which all suites run. A check of the handles' shape cannot detect a change of their behaviour, so
+ * add a version here only together with the matrices in .github/workflows.
+ */
+export const TESTED_NODE_MAJORS: readonly number[] = [20, 22, 24, 26]
 
-function findBinding(): StreamBinding | null {
+/** Whether native handles may be used on a runtime. Bun and Deno report a version of Node, too, but only imitate its handles. */
+export function hasTestedHandles(versions: { readonly node: string }): boolean {
+  return !('bun' in versions || 'deno' in versions) && TESTED_NODE_MAJORS.includes(Number.parseInt(versions.node, 10))
+}
+
+/** Null if the server must use ordinary sockets. */
+export const streamBinding: StreamBinding | null = hasTestedHandles(process.versions) ? findBinding() : null
+
+/** Returns the binding on any runtime that has one, so that the tests can try it on a new version. */
+export function findBinding(): StreamBinding | null {
   const { binding: find } = process as unknown as { binding?: (name: string) => unknown }
   if (typeof find !== 'function') return null
   try {

@@ -4,6 +4,7 @@ import type { ConnectionHandler } from '../../../src/runtime/network.ts'
 import { AcceptedConnection, takeConnections } from '../../../src/runtime/node/accepted-connection.ts'
 import { nodeScheduler } from '../../../src/runtime/node/node-timers.ts'
 import { receiveEvents } from '../../../src/runtime/node/shared-input-socket.ts'
+import { findBinding } from '../../../src/runtime/node/stream-binding.ts'
 import { ActionQueue, Priority } from '../../../src/runtime/scheduler.ts'
 
 let server: Server
@@ -54,9 +55,10 @@ interface Pair {
 
 /** Opens a connection whose server side uses the native handle. */
 async function open(): Promise<Pair> {
+  const binding = findBinding() ?? expect.unreachable('this version of Node has no stream binding')
   const far = new Far()
   const accepted = new Promise<AcceptedConnection>((resolve) => {
-    takeConnections(server, (handle, binding) => {
+    takeConnections(server, (handle) => {
       const connection = new AcceptedConnection(handle, binding, true, () => {}, new ActionQueue(nodeScheduler, Priority.HIGH))
       connection.handler = far
       resolve(connection)

@@ -24,7 +24,7 @@ test('one handshake starts per turn with its input intact, and silent or disconn
 })
 
 test('when many handshakes end in one turn, the other sockets are suspended, and resume a few per turn or when their handshake ends', async () => {
-  const queue = new HandshakeQueue()
+  const queue = new HandshakeQueue(true)
   const read = new Set<number>()
   const sockets = Array.from({ length: 10 }, (_, index) => {
     const handle = { readStart: () => read.add(index), readStop: () => read.delete(index) }

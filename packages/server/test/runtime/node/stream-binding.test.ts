@@ -1,0 +1,20 @@
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { hasTestedHandles, TESTED_NODE_MAJORS } from '../../../src/runtime/node/stream-binding.ts'
+
+test.each([
+  [{ node: '20.20.0' }, true],
+  [{ node: '26.1.0' }, true],
+  [{ node: '25.9.0' }, false],
+  [{ node: '200.0.0' }, false],
+  [{ node: '24.3.0', bun: '1.5.0' }, false],
+  [{ node: '24.2.0', deno: '2.9.0' }, false],
+])('native handles may be used on %j: %s', (versions, isTested) => {
+  expect(hasTestedHandles(versions)).toBe(isTested)
+})
+
+test.each(['ci.yml', 'nightly.yml'])('%s runs on every version of Node whose native handles are used', (name) => {
+  const workflow = readFileSync(new URL(`../../../../../.github/workflows/${name}`, import.meta.url), 'utf8')
+  const majors: unknown = JSON.parse(/^ +node: (\[.*\])/m.exec(workflow)?.[1] ?? '[]')
+  expect(majors).toEqual(expect.arrayContaining([...TESTED_NODE_MAJORS]))
+})
