@@ -1,14 +1,12 @@
-// Writes docs/api/*.md from the doc comments of the published packages' exports. Run it after a change of these comments:
-//
-//   npm run docs:api
+// Renders docs/api/*.md from the doc comments of the published packages' exports, for `npm run generate`.
 //
 // The pages contain the declarations from the compiler, as programs see them. A test fails if the pages are out of date.
 
 import { spawnSync } from 'node:child_process'
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { fileURLToPath, pathToFileURL } from 'node:url'
+import { fileURLToPath } from 'node:url'
 
 const REPOSITORY = fileURLToPath(new URL('..', import.meta.url))
 const PACKAGES = ['protocol', 'client', 'recipes'] as const
@@ -211,10 +209,4 @@ function tidy(lines: readonly string[]): string {
     .replace(/^export (?:declare )?/, '')
     .replaceAll(/;$/gm, '')
     .trim()
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  const target = join(REPOSITORY, 'docs', 'api')
-  mkdirSync(target, { recursive: true })
-  for (const [name, text] of apiPages()) writeFileSync(join(target, name), text)
 }

@@ -1,11 +1,5 @@
-// Writes docs/operating/configuration.md from the table of settings. Run it after a change of the table:
-//
-//   npx tsx scripts/generate-configuration-docs.ts
-//
-// A test fails when the page and the table disagree.
+// Renders docs/operating/configuration.md from the table of settings, for `npm run generate`.
 
-import { writeFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
 import type { ConfigEntry, ConfigSection } from '../packages/server/src/config/config-entry.ts'
 import { configSections, fileNames, propertyNames } from '../packages/server/src/config/config-table.ts'
 
@@ -115,8 +109,4 @@ function meaning(entry: ConfigEntry): string {
 
 function code(text: string): string {
   return `\`${text}\``
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  writeFileSync(new URL('../docs/operating/configuration.md', import.meta.url), renderConfigurationPage())
 }

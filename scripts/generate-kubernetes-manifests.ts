@@ -1,16 +1,10 @@
-// Makes conf/kubernetes/tskeeper.yaml, for clusters without Helm, from the chart beside it:
-//
-//   npm run docs:kubernetes
-//
-// A test fails when the two differ.
+// Renders the manifests for clusters without Helm from the chart, for `npm run generate`.
 
-import { writeFileSync } from 'node:fs'
-import { fileURLToPath, pathToFileURL } from 'node:url'
 import { renderChart } from '../tests/operations/helm.ts'
 
-export const MANIFESTS: string = fileURLToPath(new URL('../conf/kubernetes/tskeeper.yaml', import.meta.url))
+export const MANIFESTS = 'conf/kubernetes/tskeeper.yaml'
 
-const HEAD = `# An ensemble of three without Helm. \`npm run docs:kubernetes\` makes this file from the chart beside it.
+const HEAD = `# An ensemble of three without Helm. \`npm run generate\` makes this file from the chart beside it.
 #
 #   kubectl create secret generic tskeeper-admin --from-literal=password="$(openssl rand -base64 24)"
 #   kubectl apply --filename tskeeper.yaml
@@ -30,5 +24,3 @@ export function plainManifests(): string {
     .replaceAll('app.kubernetes.io/managed-by: Helm', 'app.kubernetes.io/managed-by: kubectl')
   return HEAD + text
 }
-
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) writeFileSync(MANIFESTS, plainManifests())

@@ -1,11 +1,5 @@
-// Writes docs/operating/monitoring.md from the table of metrics and the list of four-letter words. Run it after a change of either:
-//
-//   npx tsx scripts/generate-monitoring-docs.ts
-//
-// A test fails when the page and the tables disagree.
+// Renders docs/operating/monitoring.md from the table of metrics and the list of four-letter words, for `npm run generate`.
 
-import { writeFileSync } from 'node:fs'
-import { pathToFileURL } from 'node:url'
 import { WORDS } from '../packages/server/src/admin/four-letter-words.ts'
 import type { MetricDefinition } from '../packages/server/src/telemetry/metrics/metric-definition.ts'
 import { METRICS } from '../packages/server/src/telemetry/metrics/metric-table.ts'
@@ -153,8 +147,4 @@ function levelNote(metric: MetricDefinition): string {
 
 function code(text: string): string {
   return `\`${text}\``
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1] ?? '').href) {
-  writeFileSync(new URL('../docs/operating/monitoring.md', import.meta.url), renderMonitoringPage())
 }

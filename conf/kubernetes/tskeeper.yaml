@@ -1,4 +1,4 @@
-# An ensemble of three without Helm. `npm run docs:kubernetes` makes this file from the chart beside it.
+# An ensemble of three without Helm. `npm run generate` makes this file from the chart beside it.
 #
 #   kubectl create secret generic tskeeper-admin --from-literal=password="$(openssl rand -base64 24)"
 #   kubectl apply --filename tskeeper.yaml

@@ -179,7 +179,7 @@ export function losses(before: Surface, today: Surface): string[] {
   ]
 }
 
-const HEADER = '# Written by `npm run surface`. See "The public surface" in CONTRIBUTING.md.'
+const HEADER = '# Written by `npm run generate`. See "The public surface" in CONTRIBUTING.md.'
 
 /** One line for each fact, range, export and member of a type. */
 export function formatRecord({ facts, ranges, exports, definitions }: Surface): string {

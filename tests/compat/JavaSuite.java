@@ -39,8 +39,8 @@ import org.apache.zookeeper.recipes.queue.DistributedQueue;
 /**
  * Apache's Java client against one server: {@code JavaSuite <host:port>}.
  *
- * <p>Prints one line of JSON for each case: its name (prefixed with the numbers of its acceptance rows), whether it
- * passed, the reason if not, and its observations. These are compared between servers, so they must not vary between runs.
+ * <p>Prints one line of JSON for each case: its name, whether it passed, the reason if not, and its observations.
+ * These are compared between servers, so they must not vary between runs.
  */
 public final class JavaSuite {
   private static final int SESSION_TIMEOUT_MS = 6000;
@@ -716,21 +716,21 @@ public final class JavaSuite {
 
   public static void main(String[] arguments) throws Exception {
     String hosts = arguments[0];
-    run(hosts, "A50 A51 A52 A53 A54 A55 A57 A258: create, read, change and delete", JavaSuite::nodes);
-    run(hosts, "A26 A29 A30 A31: every kind of node", JavaSuite::kinds);
-    run(hosts, "A177: empty containers and expired TTL nodes are deleted, and watches fire", JavaSuite::reaping);
-    run(hosts, "A13: transactions are atomic and report which operation failed", JavaSuite::transactions);
-    run(hosts, "A65 A66 A67 A68 A69 A70 A71 A72: one-shot watches receive their events", JavaSuite::oneShotWatches);
+    run(hosts, "create, read, change and delete", JavaSuite::nodes);
+    run(hosts, "every kind of node", JavaSuite::kinds);
+    run(hosts, "empty containers and expired TTL nodes are deleted, and watches fire", JavaSuite::reaping);
+    run(hosts, "transactions are atomic and report which operation failed", JavaSuite::transactions);
+    run(hosts, "one-shot watches receive their events", JavaSuite::oneShotWatches);
     run(hosts, "persistent and recursive watches receive their events", JavaSuite::persistentWatches);
-    run(hosts, "A191: removed watches do not fire", JavaSuite::removedWatches);
-    run(hosts, "A74 A86: watches of every kind survive a cut connection", JavaSuite::watchesAfterCut);
-    run(hosts, "A75 A85: a session can be resumed by a second client, and is gone for both after it closes", JavaSuite::resumedSession);
-    run(hosts, "A75: a session with a wrong password is refused as expired", JavaSuite::refusedSession);
-    run(hosts, "A90: the session time-out is clamped to what the server allows", JavaSuite::negotiatedTimeouts);
+    run(hosts, "removed watches do not fire", JavaSuite::removedWatches);
+    run(hosts, "watches of every kind survive a cut connection", JavaSuite::watchesAfterCut);
+    run(hosts, "a session can be resumed by a second client, and is gone for both after it closes", JavaSuite::resumedSession);
+    run(hosts, "a session with a wrong password is refused as expired", JavaSuite::refusedSession);
+    run(hosts, "the session time-out is clamped to what the server allows", JavaSuite::negotiatedTimeouts);
     run(hosts, "a client that allows read-only mode gets a read-write session", JavaSuite::readOnlyClient);
-    run(hosts, "A210 A211 A214 A217 A218: identities and permissions", JavaSuite::permissions);
-    run(hosts, "A175: the configuration can be read but not changed", JavaSuite::configuration);
-    run(hosts, "A21: services elect an active instance through an ephemeral node", JavaSuite::activeStandbyElection);
+    run(hosts, "identities and permissions", JavaSuite::permissions);
+    run(hosts, "the configuration can be read but not changed", JavaSuite::configuration);
+    run(hosts, "services elect an active instance through an ephemeral node", JavaSuite::activeStandbyElection);
     run(hosts, "Apache's recipe for elections", JavaSuite::leaderElectionSupport);
     run(hosts, "Apache's recipe for locks", JavaSuite::writeLock);
     run(hosts, "Apache's recipe for queues", JavaSuite::distributedQueue);

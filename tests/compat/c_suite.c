@@ -1,8 +1,8 @@
 /*
  * Apache's C client library (libzookeeper_mt) against one server: c_suite <host:port>.
  *
- * Prints one line of JSON for each case: its name (prefixed with the numbers of its acceptance rows), whether it
- * passed, the reason if not, and its observations. These are compared between servers, so they must not vary between runs.
+ * Prints one line of JSON for each case: its name, whether it passed, the reason if not, and its observations.
+ * These are compared between servers, so they must not vary between runs.
  */
 #define _GNU_SOURCE
 #define THREADED
@@ -598,21 +598,21 @@ static const struct {
   const char *name;
   void (*run)(void);
 } cases[] = {
-    {"A50 A51 A52 A53 A54 A55 A56 A57: the synchronous calls", sync_calls},
-    {"A26 A29 A30 A31 A177: every kind of node", create_modes},
-    {"A16 A24: a megabyte of data is read back unchanged", large_data},
+    {"the synchronous calls", sync_calls},
+    {"every kind of node", create_modes},
+    {"a megabyte of data is read back unchanged", large_data},
     {"the chroot is prepended to every path", chroot_paths},
-    {"A5 A12 A87: asynchronous calls complete in the order sent", async_calls},
-    {"A65 A66 A68 A69 A70 A71 A72: data, exist and child watches receive their events", watches},
-    {"A191: a removed watch does not fire", remove_watches},
-    {"A13: a transaction is atomic and reports which operation failed", transactions},
-    {"A28 A85: an ephemeral node is deleted when its session closes", ephemerals},
+    {"asynchronous calls complete in the order sent", async_calls},
+    {"data, exist and child watches receive their events", watches},
+    {"a removed watch does not fire", remove_watches},
+    {"a transaction is atomic and reports which operation failed", transactions},
+    {"an ephemeral node is deleted when its session closes", ephemerals},
     {"a session is resumed by another process with its id and password", resume},
-    {"A75: a session with a wrong password is refused as expired", refused_session},
-    {"A90: the session time-out is clamped to what the server allows", negotiated_timeouts},
-    {"A210 A211 A212 A214 A217: identities and permissions", permissions},
-    {"A76: an unknown authentication scheme fails", failed_auth},
-    {"A175: the configuration can be read but not changed", configuration},
+    {"a session with a wrong password is refused as expired", refused_session},
+    {"the session time-out is clamped to what the server allows", negotiated_timeouts},
+    {"identities and permissions", permissions},
+    {"an unknown authentication scheme fails", failed_auth},
+    {"the configuration can be read but not changed", configuration},
 };
 
 int main(int argc, char **argv) {

@@ -4,7 +4,6 @@
  */
 export interface ExpectedDifference {
   readonly suite: string
-  /** The name of the case without its row numbers. */
   readonly caseName: string
   readonly reason: string
   /** The release lines of Apache's server that differ. Default: all. */

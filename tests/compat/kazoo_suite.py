@@ -1,7 +1,7 @@
 """The Python client kazoo against one server: `kazoo_suite.py <host:port>`.
 
-Prints one line of JSON for each case: its name (prefixed with the numbers of its acceptance rows), whether it passed,
-the reason if not, and its observations. These are compared between servers, so they must not vary between runs.
+Prints one line of JSON for each case: its name, whether it passed, the reason if not, and its observations.
+These are compared between servers, so they must not vary between runs.
 """
 
 import contextlib
@@ -143,7 +143,7 @@ class Events:
 # Connection and session
 
 
-@case("A73: a session opens and closes, and reports its states")
+@case("a session opens and closes, and reports its states")
 def connection(world):
     client = world.client(start=False)
     states = []
@@ -157,7 +157,7 @@ def connection(world):
     return {"states": states, "versionParts": len(version)}
 
 
-@case("A90: the session time-out is clamped to what the server allows")
+@case("the session time-out is clamped to what the server allows")
 def negotiated_timeout(world):
     granted = []
     for wanted in (0.5, 3.0, 3600.0):
@@ -189,7 +189,7 @@ def resume(world):
     return data.decode()
 
 
-@case("A75: a session that another connection closed is lost, and its ephemeral nodes are gone")
+@case("a session that another connection closed is lost, and its ephemeral nodes are gone")
 def expiry(world):
     client = world.client()
     states = []
@@ -212,7 +212,7 @@ def wrong_password(world):
     return second.client_id[0] != identity[0]
 
 
-@case("A74: a cut connection is suspended and then resumes the same session")
+@case("a cut connection is suspended and then resumes the same session")
 def reconnect(world):
     client = world.client()
     states = []
@@ -267,7 +267,7 @@ def commands(world):
 # Nodes
 
 
-@case("A50 A51 A52 A53 A54 A55: create, get, set, exists, list and delete")
+@case("create, get, set, exists, list and delete")
 def nodes(world):
     client = world.client()
     seen = [client.create("/kazoo/nodes", b"one", makepath=True)]
@@ -297,7 +297,7 @@ def create2(world):
     return [path, stat_shape(stat)]
 
 
-@case("A26 A29 A30 A31: ephemeral and sequential nodes")
+@case("ephemeral and sequential nodes")
 def kinds(world):
     client = world.client()
     client.ensure_path("/kazoo/kinds")
@@ -314,7 +314,7 @@ def kinds(world):
     return seen
 
 
-@case("A28 A85: ephemeral nodes are deleted when the session closes")
+@case("ephemeral nodes are deleted when the session closes")
 def ephemerals_on_close(world):
     owner, observer = world.client(), world.client()
     observer.ensure_path("/kazoo/close")
@@ -328,7 +328,7 @@ def ephemerals_on_close(world):
     return [sorted(events.seen, key=str), observer.get_children("/kazoo/close")]
 
 
-@case("A24: all 256 byte values are read back unchanged")
+@case("all 256 byte values are read back unchanged")
 def bytes_round_trip(world):
     client = world.client()
     data = bytes(range(256))
@@ -336,7 +336,7 @@ def bytes_round_trip(world):
     return client.get("/kazoo/bytes")[0] == data
 
 
-@case("A16: data just below the size limit is stored, and larger data closes the connection")
+@case("data just below the size limit is stored, and larger data closes the connection")
 def large_data(world):
     client = world.client()
     client.ensure_path("/kazoo/large")
@@ -348,14 +348,14 @@ def large_data(world):
     return [client.exists("/kazoo/large/not"), bool(refused)]
 
 
-@case("A45: non-ASCII names and data")
+@case("non-ASCII names and data")
 def unicode_names(world):
     client = world.client()
     path = client.create("/kazoo/grün-日本", "héé".encode(), makepath=True)
     return [path, client.get(path)[0].decode(), client.get(path)[1].dataLength, client.get_children("/kazoo").count("grün-日本")]
 
 
-@case("A57 A59: versions guard set and delete")
+@case("versions guard set and delete")
 def versions(world):
     client = world.client()
     client.create("/kazoo/versions", makepath=True)
@@ -366,7 +366,7 @@ def versions(world):
     return seen
 
 
-@case("A59 A62: concurrent counter increments lose no update")
+@case("concurrent counter increments lose no update")
 def compare_and_set(world):
     workers, rounds = 5, 40
     clients = [world.client() for _ in range(workers)]
@@ -391,7 +391,7 @@ def compare_and_set(world):
     return [int(data), stat.version]
 
 
-@case("A5 A12: asynchronous requests of one client apply in the order sent")
+@case("asynchronous requests of one client apply in the order sent")
 def async_order(world):
     client = world.client()
     client.create("/kazoo/async", makepath=True)
@@ -404,7 +404,7 @@ def async_order(world):
     return names[-1]
 
 
-@case("A10: sync, then a read sees what another client wrote")
+@case("sync, then a read sees what another client wrote")
 def sync(world):
     writer, reader = world.client(), world.client()
     writer.create("/kazoo/sync", b"0", makepath=True)
@@ -430,7 +430,7 @@ def bad_paths(world):
 # Watches
 
 
-@case("A68 A69 A70 A71 A72: data, exist and child watches receive their events")
+@case("data, exist and child watches receive their events")
 def watches(world):
     client, other = world.client(), world.client()
     other.ensure_path("/kazoo/watches")
@@ -451,7 +451,7 @@ def watches(world):
     return [data.seen, exist.seen, child.seen]
 
 
-@case("A77: the event comes before the new value can be read")
+@case("the event comes before the new value can be read")
 def event_before_value(world):
     client, other = world.client(), world.client()
     other.create("/kazoo/before", b"0", makepath=True)
@@ -469,7 +469,7 @@ def event_before_value(world):
 # Transactions
 
 
-@case("A13: a transaction is atomic and reports which operation failed")
+@case("a transaction is atomic and reports which operation failed")
 def transactions(world):
     client = world.client()
     client.create("/kazoo/multi", b"0", makepath=True)
@@ -499,7 +499,7 @@ def transactions(world):
 # Permissions
 
 
-@case("A210 A211 A212 A213 A214: each operation requires its permission")
+@case("each operation requires its permission")
 def permissions(world):
     client = world.client()
     client.ensure_path("/kazoo/acl")
@@ -530,7 +530,7 @@ def permissions(world):
     return seen
 
 
-@case("A217 A218: digest and auth ACLs, and how other clients see them")
+@case("digest and auth ACLs, and how other clients see them")
 def digests(world):
     owner, stranger = world.client(auth_data=[("digest", "user:password")]), world.client()
     acl = make_digest_acl("user", "password", all=True)
@@ -547,7 +547,7 @@ def digests(world):
     return seen
 
 
-@case("A217: an ACL that matches no identity is invalid")
+@case("an ACL that matches no identity is invalid")
 def invalid_acls(world):
     client = world.client()
     client.ensure_path("/kazoo/invalid")
@@ -558,7 +558,7 @@ def invalid_acls(world):
     return seen
 
 
-@case("A219: addresses in ACLs")
+@case("addresses in ACLs")
 def addresses(world):
     client = world.client()
     client.ensure_path("/kazoo/ip")
@@ -580,13 +580,13 @@ def acl_versions(world):
     return seen
 
 
-@case("A76: an unknown authentication scheme fails")
+@case("an unknown authentication scheme fails")
 def unknown_scheme(world):
     client = world.client()
     return raises((AuthFailedError, ConnectionLoss), client.add_auth, "nosuch", "a:b")
 
 
-@case("A217: the administrator may do everything")
+@case("the administrator may do everything")
 def administrator(world):
     owner, admin = world.client(), world.client(auth_data=[("digest", "super:test")])
     owner.create("/kazoo/closed", b"x", acl=[make_acl("ip", "10.0.0.1", read=True)], makepath=True)
@@ -821,7 +821,7 @@ def party(world):
     return seen
 
 
-@case("A67: DataWatch follows a node through creation, changes and deletion")
+@case("DataWatch follows a node through creation, changes and deletion")
 def data_watch(world):
     client, other = world.client(), world.client()
     client.ensure_path("/kazoo")
@@ -837,7 +837,7 @@ def data_watch(world):
     return seen
 
 
-@case("A67: ChildrenWatch follows the children of a node")
+@case("ChildrenWatch follows the children of a node")
 def children_watch(world):
     client, other = world.client(), world.client()
     client.ensure_path("/kazoo/parent")

@@ -239,9 +239,8 @@ function compareResults(suite: Suite, apache: readonly CaseResult[], ours: reado
       tally.passed++
       continue
     }
-    const bareName = withoutRows(theirs.name)
-    differing.add(bareName)
-    const expected = differences.find((entry) => entry.suite === suite.name && entry.caseName === bareName)
+    differing.add(theirs.name)
+    const expected = differences.find((entry) => entry.suite === suite.name && entry.caseName === theirs.name)
     if (expected === undefined) printLine(tally, 'both', suite, false, theirs.name, firstDifference(theirText, myText))
     else printLine(tally, 'both', suite, true, `${theirs.name} (differs as expected: ${expected.reason})`, '')
   }
@@ -249,10 +248,6 @@ function compareResults(suite: Suite, apache: readonly CaseResult[], ours: reado
     if (entry.suite !== suite.name || differing.has(entry.caseName) || !casePattern.test(entry.caseName)) continue
     printLine(tally, 'both', suite, false, entry.caseName, 'the servers were expected to differ, but agree')
   }
-}
-
-function withoutRows(name: string): string {
-  return name.replace(/^(A\d+ )*A\d+: /, '')
 }
 
 function firstDifference(theirs: string, mine: string): string {

@@ -7,7 +7,7 @@ const CASE_TIMEOUT_MS = 120_000
 
 /** The result of a case with one server. */
 export interface CaseResult {
-  /** A sentence about behaviour, after the numbers of its acceptance rows, as in `A31 A161: ...`. */
+  /** A sentence about behaviour. */
   readonly name: string
   readonly isOk: boolean
   /** The reason of a failure; empty for a success. */

@@ -22,15 +22,15 @@ export const ensembleLinksSuite: FaultSuite = {
   name: 'ensemble-links',
   cases: [
     {
-      name: 'A22 A99 A101 A113: a write through a follower is forwarded, proposed to all, committed, and then answered',
+      name: 'a write through a follower is forwarded, proposed to all, committed, and then answered',
       run: traceWrite,
     },
     {
-      name: 'A9: a follower with a stalled link serves stale data, catches up afterwards, and drops its clients if the stall lasts',
+      name: 'a follower with a stalled link serves stale data, catches up afterwards, and drops its clients if the stall lasts',
       run: staleFollower,
     },
-    { name: 'A96: a follower serves reads while its leader is paused', run: readWithoutLeader },
-    { name: 'A118: a leader is elected within a second at startup and after the leader is killed', run: timedElections },
+    { name: 'a follower serves reads while its leader is paused', run: readWithoutLeader },
+    { name: 'a leader is elected within a second at startup and after the leader is killed', run: timedElections },
   ],
 }
 

@@ -19,7 +19,7 @@ export const ensembleMembersSuite: FaultSuite = {
   name: 'ensemble-members',
   cases: [
     {
-      name: "A189: the shell's reconfig grows the ensemble from three to four and back under load, and no acknowledged write is lost",
+      name: "the shell's reconfig grows the ensemble from three to four and back under load, and no acknowledged write is lost",
       only: 'ours',
       run: growAndShrink,
     },

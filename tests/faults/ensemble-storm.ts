@@ -49,7 +49,7 @@ export const ensembleStormSuite: FaultSuite = {
   name: 'ensemble-storm',
   cases: [
     {
-      name: 'A6 A8 A11 A110 A134: five servers keep all guarantees through kills, pauses, cut links and a full disk',
+      name: 'five servers keep all guarantees through kills, pauses, cut links and a full disk',
       run: weather,
     },
   ],

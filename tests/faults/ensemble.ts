@@ -29,7 +29,7 @@ export const ensembleSuite: FaultSuite = {
   name: 'ensemble',
   cases: [
     {
-      name: 'A128 A140: a paused leader is replaced, and a write that only it received is acknowledged only if the new leader has it',
+      name: 'a paused leader is replaced, and a write that only it received is acknowledged only if the new leader has it',
       run: frozenLeader,
     },
     {
@@ -37,8 +37,8 @@ export const ensembleSuite: FaultSuite = {
       run: silentLeader,
       only: 'ours',
     },
-    { name: 'A129: a paused follower delays no write, and catches up when it resumes', run: frozenFollower },
-    { name: 'A6 A8: killing one, two or all members under load loses no acknowledged write', run: killedMembers },
+    { name: 'a paused follower delays no write, and catches up when it resumes', run: frozenFollower },
+    { name: 'killing one, two or all members under load loses no acknowledged write', run: killedMembers },
   ],
 }
 

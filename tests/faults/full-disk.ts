@@ -30,9 +30,9 @@ const END_MS = 15_000
 export const fullDiskSuite: FaultSuite = {
   name: 'full-disk',
   cases: [
-    { name: 'A8: a full log disk stops the server, and nothing acknowledged is lost', run: fullLog },
-    { name: 'A8: a full snapshot disk stops the server, and nothing acknowledged is lost', run: fullSnapshot },
-    { name: 'A8: a disk that fails to sync stops the server, and nothing acknowledged is lost', run: failingSync },
+    { name: 'a full log disk stops the server, and nothing acknowledged is lost', run: fullLog },
+    { name: 'a full snapshot disk stops the server, and nothing acknowledged is lost', run: fullSnapshot },
+    { name: 'a disk that fails to sync stops the server, and nothing acknowledged is lost', run: failingSync },
   ],
 }
 

@@ -34,11 +34,11 @@ export const kill9Suite: FaultSuite = {
   name: 'kill9',
   cases: [
     {
-      name: 'A8 A27 A30: after kill -9 under load every acknowledged write survives, and no unrequested write appears',
+      name: 'after kill -9 under load every acknowledged write survives, and no unrequested write appears',
       run: killRounds,
     },
     {
-      name: 'A8: after a power cut under load, which drops unsynced data, every acknowledged write survives',
+      name: 'after a power cut under load, which drops unsynced data, every acknowledged write survives',
       run: powerCuts,
     },
     { name: 'damage in the middle of the log prevents startup, and the undamaged log still starts', run: damagedMiddle },

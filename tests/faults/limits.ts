@@ -14,13 +14,13 @@ const FRAME_MAX = 0xfffff
 export const limitsSuite: FaultSuite = {
   name: 'limits',
   cases: [
-    { name: 'A16: a frame of jute.maxbuffer bytes is accepted, one byte more closes the connection', run: frameSize },
-    { name: 'A17 A47: reads that race two writers never return mixed data or a mismatched Stat', run: wholeReads },
+    { name: 'a frame of jute.maxbuffer bytes is accepted, one byte more closes the connection', run: frameSize },
+    { name: 'reads that race two writers never return mixed data or a mismatched Stat', run: wholeReads },
     {
-      name: 'A5 A12 A87: 10,000 pipelined writes are applied in the order sent',
+      name: '10,000 pipelined writes are applied in the order sent',
       run: sendOrder,
     },
-    { name: 'A59: twenty clients that increment a counter by compare-and-set lose no update', run: conditionalAdditions },
+    { name: 'twenty clients that increment a counter by compare-and-set lose no update', run: conditionalAdditions },
   ],
 }
 

@@ -21,7 +21,7 @@ export const manySuite: FaultSuite = {
   cases: [
     { name: '3,000 idle clients stay connected by their pings, and leave nothing behind', run: crowd },
     {
-      name: 'A143: a host gets maxClientCnxns connections, and further ones are refused until one closes',
+      name: 'a host gets maxClientCnxns connections, and further ones are refused until one closes',
       run: maxClientConnections,
     },
     { name: 'the server accepts maxCnxns connections in total, and refuses further ones until one closes', run: maxConnections },

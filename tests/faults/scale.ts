@@ -16,7 +16,7 @@ const ROUNDS = 3
 
 export const scaleSuite: FaultSuite = {
   name: 'scale',
-  cases: [{ name: 'A259: three servers serve more reads than one, and five more than three', run: readsGrow }],
+  cases: [{ name: 'three servers serve more reads than one, and five more than three', run: readsGrow }],
 }
 
 interface Row {

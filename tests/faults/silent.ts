@@ -24,16 +24,16 @@ export const silentSuite: FaultSuite = {
   name: 'silent',
   cases: [
     {
-      name: 'A28 A85 A91: sessions of vanished hosts and their ephemeral nodes expire within one tick after the time-out',
+      name: 'sessions of vanished hosts and their ephemeral nodes expire within one tick after the time-out',
       run: vanishedHosts,
     },
     {
-      name: 'A28: ephemeral nodes of a killed or paused client are deleted after its time-out, not before',
+      name: 'ephemeral nodes of a killed or paused client are deleted after its time-out, not before',
       run: killedProcesses,
     },
-    { name: 'A75: a client that was paused past its time-out finds its session refused', run: pausedClient },
+    { name: 'a client that was paused past its time-out finds its session refused', run: pausedClient },
     { name: 'pings keep a session alive for many time-outs, and so does resuming it', run: pingingClient },
-    { name: 'A84: connections that never open a session are closed after the configured time', run: sessionless },
+    { name: 'connections that never open a session are closed after the configured time', run: sessionless },
     { name: 'a client that stalls in the middle of a frame expires, and a frame sent byte by byte is served', run: halfFrames },
     { name: 'a client that closes its sending side gets all pending replies', run: halfClose, only: 'ours' },
     { name: 'a four-letter word is answered after the client closes its sending side', run: halfCloseWord },

@@ -8,7 +8,7 @@ export interface FaultSuite {
 }
 
 export interface FaultCase {
-  /** A sentence about behaviour, with the numbers of its acceptance rows. */
+  /** A sentence about behaviour. */
   readonly name: string
   /** Absent if the case is for both servers. Otherwise the only server that it is for. */
   readonly only?: ServerTarget

@@ -61,7 +61,7 @@ const ATTEMPTS: readonly [string, number, Attempt][] = [
   ['set the ACL', ADMIN, (client) => client.setAcl('/n', openAcl)],
 ]
 
-test('A210 A211 A212 A213 A214: each operation requires its own permission, and no other suffices', async () => {
+test('each operation requires its own permission, and no other suffices', async () => {
   await using server = await ServerFixture.start({ 'DigestAuthenticationProvider.superDigest': digestId('admin:secret') })
   const admin = await connectAs(server, 'admin:secret')
   const client = await server.connect()
@@ -77,7 +77,7 @@ test('A210 A211 A212 A213 A214: each operation requires its own permission, and 
   }
 })
 
-test("A215: the create and delete permissions apply to children, so the parent's ACL controls a node's deletion", async () => {
+test("the create and delete permissions apply to children, so the parent's ACL controls a node's deletion", async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n', null, RawCreateMode.persistent, world(READ))
@@ -91,7 +91,7 @@ test("A215: the create and delete permissions apply to children, so the parent's
   expect(await outcome(client.delete('/closed/free'))).toBe('NOAUTH')
 })
 
-test('A216: a node is open to everyone by default, and children do not inherit ACLs', async () => {
+test('a node is open to everyone by default, and children do not inherit ACLs', async () => {
   await using server = await ServerFixture.start()
   const client = await connectAs(server, 'u:p')
   await client.create('/n', null, RawCreateMode.persistent, [digest(ALL, 'u:p')])
@@ -102,7 +102,7 @@ test('A216: a node is open to everyone by default, and children do not inherit A
   expect(await outcome(stranger.setData('/n/c', 'x'))).toBe('OK')
 })
 
-test('A217: auth stands for all identities of the session; without one the ACL is invalid', async () => {
+test('auth stands for all identities of the session; without one the ACL is invalid', async () => {
   await using server = await ServerFixture.start()
   const client = await connectAs(server, 'u:p')
   await client.auth('digest', 'v:q')
@@ -120,7 +120,7 @@ test('A217: auth stands for all identities of the session; without one the ACL i
   expect(await outcome((await connectAs(server, 'w:r')).getData('/n'))).toBe('NOAUTH')
 })
 
-test('A218: digest is the base64 of the SHA-1 of user and password', async () => {
+test('digest is the base64 of the SHA-1 of user and password', async () => {
   await using server = await ServerFixture.start()
   const client = await connectAs(server, 'super:test')
   await client.create('/n', null, RawCreateMode.persistent, [{ perms: ALL, scheme: 'auth', id: '' }])
@@ -130,7 +130,7 @@ test('A218: digest is the base64 of the SHA-1 of user and password', async () =>
   }
 })
 
-test('A218: a user without a password, and passwords with colons or non-ASCII characters, work normally', async () => {
+test('a user without a password, and passwords with colons or non-ASCII characters, work normally', async () => {
   await using server = await ServerFixture.start()
   for (const credentials of ['nopassword', 'u:p:q', 'ü:ö', ':p', 'u:']) {
     const client = await connectAs(server, credentials)
@@ -143,7 +143,7 @@ test('A218: a user without a password, and passwords with colons or non-ASCII ch
   }
 })
 
-test('A219: the ip scheme matches addresses by prefix', async () => {
+test('the ip scheme matches addresses by prefix', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const cases = {
@@ -288,14 +288,14 @@ test.each([
   ['super', ''],
   ['sasl', 'x'],
   ['', ''],
-])('A76 A221: authentication with the scheme "%s" is refused', async (scheme, auth) => {
+])('authentication with the scheme "%s" is refused', async (scheme, auth) => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   expect(await outcome(client.auth(scheme, auth))).toBe('AUTHFAILED')
   await client.connection.waitForClose()
 })
 
-test('A76: missing credentials get an error reply without a body, and the connection is closed', async () => {
+test('missing credentials get an error reply without a body, and the connection is closed', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n')

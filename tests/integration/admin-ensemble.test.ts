@@ -22,7 +22,7 @@ async function scrape(ensemble: EnsembleFixture, id: number): Promise<ReadonlyMa
   return new Map(samples.filter(({ labels }) => labels.size === 0).map(({ name, value }) => [name, value]))
 }
 
-test("A116: each member's metrics show the state of the ensemble", async () => {
+test("each member's metrics show the state of the ensemble", async () => {
   await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN })
   const leader = await ensemble.whenServing()
   const client = await ensemble.connect(ensemble.ids.find((id) => id !== leader) ?? 0)
@@ -52,7 +52,7 @@ test('a member that loses its quorum stays alive for probes, and is ready again 
   await whenReadyIs(200)
 })
 
-test('A130: each member shows the phase that it is in, from election to broadcast', async () => {
+test('each member shows the phase that it is in, from election to broadcast', async () => {
   const network = new HeldNetwork()
   const disk = new HeldDisk()
   // A follower gets a snapshot, and must write it before it is synchronised.
@@ -83,7 +83,7 @@ test('A130: each member shows the phase that it is in, from election to broadcas
   expect(await ask(ensemble, 1, 'leader')).toMatchObject({ is_leader: false, leader_id: 2 })
 })
 
-test("A256: the values of Apache's JMX beans are where the admin server's documentation says", async () => {
+test("the values of Apache's JMX beans are where the admin server's documentation says", async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 1, properties: ADMIN })
   const leader = await ensemble.whenServing()
   const client = await ensemble.connect(leader)

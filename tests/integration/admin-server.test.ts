@@ -30,7 +30,7 @@ async function restore(server: ServerFixture, backup: Uint8Array): Promise<Json 
   return { status: response.status, ...((await response.json()) as Json) }
 }
 
-test('A261: live sessions and pending requests are visible', async () => {
+test('live sessions and pending requests are visible', async () => {
   const disk = new HeldDisk()
   await using server = await ServerFixture.start(ADMIN, { runtime: { disk } })
   const client = await server.connect()

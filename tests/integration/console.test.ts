@@ -43,7 +43,7 @@ const READS = [
 const EDITS = ['create', 'set-data', 'set-acl', 'delete']
 const CHANGES = ['sign-out', 'identity', 'forget-identities', ...EDITS]
 
-test('A257: without a password the server generates a token, and without either the console reveals nothing', async () => {
+test('without a password the server generates a token, and without either the console reveals nothing', async () => {
   await using server = await ServerFixture.start(ADMIN)
   const visitor = new ConsoleVisitor(server.consoleUrl)
   expect(server.logger.text('info')).toContain(`The console is at ${server.consoleUrl}`)
@@ -69,7 +69,7 @@ test('the root URL redirects to the console, and other URLs are not found', asyn
   expect((await ask('/index.html')).status).toBe(404)
 })
 
-test('A257: the configured password appears in no log or reply, and wrong guesses are throttled', async () => {
+test('the configured password appears in no log or reply, and wrong guesses are throttled', async () => {
   await using server = await ServerFixture.start({ ...ADMIN, 'console.password': 'stripes' })
   expect(server.consoleUrl).not.toContain('token')
   const visitor = new ConsoleVisitor(server.consoleUrl)
@@ -120,7 +120,7 @@ test('an operator signed in at one member can enter the others if they have the 
   expect(await enter(there, new ConsoleVisitor(stranger.consoleUrl).host)).toBe(403)
 })
 
-test("A257: foreign pages in an operator's browser get nothing, whatever host name they use", async () => {
+test("foreign pages in an operator's browser get nothing, whatever host name they use", async () => {
   await using server = await ServerFixture.start(ADMIN)
   const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
   const statusOf = async (headers: Readonly<Record<string, string>>): Promise<number> =>
@@ -134,7 +134,7 @@ test("A257: foreign pages in an operator's browser get nothing, whatever host na
   expect(await statusOf({})).toBe(200)
 })
 
-test("A257: without ACL credentials, a visitor's requests change nothing except the visitor's own login", async () => {
+test("without ACL credentials, a visitor's requests change nothing except the visitor's own login", async () => {
   await using server = await ServerFixture.start(ADMIN)
   const client = await server.connect()
   await client.create('/kept', 'as it is')
@@ -165,7 +165,7 @@ test("A257: without ACL credentials, a visitor's requests change nothing except 
   expect((await client.setData('/kept', 'by its client')).mzxid).toBe((before?.mzxid ?? 0) + 1)
 })
 
-test('A257: the tree is read anonymously, or as the users whose credentials the operator has entered', async () => {
+test('the tree is read anonymously, or as the users whose credentials the operator has entered', async () => {
   await using server = await ServerFixture.start(ADMIN)
   const client = await server.connect()
   await client.auth('digest', 'ops:secret')
@@ -208,7 +208,7 @@ test('children are paginated, and each page continues after the last name of the
   expect(names).toEqual(Array.from({ length: 250 }, (_, index) => `job-${String(index).padStart(3, '0')}`))
 })
 
-test('A261: sessions are shown with their nodes and watches, and a write is shown while it waits for the disk', async () => {
+test('sessions are shown with their nodes and watches, and a write is shown while it waits for the disk', async () => {
   const disk = new HeldDisk()
   await using server = await ServerFixture.start(ADMIN, { runtime: { disk } })
   const client = await server.connect()
@@ -291,7 +291,7 @@ test("changes below a node are streamed as ACLs allow, and the stream's session 
   expect((await visitor.ask('api/changes?path=/app/vault')).status).toBe(403)
 })
 
-test('A116: all members are shown, including those that are down, along with the effect on the ensemble', async () => {
+test('all members are shown, including those that are down, along with the effect on the ensemble', async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 1, properties: ADMIN, tellsClientPorts: true })
   const leader = await ensemble.whenServing()
   const [follower = 0, other = 0] = [1, 2, 3].filter((id) => id !== leader)
@@ -365,7 +365,7 @@ class DiskWithPage extends HeldDisk implements Disposable {
 /** XML namespaces, which browsers never load. */
 const NAMESPACE = /http:\/\/www\.w3\.org\/(2000\/svg|1999\/xhtml|1998\/Math\/MathML|1999\/xlink)/g
 
-test('A257: the server serves the whole page, and forbids it to load anything from elsewhere', async () => {
+test('the server serves the whole page, and forbids it to load anything from elsewhere', async () => {
   using disk = await DiskWithPage.build()
   await using server = await ServerFixture.start(ADMIN, { runtime: { ...nodeRuntime(), disk } })
   const visitor = new ConsoleVisitor(server.consoleUrl)

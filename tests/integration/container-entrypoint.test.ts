@@ -223,11 +223,11 @@ function checkFiles({ variables, changed, lines, id = '1' }: Row): void {
   expect(myId()).toBe(`${id}\n`)
 }
 
-test.each(OFFICIAL)("A253: the official image's variables make zoo.cfg and myid: $what", checkFiles)
+test.each(OFFICIAL)("the official image's variables make zoo.cfg and myid: $what", checkFiles)
 
-test.each(OLDER)('A252: SERVER_ID and ADDITIONAL_ZOOKEEPER_n make zoo.cfg and myid: $what', checkFiles)
+test.each(OLDER)('SERVER_ID and ADDITIONAL_ZOOKEEPER_n make zoo.cfg and myid: $what', checkFiles)
 
-test('A253: an existing configuration and id are not changed', () => {
+test('an existing configuration and id are not changed', () => {
   mkdirSync(join(directory, 'conf'))
   writeFileSync(join(directory, 'conf', 'zoo.cfg'), 'mine=1')
   enter({ ZOO_MY_ID: '7' })
@@ -236,7 +236,7 @@ test('A253: an existing configuration and id are not changed', () => {
   expect([config(), myId()]).toEqual(['mine=1', '7\n'])
 })
 
-test('A252: SERVER_ID is written at every start', () => {
+test('SERVER_ID is written at every start', () => {
   enter({ SERVER_ID: '1' })
   enter({ SERVER_ID: '2' })
   expect(myId()).toBe('2\n')
@@ -390,7 +390,7 @@ async function hostNetworkExample(): Promise<{ readonly ports: readonly number[]
   return { ports, variables }
 }
 
-test('A252: three containers on the network of one host are one ensemble', async () => {
+test('three containers on the network of one host are one ensemble', async () => {
   const { ports, variables } = await hostNetworkExample()
   for (const [index, own] of variables.entries()) {
     const command = [ENTRYPOINT, join(INSTALLATION, 'bin', 'zkServer.sh'), 'start-foreground']

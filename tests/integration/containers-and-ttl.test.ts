@@ -24,7 +24,7 @@ async function somePasses(server: ServerFixture): Promise<void> {
   await client.close()
 }
 
-test('A177: a container is deleted after its last child, and its watchers are notified', async () => {
+test('a container is deleted after its last child, and its watchers are notified', async () => {
   await using server = await ServerFixture.start(CHECKED)
   const client = await server.connect()
   const watcher = await server.connect()
@@ -44,7 +44,7 @@ test('A177: a container is deleted after its last child, and its watchers are no
   expect(await watcher.exists('/locks')).toBeNull()
 })
 
-test('A177: a container that never had a child stays, and so does a plain node created with the container flags', async () => {
+test('a container that never had a child stays, and so does a plain node created with the container flags', async () => {
   await using server = await ServerFixture.start(CHECKED)
   const client = await server.connect()
   await client.createContainer('/never-used')
@@ -77,7 +77,7 @@ test('containers that were never used are deleted after the configured time', as
   expect(Date.now() - stat.mtime).toBeGreaterThan(100)
 })
 
-test('A177: a TTL node is deleted after its TTL, unless it has children or is written again', async () => {
+test('a TTL node is deleted after its TTL, unless it has children or is written again', async () => {
   await using server = await ServerFixture.start(CHECKED)
   const client = await server.connect()
   const watcher = await server.connect()
@@ -106,7 +106,7 @@ test('A177: a TTL node is deleted after its TTL, unless it has children or is wr
   expect(await nextDeleted()).toBe('/parent')
 })
 
-test('A177: changes of children do not prolong a time to live', async () => {
+test('changes of children do not prolong a time to live', async () => {
   await using server = await ServerFixture.start(CHECKED)
   const client = await server.connect()
   const { stat } = await client.createTtl('/t', 100)

@@ -11,14 +11,14 @@ async function statOf(client: RawClient, path: string): Promise<RawStat> {
   return stat
 }
 
-test('A1: a read returns the data that a create wrote', async () => {
+test('a read returns the data that a create wrote', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'x')
   expect(await client.getText('/a')).toBe('x')
 })
 
-test('A23: a node can have both data and children', async () => {
+test('a node can have both data and children', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', '1')
@@ -28,7 +28,7 @@ test('A23: a node can have both data and children', async () => {
   expect(await client.getText('/a/b')).toBe('2')
 })
 
-test('A24: data can contain all 256 byte values', async () => {
+test('data can contain all 256 byte values', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const bytes = Uint8Array.from({ length: 256 }, (_, index) => index)
@@ -38,7 +38,7 @@ test('A24: data can contain all 256 byte values', async () => {
   expect([...((await client.getData('/a')).data ?? [])]).toEqual([...bytes.toReversed()])
 })
 
-test('A25: null data differs from empty data', async () => {
+test('null data differs from empty data', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/master', null)
@@ -52,7 +52,7 @@ test('A25: null data differs from empty data', async () => {
   expect((await client.getData('/master')).data).toHaveLength(0)
 })
 
-test('A26 A44: the four kinds of nodes have the right owners', async () => {
+test('the four kinds of nodes have the right owners', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   expect(await client.create('/p', null, RawCreateMode.persistent)).toBe('/p')
@@ -65,7 +65,7 @@ test('A26 A44: the four kinds of nodes have the right owners', async () => {
   expect((await statOf(client, '/es0000000003')).ephemeralOwner).toBe(client.sessionId)
 })
 
-test('A27: a persistent node outlives its client and the server', async () => {
+test('a persistent node outlives its client and the server', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'x')
@@ -78,7 +78,7 @@ test('A27: a persistent node outlives its client and the server', async () => {
   expect(await later.exists('/a')).toBeNull()
 })
 
-test('A29: ephemeral nodes have no children', async () => {
+test('ephemeral nodes have no children', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/e', null, RawCreateMode.ephemeral)
@@ -87,7 +87,7 @@ test('A29: ephemeral nodes have no children', async () => {
   expect((await statOf(client, '/e')).numChildren).toBe(0)
 })
 
-test("A30: a parent's sequence numbers continue after a delete, whatever the name prefixes", async () => {
+test("a parent's sequence numbers continue after a delete, whatever the name prefixes", async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/q')
@@ -104,14 +104,14 @@ test("A30: a parent's sequence numbers continue after a delete, whatever the nam
   expect(await later.create('/q/n-', null, RawCreateMode.ephemeralSequential)).toBe('/q/n-0000000006')
 })
 
-test('A31: the first task has the number 0000000000', async () => {
+test('the first task has the number 0000000000', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/tasks')
   expect(await client.create('/tasks/task-', 'cmd', RawCreateMode.persistentSequential)).toBe('/tasks/task-0000000000')
 })
 
-test('A32 A235: sequence numbers give the order of concurrent creates', async () => {
+test('sequence numbers give the order of concurrent creates', async () => {
   await using server = await ServerFixture.start({ tickTime: 2000 })
   const clients = await Promise.all(Array.from({ length: 10 }, () => server.connect()))
   await clients[0]?.create('/q')
@@ -127,7 +127,7 @@ test('A32 A235: sequence numbers give the order of concurrent creates', async ()
   expect(bySuffix.at(-1)?.path).toBe('/q/n-0000000999')
 })
 
-test('A33: creating an existing node fails', async () => {
+test('creating an existing node fails', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'first')
@@ -137,7 +137,7 @@ test('A33: creating an existing node fails', async () => {
   expect(await client.getText('/a')).toBe('first')
 })
 
-test('A34: a node with children is not deleted', async () => {
+test('a node with children is not deleted', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/my_test')
@@ -148,7 +148,7 @@ test('A34: a node with children is not deleted', async () => {
   expect(await client.exists('/my_test')).toBeNull()
 })
 
-test('A35 A36 A37 A38 A39 A40 A41 A42 A43 A45 A46: each Stat field changes only with the operations that it tracks', async () => {
+test('each Stat field changes only with the operations that it tracks', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const beforeMs = Date.now()
@@ -191,7 +191,7 @@ test('A35 A36 A37 A38 A39 A40 A41 A42 A43 A45 A46: each Stat field changes only 
   expect(await statOf(client, '/n')).toEqual({ ...acl, pzxid: client.lastZxid, cversion: 2, numChildren: 0 })
 })
 
-test('A40 A41: the end of an ephemeral child counts as a change of the parent', async () => {
+test('the end of an ephemeral child counts as a change of the parent', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const other = await server.connect()
@@ -203,14 +203,14 @@ test('A40 A41: the end of an ephemeral child counts as a change of the parent', 
   expect((await statOf(client, '/p')).pzxid).toBe(made.stat.czxid - 1)
 })
 
-test('A42 A56: a version begins at 0 and rises by one with each change of the data', async () => {
+test('a version begins at 0 and rises by one with each change of the data', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n')
   for (let version = 1; version <= 3; version++) expect((await client.setData('/n', 'same')).version).toBe(version)
 })
 
-test('A43: the ACL version rises with each setACL, and guards against concurrent changes', async () => {
+test('the ACL version rises with each setACL, and guards against concurrent changes', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n')
@@ -220,7 +220,7 @@ test('A43: the ACL version rises with each setACL, and guards against concurrent
   expect((await client.setAcl('/n', openAcl, -1)).aversion).toBe(3)
 })
 
-test('A46 A55: the number of children is the length of their list', async () => {
+test('the number of children is the length of their list', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/p')
@@ -232,7 +232,7 @@ test('A46 A55: the number of children is the length of their list', async () => 
   expect((await client.getChildren('/p')).toSorted()).toEqual(names.toSorted())
 })
 
-test('A17 A47: a read gives the data and the version of the same moment, never a mix of two writes', async () => {
+test('a read gives the data and the version of the same moment, never a mix of two writes', async () => {
   await using server = await ServerFixture.start({ tickTime: 2000 })
   const writers = [await server.connect(), await server.connect()]
   const readers = [await server.connect(), await server.connect()]
@@ -262,7 +262,7 @@ test('A17 A47: a read gives the data and the version of the same moment, never a
   for (const [version, pattern] of read) expect([version, pattern]).toEqual([version, versions.get(version)])
 })
 
-test('A48: by default everyone has all permissions on a node', async () => {
+test('by default everyone has all permissions on a node', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n')

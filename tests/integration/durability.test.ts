@@ -73,7 +73,7 @@ test.each([
   ['without the last zxid in its snapshots', { 'serializeLastProcessedZxid.enabled': false, snapCount: 4 }],
   ['without syncs', { forceSync: 'no' }],
   ['with the ends of sessions logged in the old form', { 'closeSessionTxn.enabled': false }],
-])('A27: a server %s has the same tree after a restart, node by node', async (_what, properties) => {
+])('a server %s has the same tree after a restart, node by node', async (_what, properties) => {
   await using server = await ServerFixture.start({ ...PROPERTIES, ...properties })
   const client = await connectAsSuper(server)
   await growTree(client)
@@ -94,7 +94,7 @@ test.each([
   expect(server.logger.lines.filter((line) => line.startsWith('error') || line.includes('igest of'))).toEqual([])
 })
 
-test('A8: acknowledged writes survive an immediate machine failure', async () => {
+test('acknowledged writes survive an immediate machine failure', async () => {
   await using server = await ServerFixture.start({ ...PROPERTIES, snapCount: 20 })
   const client = await connectAsSuper(server)
   await client.create('/p')
@@ -122,7 +122,7 @@ test('A8: acknowledged writes survive an immediate machine failure', async () =>
   }
 })
 
-test('A8: a write that is not on disk is neither acknowledged nor visible', async () => {
+test('a write that is not on disk is neither acknowledged nor visible', async () => {
   const disk = new HeldDisk()
   await using server = await ServerFixture.start(PROPERTIES, { runtime: { disk } })
   const client = await server.connect()
@@ -231,7 +231,7 @@ test('snapshots taken during writes recover the same tree, whenever the machine 
   expect(await dumpOf(server)).toEqual(before)
 })
 
-test('A144 A145: with purging on, a start keeps three snapshots and the logs that they need', async () => {
+test('with purging on, a start keeps three snapshots and the logs that they need', async () => {
   await using server = await ServerFixture.start({ ...PROPERTIES, snapCount: 4 })
   const client = await connectAsSuper(server)
   await client.create('/a')
@@ -249,7 +249,7 @@ test('A144 A145: with purging on, a start keeps three snapshots and the logs tha
   expect(await dumpOf(server)).toEqual(before)
 })
 
-test('A146: logs and snapshots can have a directory each', async () => {
+test('logs and snapshots can have a directory each', async () => {
   // Relative paths start at the server's own directory.
   await using server = await ServerFixture.start({ ...PROPERTIES, dataLogDir: './logs' })
   const client = await connectAsSuper(server)

@@ -94,7 +94,7 @@ function orderlyScene(): Scene {
   return scene
 }
 
-test('A11: a correct history passes, even with stale reads of other sessions and unanswered writes', () => {
+test('a correct history passes, even with stale reads of other sessions and unanswered writes', () => {
   const scene = orderlyScene()
   scene.unanswered(0, 'set', '/load/s', 'three')
   scene.read(1, 'read', '/load/s', 'three', 14, 14)
@@ -102,14 +102,14 @@ test('A11: a correct history passes, even with stale reads of other sessions and
   expect(scene.violations).toEqual([])
 })
 
-test('A11: a sync that a replaced leader answers with old data is a violation', () => {
+test('a sync that a replaced leader answers with old data is a violation', () => {
   const scene = orderlyScene()
   scene.write(0, 'set', '/load/s', 'newer', 2 ** 32 + 20, 3)
   scene.read(2, 'sync-read', '/load/s', 'two', 13, 13)
   expect(scene.violations.join()).toMatch(/came after a sync/)
 })
 
-test('A88: concurrent requests of different sessions may take effect in any order, but those of one session may not', () => {
+test('concurrent requests of different sessions may take effect in any order, but those of one session may not', () => {
   const scene = orderlyScene()
   scene.createTogether([0, 'first', 15], [1, 'second', 14])
   expect(scene.violations).toEqual([])
@@ -118,7 +118,7 @@ test('A88: concurrent requests of different sessions may take effect in any orde
   expect(oneSession.violations.join('\n')).toMatch(/the session's zxid decreased/)
 })
 
-test("A88: the client's manual states the scope of the ordering guarantee", () => {
+test("the client's manual states the scope of the ordering guarantee", () => {
   const page = readFileSync(new URL('../../docs/using/client.md', import.meta.url), 'utf8')
   expect(page).toMatch(/order holds for one session.*between two sessions there is none/is)
 })
@@ -148,7 +148,7 @@ test.for<[string, (scene: Scene) => void, RegExp]>([
   ['a read of another value', (scene) => scene.read(2, 'read', '/load/s', 'one', 13, 13), /another value/],
   ['a read of a value that nobody wrote', (scene) => scene.read(2, 'read', '/load/s', 'what', 14, 14), /explains: what/],
   ['a stale read behind a sync', (scene) => scene.read(2, 'sync-read', '/load/s', 'one', 12, 12), /came after a sync/],
-])('A11: the checker finds %s', ([, plant, expected]) => {
+])('the checker finds %s', ([, plant, expected]) => {
   const scene = orderlyScene()
   plant(scene)
   expect(scene.violations.join('\n')).toMatch(expected)

@@ -6,7 +6,7 @@ import { expect, test, vi } from 'vitest'
 
 const PATIENCE = { timeout: 120_000 }
 
-test('A110: what three of five servers have acknowledged survives the loss of two of the three', PATIENCE, async () => {
+test('what three of five servers have acknowledged survives the loss of two of the three', PATIENCE, async () => {
   await using ensemble = await startEnsemble(5)
   const leader = await ensemble.whenReady()
   const [one, two, ...unaware] = ensemble.followers() as [TestServer, TestServer, TestServer, TestServer]
@@ -31,7 +31,7 @@ test('A110: what three of five servers have acknowledged survives the loss of tw
 })
 
 test(
-  'A86: when its server is killed a session goes on at another one, with its ephemeral nodes and its watches',
+  'when its server is killed a session goes on at another one, with its ephemeral nodes and its watches',
   PATIENCE,
   async () => {
     await using ensemble = await startEnsemble(3)

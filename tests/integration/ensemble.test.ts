@@ -22,7 +22,7 @@ async function expectSameTrees(ensemble: EnsembleFixture, ids: readonly number[]
   for (const id of ids) expect(await ensemble.metric(id, 'digest_mismatches_count')).toBe(0)
 }
 
-test('A98, A7, A114: three servers elect one leader, take writes through each of them and show one tree', async () => {
+test('three servers elect one leader, take writes through each of them and show one tree', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const modes = await Promise.all(ensemble.ids.map((id) => ensemble.mode(id)))
   expect(modes.toSorted()).toEqual(['follower', 'follower', 'leader'])
@@ -37,7 +37,7 @@ test('A98, A7, A114: three servers elect one leader, take writes through each of
   await expectSameTrees(ensemble)
 })
 
-test('A10: a write through one server is visible on another after a sync', async () => {
+test('a write through one server is visible on another after a sync', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const writer = await ensemble.connect(1)
   const reader = await ensemble.connect(2)
@@ -49,7 +49,7 @@ test('A10: a write through one server is visible on another after a sync', async
   }
 })
 
-test('A5: pipelined writes through a follower are applied in the order in which they were sent', async () => {
+test('pipelined writes through a follower are applied in the order in which they were sent', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const leader = await ensemble.whenServing()
   const follower = ensemble.ids.find((id) => id !== leader) ?? 0
@@ -75,7 +75,7 @@ test('A client of a follower reads its own writes without waiting for them', asy
   expect(await Promise.all(reads)).toEqual(Array.from({ length: 100 }, (_, i) => String(i + 1)))
 })
 
-test('A127, A106, A61: when the leader stops the others elect a new one, and no acknowledged write is lost', async () => {
+test('when the leader stops the others elect a new one, and no acknowledged write is lost', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const first = await ensemble.whenServing()
   const before = await ensemble.connect(first)
@@ -109,7 +109,7 @@ test('No server serves without a majority, and service resumes when there is one
   expect(await client.getChildren('/')).toEqual(expect.arrayContaining(['before', 'after']))
 })
 
-test('A133: a server that is slightly behind gets a diff, and one that is far behind a snapshot', async () => {
+test('a server that is slightly behind gets a diff, and one that is far behind a snapshot', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const leader = await ensemble.whenServing()
   const away = ensemble.ids.find((id) => id !== leader) ?? 0
@@ -157,7 +157,7 @@ async function leaveLeaderAlone(ensemble: EnsembleFixture): Promise<{ readonly o
   return { old, leader: await ensemble.whenServing() }
 }
 
-test('A133: an isolated leader truncates its uncommitted write when it rejoins', async () => {
+test('an isolated leader truncates its uncommitted write when it rejoins', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const { old, leader } = await leaveLeaderAlone(ensemble)
   await ensemble.startServer(old)
@@ -171,7 +171,7 @@ test('A133: an isolated leader truncates its uncommitted write when it rejoins',
   await expectSameTrees(ensemble)
 })
 
-test('A133: an isolated leader with an uncommitted write gets a snapshot if the others have moved on', async () => {
+test('an isolated leader with an uncommitted write gets a snapshot if the others have moved on', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const { old, leader } = await leaveLeaderAlone(ensemble)
   await (await ensemble.connect(leader)).create('/instead', '')
@@ -187,7 +187,7 @@ test('A133: an isolated leader with an uncommitted write gets a snapshot if the 
   await expectSameTrees(ensemble)
 })
 
-test('A86: a session moves to another server with its ephemeral nodes, and the old connection can write no more', async () => {
+test('a session moves to another server with its ephemeral nodes, and the old connection can write no more', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const leader = await ensemble.whenServing()
   const [one, two] = ensemble.ids.filter((id) => id !== leader)
@@ -235,7 +235,7 @@ test('A session stays alive while a follower hears from its client', async () =>
   expect(await client.exists('/alive')).not.toBeNull()
 })
 
-test('A102, A115: observers serve reads and writes without voting, and the quorum does not need them', async () => {
+test('observers serve reads and writes without voting, and the quorum does not need them', async () => {
   // As many observers as voters. If observers counted, the voters alone would not be a majority.
   await using ensemble = await EnsembleFixture.start(3, { observers: 3 })
   for (const id of [4, 5, 6]) expect(await ensemble.mode(id)).toBe('observer')
@@ -253,7 +253,7 @@ test('A102, A115: observers serve reads and writes without voting, and the quoru
   await expectSameTrees(ensemble)
 })
 
-test('A103: an observer keeps a log unless that is disabled, in which case it resyncs fully at each start', async () => {
+test('an observer keeps a log unless that is disabled, in which case it resyncs fully at each start', async () => {
   await using ensemble = await EnsembleFixture.prepare(3, { observers: 2 })
   await Promise.all([1, 2, 3].map((id) => ensemble.startServer(id)))
   const leader = await ensemble.whenServing([1, 2, 3])
@@ -279,7 +279,7 @@ test('A103: an observer keeps a log unless that is disabled, in which case it re
   await expectSameTrees(ensemble)
 })
 
-test("A130: the four-letter words show each member's progress", async () => {
+test("the four-letter words show each member's progress", async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 1 })
   const leader = await ensemble.whenServing()
   for (const id of ensemble.ids) {

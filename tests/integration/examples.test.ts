@@ -26,7 +26,7 @@ test('two contenders for the first lock hold it one after the other, the second 
   expect(tokenOf(bob)).toBeGreaterThan(tokenOf(alice))
 })
 
-test('A234: when the holder of the first lock is killed, the next contender gets it', async () => {
+test('when the holder of the first lock is killed, the next contender gets it', async () => {
   await using server = await startServer({ properties: { tickTime: 100, maxSessionTimeout: 500 } })
   using alice = new Program(server.port, { file: 'first-lock.mjs', HOLD_MS: '600000' }, 'alice')
   await alice.says(/^alice holds the lock/)
@@ -84,7 +84,7 @@ test('a tracer gets a span for each request', async () => {
   ])
 })
 
-test('A222 A223: names are resolved while their owners live, and numbers are unique', async () => {
+test('names are resolved while their owners live, and numbers are unique', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'naming.mjs')).toEqual([
     'billing is at 10.0.0.7:8080',
@@ -94,7 +94,7 @@ test('A222 A223: names are resolved while their owners live, and numbers are uni
   ])
 })
 
-test('A224: a subscriber follows a configuration and keeps its last valid value', async () => {
+test('a subscriber follows a configuration and keeps its last valid value', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'configuration.mjs')).toEqual([
     '10 per second',
@@ -103,7 +103,7 @@ test('A224: a subscriber follows a configuration and keeps its last valid value'
   ])
 })
 
-test('A225 A226: one program notifies another through a node', async () => {
+test('one program notifies another through a node', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   using waiting = new Program(server.port, 'notification.mjs', 'wait')
   await waiting.says('no news yet')
@@ -112,7 +112,7 @@ test('A225 A226: one program notifies another through a node', async () => {
   expect(await waiting.end()).toEqual(['no news yet', 'heard: the build is ready'])
 })
 
-test('A227 A237: a killed member leaves the group when its session expires', async () => {
+test('a killed member leaves the group when its session expires', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   using watching = new Program(server.port, 'heartbeat.mjs', 'watch')
   await watching.says('watching')
@@ -123,7 +123,7 @@ test('A227 A237: a killed member leaves the group when its session expires', asy
   await watching.says('alice is gone')
 })
 
-test('A228: progress is reported on ephemeral nodes and drawn as bars', async () => {
+test('progress is reported on ephemeral nodes and drawn as bars', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   const lines = await outputOf(server.port, 'progress.mjs')
   expect(lines.slice(-2)).toEqual(['alice [####################] 20/20 done', 'bob   [####################] 20/20 done'])
@@ -131,7 +131,7 @@ test('A228: progress is reported on ephemeral nodes and drawn as bars', async ()
   expect(lines.some((line) => line.includes('#.'))).toBe(true)
 })
 
-test('A229: when the leader is killed the next one leads, in a later term', async () => {
+test('when the leader is killed the next one leads, in a later term', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   using alice = new Program(server.port, 'master-election.mjs', 'alice')
   await alice.says(/^alice leads in term \d+$/)
@@ -144,14 +144,14 @@ test('A229: when the leader is killed the next one leads, in a later term', asyn
   expect(termOf(bob)).toBeGreaterThan(termOf(alice))
 })
 
-test('A231 A232 A233: the exclusive lock admits one holder, and the read/write lock several readers', async () => {
+test('the exclusive lock admits one holder, and the read/write lock several readers', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   const [counter, readers] = await outputOf(server.port, 'locks.mjs')
   expect(counter).toBe('the counter is 5')
   expect(readers).toMatch(/^[234] readers were there at once, and each writer was alone$/)
 })
 
-test('A260: the workers at a double barrier advance step by step together', async () => {
+test('the workers at a double barrier advance step by step together', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'barrier.mjs')).toEqual(['step 1: 3 began, 3 ended', 'step 2: 3 began, 3 ended'])
 })
@@ -177,7 +177,7 @@ test('when a scheduler is killed, another one finishes its job and continues the
   await bob.says(/^planned /)
 }, 30_000)
 
-test('A236: calls are spread over the available providers', async () => {
+test('calls are spread over the available providers', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'load-balancing.mjs')).toEqual([
     '8001: 3, 8002: 3',
@@ -186,7 +186,7 @@ test('A236: calls are spread over the available providers', async () => {
   ])
 })
 
-test('A49: a master, a worker and a task have their places in the tree', async () => {
+test('a master, a worker and a task have their places in the tree', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'assignment.mjs')).toEqual([
     '/',
@@ -201,7 +201,7 @@ test('A49: a master, a worker and a task have their places in the tree', async (
   ])
 })
 
-test('A238: a metadata write succeeds only on the version that was read', async () => {
+test('a metadata write succeeds only on the version that was read', async () => {
   await using server = await startServer({ properties: PROPERTIES })
   expect(await outputOf(server.port, 'metadata.mjs')).toEqual(['bob reads again', 'id, price, customer', 'orders, customers'])
 })

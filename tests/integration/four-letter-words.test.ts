@@ -16,7 +16,7 @@ function mask(value: bigint): Uint8Array {
   return bytes
 }
 
-test('A199 A205: a word is answered with or without a trailing newline, and with or without a half-close', async () => {
+test('a word is answered with or without a trailing newline, and with or without a half-close', async () => {
   await using server = await ServerFixture.start()
   const { port } = server
   for (const text of ['ruok', 'ruok\n', 'ruok\r\n', 'ruokruok', 'ruok and whatever comes behind it']) {
@@ -27,7 +27,7 @@ test('A199 A205: a word is answered with or without a trailing newline, and with
   expect(await ask(port, ['ru', 'ok\n'], { endsAfter: true })).toBe('imok')
 })
 
-test('A199: without a whitelist only srvr is answered, and every other word refused by name', async () => {
+test('without a whitelist only srvr is answered, and every other word refused by name', async () => {
   await using server = await ServerFixture.start({ '4lw.commands.whitelist': '' })
   expect(await ask(server.port, 'srvr')).toMatch(/^Zookeeper version: .*\nLatency/)
   for (const word of [...ALL_WORDS, 'stmk'].filter((name) => name !== 'srvr')) {
@@ -35,7 +35,7 @@ test('A199: without a whitelist only srvr is answered, and every other word refu
   }
 })
 
-test('A199: only whitelisted words are answered', async () => {
+test('only whitelisted words are answered', async () => {
   await using server = await ServerFixture.start({ '4lw.commands.whitelist': 'stat, ruok,isro, nonsense' })
   expect(await ask(server.port, 'ruok')).toBe('imok')
   expect(await ask(server.port, 'isro')).toBe('rw')
@@ -101,7 +101,7 @@ test('a disallowed stmk is refused without waiting for its argument', async () =
   expect(await ask(server.port, 'stmk')).toBe('stmk is not executed because it is not in the whitelist.\n')
 })
 
-test('A200: conf shows the effective configuration', async () => {
+test('conf shows the effective configuration', async () => {
   await using server = await ServerFixture.start({ tickTime: 1234, maxClientCnxns: 17, minSessionTimeout: 3000 })
   const lines = (await ask(server.port, 'conf')).split('\n')
   expect(lines).toContain(`clientPort=${server.port}`)
@@ -114,7 +114,7 @@ test('A200: conf shows the effective configuration', async () => {
   expect(lines).toContain('serverId=0')
 })
 
-test('A201 A261: cons shows each connection with its last operation, and its own connection without a session', async () => {
+test('cons shows each connection with its last operation, and its own connection without a session', async () => {
   await using server = await ServerFixture.start({ tickTime: 3000 })
   const client = await server.connect({ timeoutMs: 30_000, pingIntervalMs: 0 })
   await client.create('/a')
@@ -136,7 +136,7 @@ test('A201 A261: cons shows each connection with its last operation, and its own
   expect([third, fourth]).toEqual(['', ''])
 })
 
-test('A202: dump shows sessions, their ephemeral nodes and the connections', async () => {
+test('dump shows sessions, their ephemeral nodes and the connections', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const other = await server.connect()
@@ -152,14 +152,14 @@ test('A202: dump shows sessions, their ephemeral nodes and the connections', asy
   expect(answer).toContain(`\tip: /127.0.0.1:${other.connection.socket.localPort} sessionId: ${hexText(other.sessionId)}\n`)
 })
 
-test('A203: envi shows the environment', async () => {
+test('envi shows the environment', async () => {
   await using server = await ServerFixture.start()
   const answer = await ask(server.port, 'envi')
   expect(answer).toMatch(/^Environment:\nzookeeper\.version=/)
   expect(answer).toContain(`\nuser.dir=${process.cwd()}\n`)
 })
 
-test('A206: srvr and stat count packets, connections and nodes', async () => {
+test('srvr and stat count packets, connections and nodes', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect({ pingIntervalMs: 0 })
   await client.create('/a')
@@ -176,7 +176,7 @@ test('A206: srvr and stat count packets, connections and nodes', async () => {
   expect(await ask(server.port, 'srvr')).toContain('\nReceived: 2\nSent: 2\n')
 })
 
-test('A207 A208 A209: wchs, wchc and wchp show who watches what', async () => {
+test('wchs, wchc and wchp show who watches what', async () => {
   await using server = await ServerFixture.start()
   expect(await ask(server.port, 'wchs')).toBe('0 connections watching 0 paths\nTotal watches:0\n')
   expect(await ask(server.port, 'wchc')).toBe('\n')
@@ -198,7 +198,7 @@ test('A207 A208 A209: wchs, wchc and wchp show who watches what', async () => {
   expect(await ask(server.port, 'wchs')).toBe('1 connections watching 2 paths\nTotal watches:2\n')
 })
 
-test('A199: an answer of several megabytes arrives complete, even after a half-close', async () => {
+test('an answer of several megabytes arrives complete, even after a half-close', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const prefix = `/${'p'.repeat(2000)}`
@@ -218,7 +218,7 @@ test('hash shows the digest of every 128th transaction', async () => {
   expect(await ask(server.port, 'hash')).toMatch(/^80: \d+\n100: \d+\n$/)
 })
 
-test('A204 A261: reqs shows writes in progress', async () => {
+test('reqs shows writes in progress', async () => {
   const disk = new HeldDisk()
   await using server = await ServerFixture.start({}, { runtime: { disk } })
   const client = await server.connect()

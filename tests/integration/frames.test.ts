@@ -48,7 +48,7 @@ test.each([
   expect(resumed.sessionId).toBe(sessionId)
 })
 
-test('A16: jute.maxbuffer is the largest frame, to the byte', async () => {
+test('jute.maxbuffer is the largest frame, to the byte', async () => {
   const limit = 1000
   await using server = await ServerFixture.start({ 'jute.maxbuffer': limit })
   const client = await server.connect()
@@ -351,7 +351,7 @@ test('a boolean byte other than 0 and 1 is true', async () => {
   expect((await nextReply(connection)).xid).toBe(-1)
 })
 
-test('A64: an event has xid -1, a type, a state and a path, but no data', async () => {
+test('an event has xid -1, a type, a state and a path, but no data', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'old')

@@ -16,7 +16,7 @@ async function madeByClients(tree: Promise<DumpedNode[]>): Promise<DumpedNode[]>
   return (await tree).filter(({ path }) => path !== '/' && !path.startsWith('/zookeeper'))
 }
 
-test('A14: each member has the whole tree, both in memory and in its files', async () => {
+test('each member has the whole tree, both in memory and in its files', async () => {
   await using ensemble = await EnsembleFixture.start(3, { properties: { 'readonlymode.enabled': true } })
   for (const id of ensemble.ids) {
     const client = await ensemble.connect(id)

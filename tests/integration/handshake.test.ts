@@ -85,7 +85,7 @@ test.each([
   expect(await framesBeforeClose(connection)).toBe(0)
 })
 
-test('A84: a request before the connect request ends the connection without an answer, and does nothing', async () => {
+test('a request before the connect request ends the connection without an answer, and does nothing', async () => {
   await using server = await ServerFixture.start()
   for (const payload of [createPayload(1, '/a'), existsPayload(1, '/'), requestPayload(-2, RawOp.ping)]) {
     const connection = await server.open()
@@ -113,7 +113,7 @@ test('a second connect request on a connection is refused as an invalid operatio
   await connection.waitForClose()
 })
 
-test('A95: a client that has seen a later zxid than the server is disconnected, and one with the same zxid is served', async () => {
+test('a client that has seen a later zxid than the server is disconnected, and one with the same zxid is served', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const { stat } = await client.create2('/a')

@@ -116,7 +116,7 @@ function collect(stream: NodeJS.ReadableStream | null): () => string {
 }
 
 /** Asks until the server serves. */
-test("A154: start prints the same lines as Apache's script, and the server runs", { timeout: PATIENCE_MS }, async () => {
+test("start prints the same lines as Apache's script, and the server runs", { timeout: PATIENCE_MS }, async () => {
   expect(await run('zkServer.sh', ['start', config])).toEqual({
     exitCode: 0,
     stdout: 'Starting zookeeper ... STARTED\n',
@@ -239,7 +239,7 @@ test('a server keeps serving after the reader of its output has gone', { timeout
   expect(await ended(child, 'SIGTERM')).toBe(0)
 })
 
-test('A137 A138 A142: the sample configuration starts a server on its port, with its ticks', {
+test('the sample configuration starts a server on its port, with its ticks', {
   timeout: PATIENCE_MS,
 }, async () => {
   // The unchanged file, except for values that could conflict with other servers of this machine.
@@ -364,7 +364,7 @@ test('properties reach the server through the environment, also from the file in
 test.each([
   ['a bad value', 'tickTime=abc\n', 'Caused by: For input string: "abc": tickTime=abc in '],
   ['an ensemble without myid', 'initLimit=5\nsyncLimit=2\nserver.1=a:1:2\nserver.2=b:1:2\n', 'Caused by: myid file is missing: '],
-])('A148: %s ends with exit code 2 and the short line on stderr', { timeout: PATIENCE_MS }, async (_what, more, cause) => {
+])('%s ends with exit code 2 and the short line on stderr', { timeout: PATIENCE_MS }, async (_what, more, cause) => {
   writeConfig(more)
   const outcome = await run('zkServer.sh', ['start-foreground', config])
   expect(outcome).toMatchObject({ exitCode: 2, stderr: `${FIRST_LINES(config)}Invalid config, exiting abnormally\n` })
@@ -421,7 +421,7 @@ test('a missing data directory ends with exit code 3 if automatic creation is of
   expect(existsSync(dataDir)).toBe(false)
 })
 
-test('A150: a client port that is taken ends with exit code 1 and is named in the log', { timeout: PATIENCE_MS }, async () => {
+test('a client port that is taken ends with exit code 1 and is named in the log', { timeout: PATIENCE_MS }, async () => {
   const other: Server = createServer()
   await new Promise<void>((resolve) => other.listen(port, '127.0.0.1', resolve))
   try {
@@ -509,7 +509,7 @@ test('print-cmd prints a command line that a shell can run', { timeout: PATIENCE
   expect(await ended(shell, 'SIGTERM')).toBe(0)
 })
 
-test('A153: zkServer.sh --explain-config prints the timeouts derived from tickTime', async () => {
+test('zkServer.sh --explain-config prints the timeouts derived from tickTime', async () => {
   writeConfig('initLimit=10\nsyncLimit=5\n')
   const { exitCode, stdout } = await run('zkServer.sh', ['--explain-config', config])
   expect(exitCode).toBe(0)
@@ -547,7 +547,7 @@ test('with ZOO_DATADIR_AUTOCREATE_DISABLE a missing directory stops every verb',
   }
 })
 
-test('A157: directories are made by zkServer-initialize.sh, and by zkServer.sh init', async () => {
+test('directories are made by zkServer-initialize.sh, and by zkServer.sh init', async () => {
   expect(await run('zkServer-initialize.sh', [`--configfile=${config}`, '--myid=1'])).toEqual({
     exitCode: 0,
     stdout: 'Using myid of 1\n',
@@ -607,7 +607,7 @@ test('initialize --force leaves the data of a running server alone', { timeout: 
   await run('zkServer.sh', ['stop', config])
 })
 
-test('A144: zkCleanup.sh keeps the newest snapshots and names what it removes', { timeout: PATIENCE_MS }, async () => {
+test('zkCleanup.sh keeps the newest snapshots and names what it removes', { timeout: PATIENCE_MS }, async () => {
   const child = launch('tskeeper', ['serve', config])
   await untilServing(port)
   await ended(child, 'SIGTERM')
@@ -706,7 +706,7 @@ async function untilStatus(file: string): Promise<Outcome> {
   }
 }
 
-test('A156: the status of three servers on one host is one leader and two followers', { timeout: PATIENCE_MS }, async () => {
+test('the status of three servers on one host is one leader and two followers', { timeout: PATIENCE_MS }, async () => {
   const files = await writePseudoCluster()
   try {
     const [first = ''] = files

@@ -24,7 +24,7 @@ async function isTurnedAway(connection: RawConnection): Promise<boolean> {
   return (await framesBeforeClose(connection)) === 0
 }
 
-test('A143: a connection beyond maxClientCnxns is closed, earlier ones are served, and a freed slot can be reused', async () => {
+test('a connection beyond maxClientCnxns is closed, earlier ones are served, and a freed slot can be reused', async () => {
   await using server = await ServerFixture.start({ maxClientCnxns: 3 })
   const clients = [await server.connect(), await server.connect(), await server.connect()]
   expect(await isTurnedAway(await server.open())).toBe(true)
@@ -38,7 +38,7 @@ test('A143: a connection beyond maxClientCnxns is closed, earlier ones are serve
   expect(server.logger.text('warn')).toContain('max is 3 (maxClientCnxns) (1 more of this kind in the last 10 s, from 127.0.0.1)')
 })
 
-test('A143: the default limit is 60 connections per address', async () => {
+test('the default limit is 60 connections per address', async () => {
   await using server = await ServerFixture.start()
   // With I/O threads, only an answer shows that the server has counted a connection.
   const connections = await Promise.all(Array.from({ length: 60 }, () => server.connect()))
@@ -56,7 +56,7 @@ test('A143: the default limit is 60 connections per address', async () => {
   }, 'the place that was left')
 })
 
-test.runIf(hasManyLoopbackAddresses)('A143: maxClientCnxns counts each address by itself', async () => {
+test.runIf(hasManyLoopbackAddresses)('maxClientCnxns counts each address by itself', async () => {
   await using server = await ServerFixture.start({ maxClientCnxns: 1 })
   const client = await server.connect()
   expect(await isTurnedAway(await server.open())).toBe(true)
@@ -72,7 +72,7 @@ test.runIf(hasManyLoopbackAddresses)('A143: maxClientCnxns counts each address b
   await client.ping()
 })
 
-test('A143: a maxClientCnxns of 0 is no limit', async () => {
+test('a maxClientCnxns of 0 is no limit', async () => {
   await using unlimited = await ServerFixture.start({ maxClientCnxns: 0 })
   const clients = await Promise.all(Array.from({ length: 70 }, () => unlimited.connect()))
   expect(new Set(clients.map((each) => each.sessionId)).size).toBe(70)
@@ -87,7 +87,7 @@ test('maxCnxns limits the total number of connections', async () => {
   await until(async () => (await ask(server.port, 'ruok').catch(() => '')) === 'imok', 'the place that was left')
 })
 
-test('A84: a connection without a session is closed after a timeout, and one with a session stays open', async () => {
+test('a connection without a session is closed after a timeout, and one with a session stays open', async () => {
   await using server = await ServerFixture.start({ 'nio.sessionlessCnxnTimeout': 100 })
   const client = await server.connect({ timeoutMs: 20_000, pingIntervalMs: 0 })
   const startMs = performance.now()

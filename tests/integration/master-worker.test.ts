@@ -118,7 +118,7 @@ test('a client that loses its session with the reply to a new task submits that 
   expect([active.errors, busy.errors]).toEqual(['', ''])
 })
 
-test('A239 A240 A241 A242: master, worker and connection die while tasks flow; every task is done, none accepted twice', async () => {
+test('master, worker and connection die while tasks flow; every task is done, none accepted twice', async () => {
   const batches = [commandsOf('held', 6), commandsOf('flowing', 54), commandsOf('cut off', 12)] as const
   await using server = await startServer(OPTIONS)
   await using proxy = await TcpProxy.start(server.port)
@@ -175,7 +175,7 @@ test('A239 A240 A241 A242: master, worker and connection die while tasks flow; e
   expect([first.lines, backup.errors, second.errors, third.errors]).toEqual([['worker1.example.com is there'], '', '', ''])
 })
 
-test('A239: a former master cannot assign tasks, even if it believes that it is the master', async () => {
+test('a former master cannot assign tasks, even if it believes that it is the master', async () => {
   await using server = await startServer(OPTIONS)
   await using former = await connectTo(server)
   for (const path of ['/epoch', '/assign', '/assign/worker1.example.com', '/tasks']) await former.create(path)
@@ -192,7 +192,7 @@ test('A239: a former master cannot assign tasks, even if it believes that it is 
   expect(await next.children('/assign/worker1.example.com')).toEqual([])
 })
 
-test('A243 A244 A245 A246 A247 A248: the nodes of the system notify their watchers of each step', async () => {
+test('the nodes of the system notify their watchers of each step', async () => {
   await using server = await startServer(OPTIONS)
   await using zk = await connectTo(server)
   const events: string[] = []
@@ -211,7 +211,7 @@ test('A243 A244 A245 A246 A247 A248: the nodes of the system notify their watche
   expect(events).toEqual(['children /workers', 'children /tasks', `children /assign/${worker}`])
 })
 
-test('A249 A250: a status must be created before it is set, and gives the client the result of its task', async () => {
+test('a status must be created before it is set, and gives the client the result of its task', async () => {
   await using server = await startServer(OPTIONS)
   await using zk = await connectTo(server)
   await zk.create('/tasks/task-', 'cmd', { mode: 'persistent-sequential', withParents: true })

@@ -342,7 +342,7 @@ test('writes over a quota are counted by namespace, refused or not', async () =>
   expect(shown.get('hard_quota_exceeded_error_per_namespace')).toBe('2')
 })
 
-test('A201: cons shows session creation as the first operation, and does not show a failed write', async () => {
+test('cons shows session creation as the first operation, and does not show a failed write', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect({ pingIntervalMs: 0 })
   await expectSession(server, { recved: '1', sent: '1', lop: 'SESS', lcxid: '0x0', lzxid: '0x1' })
@@ -360,7 +360,7 @@ test('A201: cons shows session creation as the first operation, and does not sho
   await expectSession(server, { lop: 'MULT', lcxid: '0x4', lzxid: '0x4' })
 })
 
-test('A201: cons shows the xid of a ping that has an ordinary xid', async () => {
+test('cons shows the xid of a ping that has an ordinary xid', async () => {
   await using server = await ServerFixture.start()
   const connection = await RawConnection.open('127.0.0.1', server.port)
   connection.sendFrame(connectRequest({}))
@@ -371,7 +371,7 @@ test('A201: cons shows the xid of a ping that has an ordinary xid', async () => 
   connection.destroy()
 })
 
-test('A201: cons shows the last request of a session also if an I/O thread answered the one before', async () => {
+test('cons shows the last request of a session also if an I/O thread answered the one before', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect({ pingIntervalMs: 0 })
   await client.create('/a')
@@ -380,7 +380,7 @@ test('A201: cons shows the last request of a session also if an I/O thread answe
   await expectSession(server, { recved: '4', sent: '4', lop: 'CREA', lcxid: '0x2', lzxid: '0x3' })
 })
 
-test('A201: crst resets connection statistics without affecting sessions', async () => {
+test('crst resets connection statistics without affecting sessions', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect({ pingIntervalMs: 0 })
   await client.create('/a')

@@ -63,7 +63,7 @@ test('a node can be made, used and deleted within one multi', async () => {
   expect((await client.exists('/a'))?.version).toBe(0)
 })
 
-test('A13: a multi with one failing operation changes nothing', async () => {
+test('a multi with one failing operation changes nothing', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const watcher = await server.connect()
@@ -166,7 +166,7 @@ test('a multi of thousands of operations is one transaction', async () => {
   expect(await later.getAllChildrenNumber('/p')).toBe(count)
 })
 
-test('A18: permissions hold for each operation of a multi', async () => {
+test('permissions hold for each operation of a multi', async () => {
   await using server = await ServerFixture.start()
   const owner = await server.connect()
   await owner.auth('digest', 'u:p')

@@ -9,7 +9,7 @@ import { ServerFixture } from './server-fixture.ts'
 
 const CONTROL = '\u0001'
 
-test('A50 A51 A52: a node is made, found, deleted and found no more', async () => {
+test('a node is made, found, deleted and found no more', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   expect(await client.exists('/p')).toBeNull()
@@ -20,7 +20,7 @@ test('A50 A51 A52: a node is made, found, deleted and found no more', async () =
   expect(await outcome(client.delete('/p'))).toBe('NONODE')
 })
 
-test('A53 A54: setData answers with the new Stat, getData with the data and the same Stat', async () => {
+test('setData answers with the new Stat, getData with the data and the same Stat', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/p', 'old')
@@ -31,7 +31,7 @@ test('A53 A54: setData answers with the new Stat, getData with the data and the 
   expect(await outcome(client.getData('/missing'))).toBe('NONODE')
 })
 
-test('A55: getChildren returns the names of direct children only', async () => {
+test('getChildren returns the names of direct children only', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   for (const path of ['/p', '/p/a', '/p/b', '/p/b/c']) await client.create(path)
@@ -42,7 +42,7 @@ test('A55: getChildren returns the names of direct children only', async () => {
   expect(await outcome(client.getChildren2('/missing'))).toBe('NONODE')
 })
 
-test('A57: a wrong version changes nothing', async () => {
+test('a wrong version changes nothing', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/n', '0')
@@ -57,7 +57,7 @@ test('A57: a wrong version changes nothing', async () => {
   await client.delete('/n', 3)
 })
 
-test('A58: of two writers who read the same version the second is refused', async () => {
+test('of two writers who read the same version the second is refused', async () => {
   await using server = await ServerFixture.start()
   const one = await server.connect()
   const two = await server.connect()
@@ -70,7 +70,7 @@ test('A58: of two writers who read the same version the second is refused', asyn
   expect(await two.getText('/n')).toBe('from one')
 })
 
-test('A19 A59 A62: twenty clients that increment by compare-and-set lose no update', async () => {
+test('twenty clients that increment by compare-and-set lose no update', async () => {
   await using server = await ServerFixture.start({ tickTime: 2000 })
   const clients = await Promise.all(Array.from({ length: 20 }, () => server.connect()))
   await clients[0]?.create('/counter', '0')
@@ -81,7 +81,7 @@ test('A19 A59 A62: twenty clients that increment by compare-and-set lose no upda
   expect(Math.max(...refused)).toBeGreaterThan(0)
 })
 
-test('A61: successful and failed writes take consecutive zxids, and reads take none', async () => {
+test('successful and failed writes take consecutive zxids, and reads take none', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const first = (await client.create2('/a')).stat.czxid

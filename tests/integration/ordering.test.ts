@@ -55,7 +55,7 @@ function setBody(data: string): (writer: ByteWriter) => void {
   }
 }
 
-test('A5 A87: 10,000 sets that are sent without waiting take effect in the order of sending', async () => {
+test('10,000 sets that are sent without waiting take effect in the order of sending', async () => {
   await using server = await ServerFixture.start({ tickTime: 2000 })
   const client = await server.connect()
   await client.create('/a')
@@ -69,7 +69,7 @@ test('A5 A87: 10,000 sets that are sent without waiting take effect in the order
   expect(await client.getText('/a')).toBe('9999')
 })
 
-test('A12 A87: creates, sets, reads and deletes that are sent without waiting see each other in order', async () => {
+test('creates, sets, reads and deletes that are sent without waiting see each other in order', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const seen: Promise<string>[] = []
@@ -189,7 +189,7 @@ test('everything that was sent before the end of the session is answered before 
   expect(await (await server.connect()).getText('/a')).toBe('new')
 })
 
-test('A77: a watcher gets the event before any reply that shows the change', async () => {
+test('a watcher gets the event before any reply that shows the change', async () => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   const watcher = await server.connect()
@@ -216,7 +216,7 @@ test('A77: a watcher gets the event before any reply that shows the change', asy
   }
 })
 
-test('A77: the event of a client’s own write comes before the reply to it', async () => {
+test('the event of a client’s own write comes before the reply to it', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a')

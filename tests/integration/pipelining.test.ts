@@ -134,7 +134,7 @@ function describeReply(reply: RawReplyFrame, { kind }: Request): string {
   return `${head} ${data.length} of ${fill} version ${readStat(reply.body).version}`
 }
 
-test('A87: requests that are sent without waiting are answered as if each had been sent alone', async () => {
+test('requests that are sent without waiting are answered as if each had been sent alone', async () => {
   const disk = new HeldDisk()
   await using server = await ServerFixture.start(
     { tickTime: 5000, globalOutstandingLimit: 20, maxClientCnxns: 0 },

@@ -66,7 +66,7 @@ test('the statistics follow ephemeral nodes, containers and multis', async () =>
   expect(await usage(client, '/q')).toBe('count=1,bytes=2')
 })
 
-test('A195: a soft limit is reported in the log and refuses nothing', async () => {
+test('a soft limit is reported in the log and refuses nothing', async () => {
   await using server = await ServerFixture.start({ enforceQuota: true })
   const client = await server.connect()
   await client.create('/q')
@@ -80,7 +80,7 @@ test('A195: a soft limit is reported in the log and refuses nothing', async () =
   expect(await usage(client, '/q')).toBe('count=3,bytes=6')
 })
 
-test('A195: a hard limit refuses what would exceed it, in a multi as well', async () => {
+test('a hard limit refuses what would exceed it, in a multi as well', async () => {
   await using server = await ServerFixture.start({ enforceQuota: true })
   const client = await server.connect()
   await client.create('/q')
@@ -103,7 +103,7 @@ test('A195: a hard limit refuses what would exceed it, in a multi as well', asyn
   expect(await outcome(client.create('/elsewhere', 'far too long a text'))).toBe('OK')
 })
 
-test('A195: without enforceQuota a hard limit is reported and refuses nothing', async () => {
+test('without enforceQuota a hard limit is reported and refuses nothing', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/q')

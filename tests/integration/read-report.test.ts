@@ -11,7 +11,7 @@ const run = promisify(execFile)
 const GENERATOR = fileURLToPath(new URL('../../packages/bench/dist/load/main.js', import.meta.url))
 const READS = 5000
 
-test('A15: one command prints the throughput of reads and their latencies', async () => {
+test('one command prints the throughput of reads and their latencies', async () => {
   await using server = await startServer()
   const words = ['--workload', 'get', '--server', `127.0.0.1:${server.port}`, '--connections', '4', '--window', '8']
   const { stdout, stderr } = await run(process.execPath, [GENERATOR, ...words, '--operations', `${READS}`])

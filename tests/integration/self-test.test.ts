@@ -26,14 +26,14 @@ test('a fresh server answers a connect request with 37 bytes, the timeout as ask
   expect(response[36]).toBe(0)
 })
 
-test('A90: the requested timeout is clamped to between 2 and 20 ticks', async () => {
+test('the requested timeout is clamped to between 2 and 20 ticks', async () => {
   await using server = await ServerFixture.start({ tickTime: 1000 })
   const granted: number[] = []
   for (const timeoutMs of [0, -1, 1, 2001, 20_001, 3_600_000]) granted.push((await server.connect({ timeoutMs })).timeoutMs)
   expect(granted).toEqual([2000, 2000, 2000, 2001, 20_000, 20_000])
 })
 
-test('A33 A61: a create that fails takes the next zxid and says NODEEXISTS', async () => {
+test('a create that fails takes the next zxid and says NODEEXISTS', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const made = await client.create2('/a')
@@ -60,7 +60,7 @@ test('the root of a fresh tree has cversion -1, /zookeeper -2; after the first c
   expect(await client.exists('/')).toMatchObject({ cversion: 0, numChildren: 2, pzxid: stat.czxid })
 })
 
-test('A41: three children created and two deleted make a cversion of 5', async () => {
+test('three children created and two deleted make a cversion of 5', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/p')
@@ -70,7 +70,7 @@ test('A41: three children created and two deleted make a cversion of 5', async (
   expect(await client.exists('/p')).toMatchObject({ cversion: 5, numChildren: 1 })
 })
 
-test('A30 A31: sequence numbers have ten digits, begin at 0 and count every child that was ever created', async () => {
+test('sequence numbers have ten digits, begin at 0 and count every child that was ever created', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a')
@@ -91,7 +91,7 @@ test('a multi that fails uses up no sequence number', async () => {
   expect(await client.create('/a/s-', null, RawCreateMode.persistentSequential)).toBe('/a/s-0000000000')
 })
 
-test('A13: the body of a failed multi tells which operation failed, under a header without error', async () => {
+test('the body of a failed multi tells which operation failed, under a header without error', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a')
@@ -112,7 +112,7 @@ test('A13: the body of a failed multi tells which operation failed, under a head
   expect(await client.exists('/b')).toBeNull()
 })
 
-test('A70: one connection with a data and a child watch on a node is told once that it was deleted', async () => {
+test('one connection with a data and a child watch on a node is told once that it was deleted', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a')
@@ -193,7 +193,7 @@ test('setWatches sends events for changes since its zxid before its reply, and r
   expect(eventTexts(returned.events)).toEqual(['changed /changed', 'changed /same'])
 })
 
-test('A28 A85: closing a session deletes its ephemeral nodes, notifies their watchers, replies and closes the connection', async () => {
+test('closing a session deletes its ephemeral nodes, notifies their watchers, replies and closes the connection', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const watcher = await server.connect()
@@ -223,7 +223,7 @@ test('a wrong session password gets timeout 0, id 0 and a zero password, and the
   await expect(server.connect({ sessionId: client.sessionId, password })).rejects.toThrow(SessionRefusedError)
 })
 
-test('A76: an unknown scheme of authentication is answered AUTHFAILED, and the connection closed', async () => {
+test('an unknown scheme of authentication is answered AUTHFAILED, and the connection closed', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   expect(await outcome(client.auth('nope', 'x'))).toBe('AUTHFAILED')
@@ -253,7 +253,7 @@ test('an unknown operation is answered UNIMPLEMENTED with zxid -1, and the conne
   await connection.waitForClose()
 })
 
-test('A16: a frame of 1048575 bytes is served; one byte more ends the connection', async () => {
+test('a frame of 1048575 bytes is served; one byte more ends the connection', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/big')
@@ -295,7 +295,7 @@ test('a TTL node is deleted some time after its TTL, and never before', async ()
   expect(performance.now() - beforeMs).toBeGreaterThan(ttlMs)
 })
 
-test('A60 A61: each transaction in the log carries the digest of the tree that clients saw after it', async () => {
+test('each transaction in the log carries the digest of the tree that clients saw after it', async () => {
   await using server = await ServerFixture.start({ extendedTypesEnabled: true, tickTime: 1000 })
   const client = await server.connect()
   const other = await server.connect()

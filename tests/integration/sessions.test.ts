@@ -16,7 +16,7 @@ function silent(server: ServerFixture, timeoutMs: number): Promise<RawClient> {
   return server.connect({ timeoutMs, pingIntervalMs: 0 })
 }
 
-test('A28 A85 A91: a silent session expires within one tick after its timeout, and its ephemeral nodes are deleted', async () => {
+test('a silent session expires within one tick after its timeout, and its ephemeral nodes are deleted', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start(STEPPED, { runtime: time })
   const watcher = await server.connect()
@@ -35,7 +35,7 @@ test('A28 A85 A91: a silent session expires within one tick after its timeout, a
   }
 })
 
-test('A91: a session with a short timeout expires on time beside older ones with long timeouts', async () => {
+test('a session with a short timeout expires on time beside older ones with long timeouts', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start({ ...STEPPED, maxSessionTimeout: 60_000 }, { runtime: time })
   const long = await silent(server, 60_000)
@@ -47,7 +47,7 @@ test('A91: a session with a short timeout expires on time beside older ones with
   expect(long.isClosed).toBe(false)
 })
 
-test('A91: a session that sends pings or any requests outlives its timeout many times', async () => {
+test('a session that sends pings or any requests outlives its timeout many times', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start(STEPPED, { runtime: time })
   const clients = [await silent(server, 300), await silent(server, 300), await silent(server, 300)] as const
@@ -62,7 +62,7 @@ test('A91: a session that sends pings or any requests outlives its timeout many 
   await Promise.all(clients.map((client) => client.connection.waitForClose()))
 })
 
-test('A28: a session whose connection is cut lives on until its timeout, and so do its ephemeral nodes', async () => {
+test('a session whose connection is cut lives on until its timeout, and so do its ephemeral nodes', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start(STEPPED, { runtime: time })
   const watcher = await server.connect()
@@ -76,7 +76,7 @@ test('A28: a session whose connection is cut lives on until its timeout, and so 
   await expect(server.connect({ sessionId: client.sessionId, password: client.password })).rejects.toThrow(SessionRefusedError)
 })
 
-test('A91: resuming a session restarts its timer, with the timeout of the new connection', async () => {
+test('resuming a session restarts its timer, with the timeout of the new connection', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start(STEPPED, { runtime: time })
   const watcher = await server.connect()
@@ -133,7 +133,7 @@ test('requests of a session that has begun to expire get no reply and have no ef
   expect(await watcher.exists('/late')).toBeNull()
 })
 
-test('A27 A28: after a restart, clients can resume their sessions with their ephemeral nodes, and other sessions expire', async () => {
+test('after a restart, clients can resume their sessions with their ephemeral nodes, and other sessions expire', async () => {
   const time = new SteppedTime()
   await using server = await ServerFixture.start(STEPPED, { runtime: time })
   const taken = await silent(server, 800)
@@ -173,7 +173,7 @@ test('a restart gives a session the timeout with which it was made, not the one 
   await watcher.nextEvent()
 })
 
-test('A28: another client can delete an ephemeral node without affecting its session', async () => {
+test('another client can delete an ephemeral node without affecting its session', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const other = await server.connect()
@@ -185,7 +185,7 @@ test('A28: another client can delete an ephemeral node without affecting its ses
   expect((await other.exists('/e'))?.ephemeralOwner).toBe(other.sessionId)
 })
 
-test('A85: a session that creates and deletes until its end leaves nothing of its own behind', async () => {
+test('a session that creates and deletes until its end leaves nothing of its own behind', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   const other = await server.connect()
@@ -202,7 +202,7 @@ test('A85: a session that creates and deletes until its end leaves nothing of it
   expect(names.filter((name) => name.startsWith('p'))).toHaveLength(33)
 })
 
-test('A60: the beginning and the end of a session are transactions with zxids of their own', async () => {
+test('the beginning and the end of a session are transactions with zxids of their own', async () => {
   await using server = await ServerFixture.start()
   const first = await server.connect()
   const { stat } = await first.create2('/a')

@@ -51,7 +51,7 @@ function serversOf(server: TestServer): string {
   return `127.0.0.1:${server.port}`
 }
 
-test('A73 A172: one command alone prints the banner, the event and the result, and ends with 0', {
+test('one command alone prints the banner, the event and the result, and ends with 0', {
   timeout: PATIENCE_MS,
 }, async () => {
   await using server = await startServer()
@@ -77,7 +77,7 @@ test('TSKEEPER_SERVER names the servers, and is named if it is invalid', { timeo
   })
 })
 
-test('A172: a command that fails ends with 1, an unknown one with 127', { timeout: PATIENCE_MS }, async () => {
+test('a command that fails ends with 1, an unknown one with 127', { timeout: PATIENCE_MS }, async () => {
   await using server = await startServer()
   const servers = serversOf(server)
   expect(await zkCli(['-server', servers, 'get', '/nope'])).toMatchObject({ err: 'Node does not exist: /nope\n', code: 1 })
@@ -99,7 +99,7 @@ test('without a server a command exits with 1 and reports the connection loss', 
   })
 })
 
-test('A161 A162 A167 A188: a piped session has no prompt, and quit reports that it is closed', {
+test('a piped session has no prompt, and quit reports that it is closed', {
   timeout: PATIENCE_MS,
 }, async () => {
   await using server = await startServer()
@@ -132,7 +132,7 @@ test('a script may be in UTF-16, and lines that were not understood are listed',
   expect(mistyped).toMatchObject({ err: expect.stringContaining('not understood, and skipped: 1, 2\n'), code: 0 })
 })
 
-test('A158 A159 A168: with --prompt the prompt is printed to a pipe, too', { timeout: PATIENCE_MS }, async () => {
+test('with --prompt the prompt is printed to a pipe, too', { timeout: PATIENCE_MS }, async () => {
   await using server = await startServer()
   const servers = serversOf(server)
   const { out } = await zkCli(['-server', servers, '-waitforconnection', '--prompt'], 'ls /\nclose\n')

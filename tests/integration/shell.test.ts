@@ -29,7 +29,7 @@ function start(): Promise<TestServer> {
 
 const NOTHING = { out: '', err: '', exitCode: 0 }
 
-test('A159 A168: the prompt names the server, the state, and how many lines were entered', async () => {
+test('the prompt names the server, the state, and how many lines were entered', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   expect(stage.shell.prompt()).toBe(`[zk: ${serversOf(server)}(CONNECTED) 0] `)
@@ -39,7 +39,7 @@ test('A159 A168: the prompt names the server, the state, and how many lines were
   expect(stage.shell.prompt()).toBe(`[zk: ${serversOf(server)}(CONNECTED) 2] `)
 })
 
-test('A174: after close the prompt says CLOSED, commands say Not connected, and connect begins a new session', async () => {
+test('after close the prompt says CLOSED, commands say Not connected, and connect begins a new session', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create -e /e')
@@ -53,7 +53,7 @@ test('A174: after close the prompt says CLOSED, commands say Not connected, and 
   expect((await stage.enter('stat /e')).err).toBe('Node does not exist: /e\n')
 })
 
-test('A176: connect ends the session and goes to the server that is named', async () => {
+test('connect ends the session and goes to the server that is named', async () => {
   await using first = await start()
   await using second = await start()
   await using stage = await shellOf(first)
@@ -72,7 +72,7 @@ test('the shell finds a live server among several', async () => {
   expect(await stage.ask('ls /')).toBe('[zookeeper]\n')
 })
 
-test('A74 A160: one of several servers is picked at random, and the session survives when that one dies', async () => {
+test('one of several servers is picked at random, and the session survives when that one dies', async () => {
   await using server = await start()
   const picked = new Set<number>()
   // Two proxies to one server represent two members of an ensemble. For the client the loss of one looks the same.
@@ -129,7 +129,7 @@ test('a chroot stands for the root', async () => {
   expect(await outside.ask('ls -R /app')).toBe('/app\n/app/x\n')
 })
 
-test('A187: printwatches turns the printing of events on and off', async () => {
+test('printwatches turns the printing of events on and off', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /n')
@@ -145,7 +145,7 @@ test('A187: printwatches turns the printing of events on and off', async () => {
   await stage.told('NodeDataChanged /n')
 })
 
-test('A188: quit ends the shell with the exit code of the command before it', async () => {
+test('quit ends the shell with the exit code of the command before it', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('get /nope')
@@ -163,7 +163,7 @@ test('exit behaves like quit', async () => {
   expect(stage.shell.isOver).toBe(true)
 })
 
-test('A183 A190: history numbers the lines, and redo runs one of them again', async () => {
+test('history numbers the lines, and redo runs one of them again', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create -s /q-')
@@ -174,7 +174,7 @@ test('A183 A190: history numbers the lines, and redo runs one of them again', as
   expect(await stage.enter('redo')).toEqual(NOTHING)
 })
 
-test('A186 A192 A198: spellings of older releases and guides are understood', async () => {
+test('spellings of older releases and guides are understood', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /p 1')
@@ -194,7 +194,7 @@ test('A186 A192 A198: spellings of older releases and guides are understood', as
   expect(await stage.ask('ls /')).toBe('[zookeeper]\n')
 })
 
-test('A178: the older way to name a version is honoured', async () => {
+test('the older way to name a version is honoured', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /p 1')
@@ -203,7 +203,7 @@ test('A178: the older way to name a version is honoured', async () => {
   expect(await stage.enter('delete /p 0')).toEqual({ out: '', err: advice, exitCode: 0 })
 })
 
-test('A172: an unknown word is answered with the usage, and 127', async () => {
+test('an unknown word is answered with the usage, and 127', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   const { out, err, exitCode } = await stage.enter('frob')
@@ -240,7 +240,7 @@ test('interactive help lists and explains the commands that only this shell has'
   expect((await stage.enter('help frob')).exitCode).toBe(127)
 })
 
-test('A24: data goes in and comes out in base64 and as a table of bytes', async () => {
+test('data goes in and comes out in base64 and as a table of bytes', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /n')
@@ -256,7 +256,7 @@ test('A24: data goes in and comes out in base64 and as a table of bytes', async 
   expect((await stage.enter('set /n -b x')).err).toMatch(/^x is not base64/)
 })
 
-test('A191: watches of each kind are removed by kind', async () => {
+test('watches of each kind are removed by kind', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /n')
@@ -268,7 +268,7 @@ test('A191: watches of each kind are removed by kind', async () => {
   expect(await stage.enter('removewatches /n -r')).toEqual(NOTHING)
 })
 
-test('A179: a tree of any shape is deleted in batches of any size', async () => {
+test('a tree of any shape is deleted in batches of any size', async () => {
   await using server = await start()
   await using stage = await shellOf(server)
   await stage.enter('create /t')

@@ -28,7 +28,7 @@ async function dumpLogs(folder: string, ...flags: string[]): Promise<string[]> {
 const zxidsOf = (lines: readonly string[]): number[] =>
   lines.flatMap((line) => (/ zxid 0x([0-9a-f]+) /.exec(line) ?? []).slice(1)).map((text) => Number.parseInt(text, 16))
 
-test('A60: the log tool lists each kind of transaction with its zxid', async () => {
+test('the log tool lists each kind of transaction with its zxid', async () => {
   await using server = await ServerFixture.start({ extendedTypesEnabled: true })
   const client = await server.connect({ timeoutMs: 10_000 })
   await client.create('/my_test', 'testData')
@@ -75,7 +75,7 @@ test('A60: the log tool lists each kind of transaction with its zxid', async () 
   expect(text).toMatch(/\nEOF reached after 11 txns\.\n$/)
 })
 
-test('A61: zxids rise through the whole log, and their upper half with each new leader', async () => {
+test('zxids rise through the whole log, and their upper half with each new leader', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const first = await ensemble.whenServing()
   await (await ensemble.connect(first)).create('/one')

@@ -49,7 +49,7 @@ const REPORTS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
 }
 
-test.each(Object.keys(WATCHES))('A65 A68 A70 A71 A72: a watch of %s on a node reports exactly what it should', async (kind) => {
+test.each(Object.keys(WATCHES))('a watch of %s on a node reports exactly what it should', async (kind) => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   for (const path of ['/w', '/w/c', '/w/c/g', '/w/d']) await writer.create(path)
@@ -64,7 +64,7 @@ test.each(Object.keys(WATCHES))('A65 A68 A70 A71 A72: a watch of %s on a node re
   }
 })
 
-test.each(Object.keys(WATCHES))('A70: a watch of %s on a node reports its deletion once', async (kind) => {
+test.each(Object.keys(WATCHES))('a watch of %s on a node reports its deletion once', async (kind) => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   await writer.create('/w')
@@ -79,7 +79,7 @@ test.each(Object.keys(WATCHES))('A70: a watch of %s on a node reports its deleti
   expect(eventTexts(watcher.events)).toEqual(isLasting ? ['deleted /w', 'created /w'] : ['deleted /w'])
 })
 
-test('A69: only exists watches and persistent watches can be set on a missing node', async () => {
+test('only exists watches and persistent watches can be set on a missing node', async () => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   const watcher = await server.connect()
@@ -97,7 +97,7 @@ test('A69: only exists watches and persistent watches can be set on a missing no
   expect(eventTexts(lasting.events)).toEqual(['created /w'])
 })
 
-test('A66: a watch reports once and is gone', async () => {
+test('a watch reports once and is gone', async () => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   const watcher = await server.connect()
@@ -110,7 +110,7 @@ test('A66: a watch reports once and is gone', async () => {
   expect(eventTexts(watcher.events)).toEqual(['changed /a'])
 })
 
-test('A66: the same watch set again and again reports once', async () => {
+test('the same watch set again and again reports once', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a')
@@ -123,7 +123,7 @@ test('A66: the same watch set again and again reports once', async () => {
   expect(eventTexts(client.events)).toEqual(['changed /a'])
 })
 
-test('A67: a watch that is set again for each event reports every change', async () => {
+test('a watch that is set again for each event reports every change', async () => {
   await using server = await ServerFixture.start()
   const writer = await server.connect()
   const watcher = await server.connect()
@@ -136,7 +136,7 @@ test('A67: a watch that is set again for each event reports every change', async
   expect(watcher.events).toHaveLength(50)
 })
 
-test('A71: setting the value that a node already has is a change', async () => {
+test('setting the value that a node already has is a change', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'same')
@@ -146,7 +146,7 @@ test('A71: setting the value that a node already has is a change', async () => {
   expect(eventTexts(client.events)).toEqual(['changed /a'])
 })
 
-test('A78: a change between the event and the next read fires no event, but that read shows it', async () => {
+test('a change between the event and the next read fires no event, but that read shows it', async () => {
   await using server = await ServerFixture.start()
   const reader = await server.connect()
   const writer = await server.connect()
@@ -160,7 +160,7 @@ test('A78: a change between the event and the next read fires no event, but that
   expect(reader.events).toHaveLength(1)
 })
 
-test('A79: two changes in a row are one event, and the read after it shows the second', async () => {
+test('two changes in a row are one event, and the read after it shows the second', async () => {
   await using server = await ServerFixture.start()
   const reader = await server.connect()
   const writer = await server.connect()
@@ -172,7 +172,7 @@ test('A79: two changes in a row are one event, and the read after it shows the s
   expect(reader.events).toHaveLength(1)
 })
 
-test("A2: one client's write notifies another, which then reads the new value", async () => {
+test("one client's write notifies another, which then reads the new value", async () => {
   await using server = await ServerFixture.start()
   const one = await server.connect()
   const other = await server.connect()
@@ -183,7 +183,7 @@ test("A2: one client's write notifies another, which then reads the new value", 
   expect(await one.getText('/t')).toBe('new')
 })
 
-test('A3: the tree can be walked, and a watch yields one event', async () => {
+test('the tree can be walked, and a watch yields one event', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   for (const path of ['/app', '/app/workers', '/app/workers/w1', '/app/tasks']) await client.create(path)
@@ -272,7 +272,7 @@ test('failed operations fire no events: wrong versions, missing nodes and failed
   expect(watcher.events).toEqual([])
 })
 
-test('A28 A70: the end of a session notifies the watchers of its nodes and their parents', async () => {
+test('the end of a session notifies the watchers of its nodes and their parents', async () => {
   await using server = await ServerFixture.start({ tickTime: 100 })
   const client = await server.connect({ timeoutMs: 200, pingIntervalMs: 0 })
   const watcher = await server.connect()

@@ -33,7 +33,7 @@ function ask(item: string, ...words: readonly (string | number)[]): Promise<Answ
   })
 }
 
-test('A255: an agent gets each value of mntr by its key, with exit code 0', async () => {
+test('an agent gets each value of mntr by its key, with exit code 0', async () => {
   await using server = await ServerFixture.start()
   const client = await server.connect()
   await client.create('/a', 'text')
@@ -56,7 +56,7 @@ test('A255: an agent gets each value of mntr by its key, with exit code 0', asyn
   expect(await ask('tskeeper.ruok', '127.0.0.1', server.port)).toEqual({ exitCode: 0, stdout: 'imok\n', stderr: '' })
 })
 
-test('A255: an unknown key, a disallowed word and an unreachable server are distinguishable from values', async () => {
+test('an unknown key, a disallowed word and an unreachable server are distinguishable from values', async () => {
   await using server = await ServerFixture.start({ '4lw.commands.whitelist': 'mntr' })
   expect(await ask('tskeeper.mntr', '127.0.0.1', server.port, 'zk_nothing')).toMatchObject({ exitCode: 1, stdout: '' })
   const refused = await ask('tskeeper.ruok', '127.0.0.1', server.port)

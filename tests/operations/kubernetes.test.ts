@@ -288,5 +288,6 @@ test('a server starts with the settings of the chart, without a warning', () => 
 })
 
 test('the plain manifests equal the output of the chart', () => {
-  expect(readFileSync(MANIFESTS, 'utf8') === plainManifests(), 'npm run docs:kubernetes').toBe(true)
+  const onDisk = readFileSync(new URL(`../../${MANIFESTS}`, import.meta.url), 'utf8')
+  expect(onDisk === plainManifests(), 'npm run generate').toBe(true)
 })

@@ -29,7 +29,7 @@ function instruction(pattern: RegExp): string {
   return text
 }
 
-test('A254: three containers on a bridge network find each other by name and are one ensemble', async () => {
+test('three containers on a bridge network find each other by name and are one ensemble', async () => {
   using machine = new CleanMachine()
   const archive = released(/^tskeeper-[\d.]+\.tar\.gz$/)
   await machine.must('tar', '-xzf', archive, '-C', machine.home)

@@ -30,7 +30,7 @@ async function useServer(
   }
 }
 
-test('A171: npm installs the command from its package, and it starts a server and a shell', async () => {
+test('npm installs the command from its package, and it starts a server and a shell', async () => {
   using machine = new CleanMachine()
   const prefix = join(machine.home, 'prefix')
   await machine.must('npm', 'install', '--global', '--offline', '--prefix', prefix, released(/^tskeeper-cli-.*\.tgz$/))
@@ -43,7 +43,7 @@ test('A171: npm installs the command from its package, and it starts a server an
   await useServer(machine, [command, 'server'], [command, 'shell'], configPath)
 })
 
-test('A171: the unpacked archive starts with its included configuration', async () => {
+test('the unpacked archive starts with its included configuration', async () => {
   using machine = new CleanMachine()
   const archive = released(/^tskeeper-[\d.]+\.tar\.gz$/)
   await machine.must('tar', '-xzf', archive, '-C', machine.home)
@@ -64,7 +64,7 @@ test('A171: the unpacked archive starts with its included configuration', async 
   expect((await machine.must(server, 'stop')).stderr).toContain(`Using config: ${directory}/bin/../conf/zoo.cfg`)
 })
 
-test('A171: the single-file build works as both server and shell', async () => {
+test('the single-file build works as both server and shell', async () => {
   using machine = new CleanMachine()
   const program = join(machine.home, 'tskeeper.mjs')
   copyFileSync(released(/^tskeeper-[\d.]+\.mjs$/), program)

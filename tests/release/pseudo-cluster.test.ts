@@ -21,7 +21,7 @@ server.3=localhost:2289:3389
 
 const IDS = [1, 2, 3] as const
 
-test('A151 A155: the three unchanged files from the tutorials start an ensemble on one host', async () => {
+test('the three unchanged files from the tutorials start an ensemble on one host', async () => {
   using machine = new CleanMachine()
   // This directory is mounted as /tmp on the isolated host.
   const tmp = join(machine.home, 'tmp')

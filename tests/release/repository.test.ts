@@ -28,7 +28,7 @@ function stepsOf(path: string, skipped = 0) {
   }
 }
 
-test.concurrent('A251: a reader follows the README and the guide in an empty folder', { timeout: BUILD_TIMEOUT_MS }, async () => {
+test.concurrent('a reader follows the README and the guide in an empty folder', { timeout: BUILD_TIMEOUT_MS }, async () => {
   const [readme, guide] = [stepsOf('README.md'), stepsOf('docs/using/guide.md', 1)]
   // Both pages have the same commands, so one installation tests both.
   expect(guide.commands).toEqual(readme.commands)

@@ -30,7 +30,7 @@ const FAULTS = 'npm run --silent test:faults -- --seed "$TSKEEPER_SEED"'
 const QUICK_FAULTS = `${FAULTS} --size quick`
 
 /** To keep `.ci/run` under 40 minutes on a slow machine, these mixed ensembles and `our-shell` run only at night. */
-const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|A117: oao'
+const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
 /** Fault suites that tolerate a busy machine. */
 const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
 const LIMITS = 'model,limits,silent'

@@ -7,7 +7,7 @@ test('docs/api is up to date with the doc comments', () => {
   expect([...pages.keys()]).toEqual(['client.md', 'recipes.md'])
   for (const [name, text] of pages) {
     const onDisk = readFileSync(new URL(`../../docs/api/${name}`, import.meta.url), 'utf8')
-    expect(onDisk === text, `docs/api/${name} is not what npm run docs:api writes`).toBe(true)
+    expect(onDisk === text, `docs/api/${name} is not what npm run generate writes`).toBe(true)
   }
 }, 60_000)
 

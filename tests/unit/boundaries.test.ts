@@ -31,7 +31,7 @@ function isForeign({ file, specifier }: Import): boolean {
   return !specifier.startsWith('.') || relative(SOURCES, resolve(SOURCES, file, '..', specifier)).startsWith('..')
 }
 
-test("A4: recipes are built on the client's public API and on nothing else", () => {
+test("recipes are built on the client's public API and on nothing else", () => {
   const imports = importsBelow(SOURCES)
   expect(imports.filter(({ specifier }) => specifier === '@tskeeper/client').length).toBeGreaterThan(20)
   expect(imports.filter(isForeign)).toEqual([])

@@ -1,11 +1,11 @@
-// Checks how the developers' commands answer wrong options. `npm run acceptance` represents all, because they parse the command
+// Checks how the developers' commands answer wrong options. `npm run generate` represents all, because they parse the command
 // line in the same way.
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 
-const COMMAND = fileURLToPath(new URL('../../scripts/acceptance-rows.ts', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../scripts/generate.ts', import.meta.url))
 
 function answerTo(...words: readonly string[]): { status: number | null; stdout: string; stderr: string } {
   const { status, stdout, stderr } = spawnSync(process.execPath, ['--import', 'tsx', COMMAND, ...words], { encoding: 'utf8' })
@@ -15,14 +15,14 @@ function answerTo(...words: readonly string[]): { status: number | null; stdout:
 test('--help prints what the command does and its options, and nothing else happens', () => {
   expect(answerTo('--help')).toEqual({
     status: 0,
-    stdout: expect.stringMatching(/^usage: acceptance \[options\]\n\n.+\n\n(?: {2}--.+\n)+$/),
+    stdout: expect.stringMatching(/^usage: generate \[options\]\n\n.+\n\n(?: {2}--.+\n)+$/),
     stderr: '',
   })
 })
 
 test.each([
   ['an option that there is not', ['--nonsense', '1'], "Unknown option '--nonsense'"],
-  ['a value that cannot be', ['--scope', 'moon'], '--scope moon: one of '],
+  ['a value that cannot be', ['--only', 'moon'], '--only moon: one of '],
 ])('%s is named in one line, and nothing else happens', (_mistake, words, message) => {
   const { status, stdout, stderr } = answerTo(...words)
   expect({ status, stdout }).toEqual({ status: 1, stdout: '' })

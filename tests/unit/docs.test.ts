@@ -6,7 +6,7 @@ import { QuorumPacketType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { renderChart } from '../../scripts/draw-benchmark-chart.ts'
 
-test('A22: the page on Zab lists the packet types with their wire numbers, and compares Zab with related protocols', () => {
+test('the page on Zab lists the packet types with their wire numbers, and compares Zab with related protocols', () => {
   const page = readFileSync(new URL('../../docs/internals/zab.md', import.meta.url), 'utf8')
   const rows = [...page.matchAll(/^\| (\d+) \| `(\w+)` \|/gm)].map(([, type, name = '']) => [name.toLowerCase(), Number(type)])
   const types = Object.entries(QuorumPacketType).map(([name, type]) => [name.toLowerCase(), type])
@@ -31,7 +31,7 @@ const USES: Readonly<Record<string, string>> = {
   'publish and subscribe': 'notification.mjs',
 }
 
-test.each(Object.entries(USES))('A20: %s has an example that is explained, and run by a test', (_use, example) => {
+test.each(Object.entries(USES))('%s has an example that is explained, and run by a test', (_use, example) => {
   expect(existsSync(`${EXAMPLES}${example}`)).toBe(true)
   expect(readFileSync(`${EXAMPLES}README.md`, 'utf8')).toContain(example)
   const named = new RegExp(`['"\`]${example.replace('.', '\\.')}['"\`/]`)
@@ -75,7 +75,7 @@ test('the chart shows the recorded results; `npm run docs:chart` draws it again'
   expect(readFileSync(new URL('../../docs/pictures/throughput.svg', import.meta.url), 'utf8')).toBe(renderChart())
 })
 
-test("A230: the recipes' guide says what a database's key cannot do", () => {
+test("the recipes' guide says what a database's key cannot do", () => {
   const recipes = readFileSync(new URL('../../docs/using/recipes.md', import.meta.url), 'utf8')
   expect(recipes).toMatch(/unique row in a database\?.*does not tell you that the master died/)
 })

@@ -1,4 +1,4 @@
-// Programs, scripts and configurations of earlier releases rely on the recorded surface. `npm run surface` records additions.
+// Programs, scripts and configurations of earlier releases rely on the recorded surface. `npm run generate` records additions.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

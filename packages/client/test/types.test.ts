@@ -8,7 +8,7 @@ import './types.ts'
 const FOLDER = dirname(fileURLToPath(import.meta.url))
 const COMPILER = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin', 'tsc')
 
-test('A262: illegal options of create, unknown codes and wrong callbacks do not compile', () => {
+test('illegal options of create, unknown codes and wrong callbacks do not compile', () => {
   const { status, stdout } = spawnSync(process.execPath, [COMPILER, '--project', FOLDER], { encoding: 'utf8' })
   expect(stdout).toBe('')
   expect(status).toBe(0)

@@ -145,6 +145,6 @@ test.each([
   [-999999999, '-999999999'],
   [-1000000000, '-1000000000'],
   [-0x80000000, '-2147483648'],
-])('A31: the suffix of the counter %i is %s', (counter, suffix) => {
+])('the suffix of the counter %i is %s', (counter, suffix) => {
   expect(formatSequence(counter)).toBe(suffix)
 })

@@ -9,10 +9,10 @@ test.each([
   ['one child created and deleted', 1, 0, 2],
   ['three children created, one deleted', 3, 2, 4],
   ['a counter that has wrapped', 0x7fffffff, 5, -7],
-])('A41: %s: stored %i with %i children shows as %i', (_what, stored, children, shown) => {
+])('%s: stored %i with %i children shows as %i', (_what, stored, children, shown) => {
   expect(clientCversion(stored, children)).toBe(shown)
 })
 
-test('A35: a Stat has 68 bytes, in a snapshot 60', () => {
+test('a Stat has 68 bytes, in a snapshot 60', () => {
   expect([STAT_SIZE, STAT_PERSISTED_SIZE]).toEqual([68, 60])
 })

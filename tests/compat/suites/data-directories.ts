@@ -49,10 +49,10 @@ export const dataDirectoriesSuite: Suite = {
 }
 
 async function runDataDirectories(context: SuiteContext): Promise<void> {
-  await runCase(context, 'A8 A27: both servers read the same tree from the directory of a server killed under load', () =>
+  await runCase(context, 'both servers read the same tree from the directory of a server killed under load', () =>
     killedUnderLoad(context),
   )
-  await runCase(context, 'A27: both servers read the same tree from the directory of a stopped server', () =>
+  await runCase(context, 'both servers read the same tree from the directory of a stopped server', () =>
     stopped(context, {}, null),
   )
   for (const method of ['gz', 'snappy']) {

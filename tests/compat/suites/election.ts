@@ -27,11 +27,11 @@ export const electionSuite: Suite = {
 }
 
 async function runElections(context: SuiteContext): Promise<void> {
-  await runCase(context, 'A120 A125: our server with the smallest id votes for an Apache server with a larger id', () =>
+  await runCase(context, 'our server with the smallest id votes for an Apache server with a larger id', () =>
     coldStart({ ours: 1, apache: 2 }),
   )
-  await runCase(context, 'A123: an Apache server votes for our server with a larger id', () => coldStart({ ours: 3, apache: 2 }))
-  await runCase(context, 'A122: an Apache server with a larger id votes for our server with newer data', moreKnown)
+  await runCase(context, 'an Apache server votes for our server with a larger id', () => coldStart({ ours: 3, apache: 2 }))
+  await runCase(context, 'an Apache server with a larger id votes for our server with newer data', moreKnown)
   await runCase(
     context,
     'our voters and observers, with smaller or larger ids, discover the leader and configuration of a running ensemble',

@@ -52,27 +52,27 @@ const MIXES: readonly (readonly [mix: string, sentence: string])[] = [
 
 async function runMixes(context: SuiteContext): Promise<void> {
   for (const [mix, sentence] of MIXES) {
-    await runCase(context, `A98 A102 A113 A114: ${mix}: ${sentence}: every transaction through every member`, () =>
+    await runCase(context, `${mix}: ${sentence}: every transaction through every member`, () =>
       everyTransaction(mix),
     )
   }
   for (const mix of ['aoaO', 'oaoA']) {
-    await runCase(context, `A133: ${mix}: members of both kinds catch up by DIFF and by SNAP`, () => comeBack(mix))
+    await runCase(context, `${mix}: members of both kinds catch up by DIFF and by SNAP`, () => comeBack(mix))
   }
   for (const mix of ['aoa', 'oao']) {
     const leader = mix === 'aoa' ? "Apache's" : 'ours'
-    await runCase(context, `A133: ${mix}: an isolated leader (${leader}) truncates its uncommitted writes`, () => cutOff(mix))
+    await runCase(context, `${mix}: an isolated leader (${leader}) truncates its uncommitted writes`, () => cutOff(mix))
   }
   for (const mix of ['oao', 'aoa', 'aooao']) {
-    await runCase(context, `A11 A106 A127: ${mix}: leaders are killed under load and nothing acknowledged is lost`, () =>
+    await runCase(context, `${mix}: leaders are killed under load and nothing acknowledged is lost`, () =>
       killLeaders(mix),
     )
   }
-  await runCase(context, 'A106: aao: an Apache follower rejoins our leader under load on the first attempt', () =>
+  await runCase(context, 'aao: an Apache follower rejoins our leader under load on the first attempt', () =>
     comeBackUnderLoad('aao'),
   )
   for (const mix of ['oao', 'aoa']) {
-    await runCase(context, `A117: ${mix}: members are added and removed through servers of either kind`, () =>
+    await runCase(context, `${mix}: members are added and removed through servers of either kind`, () =>
       reconfigurations(mix),
     )
   }

@@ -34,7 +34,7 @@ export const mixedSessionsSuite: Suite = {
   run: async (context: SuiteContext): Promise<void> => {
     for (const mix of ['ooa', 'oaa', 'aao']) {
       const leader = mix.endsWith('a') ? "Apache's" : 'ours'
-      await runCase(context, `A86: ${mix}: a moved session gets only the replies to its new connection (leader: ${leader})`, () =>
+      await runCase(context, `${mix}: a moved session gets only the replies to its new connection (leader: ${leader})`, () =>
         moveAbout(mix),
       )
       await runCase(context, `${mix}: a closed session is refused, and syncs still complete (leader: ${leader})`, () =>

@@ -131,7 +131,7 @@ function shape(stat: Stat | null): unknown {
 
 const cases: readonly NodeCase[] = [
   {
-    name: 'A50 A51 A52 A53 A54 A55 A57: create, read, change and delete',
+    name: 'create, read, change and delete',
     play: async (world) => {
       const client = await world.client()
       const seen: unknown[] = [await create(client, '/n', 'one')]
@@ -155,7 +155,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A26 A28 A29 A30 A31 A85: ephemeral and sequential nodes',
+    name: 'ephemeral and sequential nodes',
     play: async (world) => {
       const client = await world.client()
       const observer = await world.client()
@@ -178,7 +178,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A66 A68 A69 A70 A71 A72: watches fire once',
+    name: 'watches fire once',
     play: async (world) => {
       const client = await world.client()
       const other = await world.client()
@@ -201,7 +201,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A13: transactions are atomic and report which operation failed',
+    name: 'transactions are atomic and report which operation failed',
     play: async (world) => {
       const client = await world.client()
       await create(client, '/m')
@@ -236,7 +236,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A210 A211 A212 A214 A217 A218: identities and permissions',
+    name: 'identities and permissions',
     play: async (world) => {
       const owner = await world.client()
       const stranger = await world.client()
@@ -266,7 +266,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A74 A86: a client whose session is briefly taken over reconnects with its nodes and watches',
+    name: 'a client whose session is briefly taken over reconnects with its nodes and watches',
     play: async (world) => {
       const client = await world.client()
       const other = await world.client()
@@ -301,7 +301,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A90: the session time-out is clamped to what the server allows',
+    name: 'the session time-out is clamped to what the server allows',
     play: async (world) => {
       const granted: number[] = []
       for (const wanted of [500, 3000, 3_600_000]) granted.push((await world.client('', wanted)).getSessionTimeout())
@@ -309,7 +309,7 @@ const cases: readonly NodeCase[] = [
     },
   },
   {
-    name: 'A5 A12 A16: many requests at once and a megabyte of data',
+    name: 'many requests at once and a megabyte of data',
     play: async (world) => {
       const client = await world.client()
       await create(client, '/many')

@@ -38,7 +38,7 @@ interface TwinCase {
 
 const twinCases: readonly TwinCase[] = [
   {
-    name: 'A177 A181 A185 A193: options before and after arguments, and combined options',
+    name: 'options before and after arguments, and combined options',
     lines: [
       'create /a x',
       'create -se /a/b',
@@ -112,7 +112,7 @@ const twinCases: readonly TwinCase[] = [
     ],
   },
   {
-    name: 'A183 A190: history and redo',
+    name: 'history and redo',
     lines: [
       'create /a x',
       'redo',
@@ -126,7 +126,7 @@ const twinCases: readonly TwinCase[] = [
     ],
   },
   {
-    name: 'A182 A194: malformed ACLs',
+    name: 'malformed ACLs',
     lines: [
       'create /a x',
       'create /b x y',
@@ -139,7 +139,7 @@ const twinCases: readonly TwinCase[] = [
     ],
   },
   {
-    name: 'A180 A184 A195: nested quotas, and deleting limits one by one',
+    name: 'nested quotas, and deleting limits one by one',
     lines: [
       'create /q',
       'create /q/a',
@@ -174,7 +174,7 @@ const twinCases: readonly TwinCase[] = [
     ],
   },
   {
-    name: 'A175: the configuration of a standalone server',
+    name: 'the configuration of a standalone server',
     lines: [
       'config -s',
       'config -c',
@@ -187,7 +187,7 @@ const twinCases: readonly TwinCase[] = [
     ],
   },
   {
-    name: 'A172 A174 A176 A191 A196: missing watches, and a closed session',
+    name: 'missing watches, and a closed session',
     lines: [
       'create /a x',
       'removewatches /a',

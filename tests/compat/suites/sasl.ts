@@ -50,7 +50,7 @@ async function runSasl(context: SuiteContext): Promise<void> {
   const server = await start()
   try {
     await runCase(context, "Apache's command line authenticates with its login section", () => zkCli(server, loginFile, 'Client'))
-    await runCase(context, "A76: Apache's command line with a wrong password", () => zkCli(server, loginFile, 'Wrong'))
+    await runCase(context, "Apache's command line with a wrong password", () => zkCli(server, loginFile, 'Wrong'))
     await runCase(context, 'kazoo authenticates', () => kazoo(server))
     await runCase(context, 'our client authenticates, and is refused with a wrong password', () => ours(server))
     await runCase(context, 'the answers to each token', async () => [

@@ -1,7 +1,7 @@
 /**
  * Transcripts of the command line: plain texts that look like a user's session. The suite plays them with a real server.
  *
- *   == A29: an ephemeral node has no children     a case begins, with an empty tree and fresh sessions
+ *   == an ephemeral node has no children     a case begins, with an empty tree and fresh sessions
  *   # text                                        a remark
  *   A> create -e /e                               a line entered in session A
  *   ! Created /e                                  what it prints on standard error

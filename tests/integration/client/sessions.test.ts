@@ -142,7 +142,7 @@ test('an observed node gives each value, and the latest with a gap when some wer
   expect((await last).done).toBe(true)
 })
 
-test('A80: an observer never misses the last of ten thousand changes, at any speed', async () => {
+test('an observer never misses the last of ten thousand changes, at any speed', async () => {
   const zk = await target.connect()
   const writer = await target.connect()
   await writer.create('/a80', '0')

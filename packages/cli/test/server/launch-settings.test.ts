@@ -24,7 +24,7 @@ test('--config wins over the environment', () => {
   expect(settings({ ZOOCFGDIR: '/etc/zk' }, { configDirectory: '/srv' }).configPath).toBe('/srv/zoo.cfg')
 })
 
-test('A155: a file name without a slash is resolved in the configuration directory, and other paths are kept', () => {
+test('a file name without a slash is resolved in the configuration directory, and other paths are kept', () => {
   expect(settings({ ZOOCFGDIR: '/etc/zk' }, { configFile: 'zoo1.cfg' }).configPath).toBe('/etc/zk/zoo1.cfg')
   expect(settings({ ZOOCFGDIR: '/etc/zk' }, { configFile: './conf/zoo1.cfg' }).configPath).toBe('./conf/zoo1.cfg')
   expect(settings({ ZOOCFGDIR: '/etc/zk' }, { configFile: '/x/zoo1.cfg' }).configPath).toBe('/x/zoo1.cfg')
@@ -49,7 +49,7 @@ test('if stdout and stderr are the same file, the JMX line appears only when a J
   expect(lines({ JMXDISABLE: 'true' })).toBe('JMX disabled by user request\nUsing config: zoo.cfg\n')
 })
 
-test("A154: the launcher prints the same opening lines as Apache's script", () => {
+test("the launcher prints the same opening lines as Apache's script", () => {
   const environment = new FakeEnvironment({})
   announce({ configPath: '/opt/zk/bin/../conf/zoo.cfg', logDirectory: '' }, environment)
   expect(environment.stderr).toBe('ZooKeeper JMX enabled by default\nUsing config: /opt/zk/bin/../conf/zoo.cfg\n')

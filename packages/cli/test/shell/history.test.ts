@@ -9,7 +9,7 @@ function historyOf(...lines: string[]): History {
 
 const isRedo = (line: string): boolean => line.startsWith('redo')
 
-test('A183: history shows the last eleven lines, including itself', () => {
+test('history shows the last eleven lines, including itself', () => {
   const lines = Array.from({ length: 14 }, (_, index) => `get /${index}`)
   const history = historyOf(...lines, 'history')
   const recent = history.recent().map(({ number, line }) => `${number} - ${line}`)
@@ -18,23 +18,23 @@ test('A183: history shows the last eleven lines, including itself', () => {
   expect(recent[10]).toBe('14 - history')
 })
 
-test('A168: numbers begin with 0 and rise with each line', () => {
+test('numbers begin with 0 and rise with each line', () => {
   const history = historyOf()
   expect(history.count).toBe(0)
   history.add('ls /')
   expect(history.count).toBe(1)
 })
 
-test('A190: redo replaces its own history entry with the repeated line', () => {
+test('redo replaces its own history entry with the repeated line', () => {
   const history = historyOf('get /a', 'redo 0')
   expect(history.redo(0, isRedo)).toBe('get /a')
   expect(history.recent().map(({ line }) => line)).toEqual(['get /a', 'get /a'])
 })
 
-test.each([[1], [2], [-1], [99]])('A190: redo refuses the number %i, because no earlier line has it', (index) => {
+test.each([[1], [2], [-1], [99]])('redo refuses the number %i, because no earlier line has it', (index) => {
   expect(() => historyOf('get /a', 'redo').redo(index, isRedo)).toThrow('Command index out of range')
 })
 
-test('A190: redo refuses to repeat a redo', () => {
+test('redo refuses to repeat a redo', () => {
   expect(() => historyOf('redo 7', 'redo 0').redo(0, isRedo)).toThrow('No redoing redos')
 })

@@ -47,7 +47,7 @@ async function settle(): Promise<void> {
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve))
 }
 
-test('A158: the prompt precedes the typed line, which is delivered on Enter', async () => {
+test('the prompt precedes the typed line, which is delivered on Enter', async () => {
   const person = new Person()
   const line = person.terminal.nextLine()
   await person.types('ls /')
@@ -109,7 +109,7 @@ test('pasted lines are delivered one at a time', async () => {
   person.terminal.close()
 })
 
-test('A174: a displayed prompt updates when the session state changes', async () => {
+test('a displayed prompt updates when the session state changes', async () => {
   const person = new Person()
   void person.terminal.nextLine()
   await person.types('ls')

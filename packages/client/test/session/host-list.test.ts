@@ -17,7 +17,7 @@ test('every server is tried once before any is tried again', () => {
   expect([list.next().host, list.next().host, list.next().host]).toEqual(round)
 })
 
-test('A97: 3,000 clients spread evenly over three servers, within five per cent', () => {
+test('3,000 clients spread evenly over three servers, within five per cent', () => {
   const { random } = new VirtualWorld().runtime
   const counts = new Map<string, number>()
   for (let i = 0; i < 3_000; i++) {

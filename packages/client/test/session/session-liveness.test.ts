@@ -6,7 +6,7 @@ import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 // The fake server grants 9,000 ms.
 
-test('A92: an idle client pings after a third of the timeout and is never suspect', async () => {
+test('an idle client pings after a third of the timeout and is never suspect', async () => {
   const world = new VirtualWorld()
   const client = world.client()
   const reported: boolean[] = []
@@ -24,7 +24,7 @@ test('A92: an idle client pings after a third of the timeout and is never suspec
   expect(client.state).toBe('connected')
 })
 
-test('A93: the client moves to another server if its server is silent for two thirds of the timeout', async () => {
+test('the client moves to another server if its server is silent for two thirds of the timeout', async () => {
   const world = new VirtualWorld()
   const client = world.client('a:2181,b:2181')
   await Promise.all([client.connect(), world.run(10)])
@@ -65,7 +65,7 @@ test('a session becomes suspect one timeout after the last answered request was 
   expect(reported.map(([, isSuspect]) => isSuspect)).toEqual([true, false])
 })
 
-test('A94: a client that reaches no server is suspect, but not expired until a server says so', async () => {
+test('a client that reaches no server is suspect, but not expired until a server says so', async () => {
   const world = new VirtualWorld()
   const [a, b] = [world.server('a:2181'), world.server('b:2181')]
   const client = world.client('a:2181,b:2181')

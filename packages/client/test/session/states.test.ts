@@ -285,7 +285,7 @@ test('a thousand lost connections leave nothing behind', async () => {
   expect(world.timerCount).toBe(0)
 })
 
-test('A63: a new client does nothing until it is asked to connect', async () => {
+test('a new client does nothing until it is asked to connect', async () => {
   const world = new VirtualWorld()
   const client = world.client()
   const states = recordStates(client)
@@ -325,7 +325,7 @@ const STEPS = {
   close: ({ client }) => void client.close(),
 } satisfies Record<string, (on: { server: FakeServer; client: ZooKeeper }) => void>
 
-test('A89: under random events, only allowed state transitions occur and every request settles', async () => {
+test('under random events, only allowed state transitions occur and every request settles', async () => {
   const names = Object.keys(STEPS) as (keyof typeof STEPS)[]
   const step = fc.tuple(fc.constantFrom(...names), fc.integer({ min: 0, max: 12_000 }))
   await fc.assert(

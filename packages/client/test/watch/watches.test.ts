@@ -56,7 +56,7 @@ test('a one-shot watch fires once, for whichever event comes first', async () =>
   expect(on.events).toEqual(['changed /data', 'created /none', 'children /parent'])
 })
 
-test('A81: an event has type, path, state and (from 3.9) zxid, and a failed read sets no watch', async () => {
+test('an event has type, path, state and (from 3.9) zxid, and a failed read sets no watch', async () => {
   const on = await stage()
   const seen: WatchEvent[] = []
   void outcomeOf(on.client.get('/data', { watch: (event) => seen.push(event) }))

@@ -24,7 +24,7 @@ function sentence(quorum: Partial<QuorumStatus> | null, state: Overview['server'
   return [tone, headline, consequence]
 }
 
-test('A116: the summary says how many voters are up and whether writes are available', () => {
+test('the summary says how many voters are up and whether writes are available', () => {
   expect(sentence({})).toEqual(['good', 'All 3 voters are up', 'Any one of them can fail without stopping writes.'])
   expect(sentence({ voterCount: 5, upCount: 5, spareCount: 2 })[2]).toBe('Any 2 of them can fail without stopping writes.')
   expect(sentence({ upCount: 2, spareCount: 0 })).toEqual([

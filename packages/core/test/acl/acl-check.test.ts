@@ -19,18 +19,18 @@ test.each([
   ['WRITE', Perm.write],
   ['DELETE', Perm.delete],
   ['ADMIN', Perm.admin],
-])('A210 A211 A212 A213 A214: an ACL that grants everything except %s refuses that operation', (_name, perm) => {
+])('an ACL that grants everything except %s refuses that operation', (_name, perm) => {
   expect(may([everyone(Perm.all & ~perm)], perm)).toBe(false)
   expect(may([everyone(perm)], perm)).toBe(true)
 })
 
-test('A216: world:anyone lets everybody in, with or without an identity', () => {
+test('world:anyone lets everybody in, with or without an identity', () => {
   expect(may(OPEN_ACL, Perm.all)).toBe(true)
   expect(isAllowed(OPEN_ACL, Perm.write, [], defaultSchemes, false)).toBe(true)
   expect(may([{ perms: 31, scheme: 'world', id: 'somebody' }], Perm.read)).toBe(false)
 })
 
-test('A218: a digest entry admits only the identical id', () => {
+test('a digest entry admits only the identical id', () => {
   const list: AclList = [{ perms: Perm.read, ...alice }]
   expect(may(list, Perm.read, alice)).toBe(true)
   expect(may(list, Perm.read, bob, alice)).toBe(true)
@@ -38,7 +38,7 @@ test('A218: a digest entry admits only the identical id', () => {
   expect(may(list, Perm.write, alice)).toBe(false)
 })
 
-test('A219: an ip entry admits clients from its address or network', () => {
+test('an ip entry admits clients from its address or network', () => {
   expect(may([{ perms: 31, scheme: 'ip', id: '127.0.0.0/8' }], Perm.read)).toBe(true)
   expect(may([{ perms: 31, scheme: 'ip', id: '10.0.0.0/8' }], Perm.read)).toBe(false)
 })

@@ -16,11 +16,11 @@ test.each([
   ['', false],
   ['::h', false],
   ['a:b:c', false],
-])('A218: an ACL may hold digest id %j: %s', (id, isValid) => {
+])('an ACL may hold digest id %j: %s', (id, isValid) => {
   expect(digestScheme.isValid(id)).toBe(isValid)
 })
 
-test('A218: an id is valid if it splits into two parts once empty parts at its end are dropped', () => {
+test('an id is valid if it splits into two parts once empty parts at its end are dropped', () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom('a', ':'), maxLength: 8 }), (id) => {
       const parts = id.split(':')
@@ -31,7 +31,7 @@ test('A218: an id is valid if it splits into two parts once empty parts at its e
   )
 })
 
-test('A218: user and hash must both be the same', () => {
+test('user and hash must both be the same', () => {
   expect(digestScheme.matches('u:h', 'u:h')).toBe(true)
   expect(digestScheme.matches('u:h', 'u:H')).toBe(false)
   expect(digestScheme.matches('v:h', 'u:h')).toBe(false)

@@ -18,13 +18,13 @@ test('a null or empty ACL is invalid', () => {
   expect(fixUp([])).toBeNull()
 })
 
-test('A216: world:anyone is kept, any other id of world is refused', () => {
+test('world:anyone is kept, any other id of world is refused', () => {
   expect(fixUp(OPEN_ACL)).toEqual(OPEN_ACL)
   expect(fixUp([{ perms: 31, scheme: 'world', id: 'somebody' }])).toBeNull()
   expect(fixUp([{ perms: 31, scheme: 'world', id: '' }])).toBeNull()
 })
 
-test('A217: auth becomes one entry for each identity that was authenticated, with the same permissions', () => {
+test('auth becomes one entry for each identity that was authenticated, with the same permissions', () => {
   expect(fixUp(CREATOR_ALL_ACL, alice, bob)).toEqual([
     { perms: 31, ...alice },
     { perms: 31, ...bob },
@@ -32,17 +32,17 @@ test('A217: auth becomes one entry for each identity that was authenticated, wit
   expect(fixUp([{ perms: 1, scheme: 'auth', id: 'is ignored' }], alice)).toEqual([{ perms: 1, ...alice }])
 })
 
-test('A217: auth is invalid for a client that has only an ip or super identity', () => {
+test('auth is invalid for a client that has only an ip or super identity', () => {
   expect(fixUp(CREATOR_ALL_ACL)).toBeNull()
   expect(fixUp(CREATOR_ALL_ACL, superIdentity)).toBeNull()
   expect(fixUp([...OPEN_ACL, ...CREATOR_ALL_ACL])).toBeNull()
 })
 
-test('A217: an identity whose scheme has no provider does not count', () => {
+test('an identity whose scheme has no provider does not count', () => {
   expect(fixUpAcl(CREATOR_ALL_ACL, [local, alice], new AclSchemes([ipScheme]))).toBeNull()
 })
 
-test('A218, A219: ids must be valid in their scheme', () => {
+test('ids must be valid in their scheme', () => {
   expect(fixUp([{ perms: 31, scheme: 'digest', id: 'u:h' }])).toEqual([{ perms: 31, scheme: 'digest', id: 'u:h' }])
   expect(fixUp([{ perms: 31, scheme: 'digest', id: 'u' }])).toBeNull()
   expect(fixUp([{ perms: 31, scheme: 'ip', id: '10.0.0.0/8' }])).toEqual([{ perms: 31, scheme: 'ip', id: '10.0.0.0/8' }])

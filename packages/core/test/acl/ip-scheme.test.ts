@@ -20,7 +20,7 @@ test.each([
   ['', false],
   ['/8', false],
   ['localhost', false],
-])('A219: an ACL may hold ip id %j: %s', (id, isValid) => {
+])('an ACL may hold ip id %j: %s', (id, isValid) => {
   expect(ipScheme.isValid(id)).toBe(isValid)
 })
 
@@ -45,11 +45,11 @@ test.each([
   ['127.0.0.1', '::ffff:127.0.0.1', false],
   ['somewhere', '0.0.0.0/0', false],
   ['127.0.0.1', 'somewhere', false],
-])('A219: a connection from %s passes %s: %s', (address, aclId, passes) => {
+])('a connection from %s passes %s: %s', (address, aclId, passes) => {
   expect(ipScheme.matches(address, aclId)).toBe(passes)
 })
 
-test('A219: a network contains exactly the addresses that share its prefix', () => {
+test('a network contains exactly the addresses that share its prefix', () => {
   const bits32 = fc.integer({ min: 0, max: 32 })
   const word = fc.integer({ min: 0, max: 0xffffffff })
   const text = (value: number): string => [24, 16, 8, 0].map((shift) => (value >>> shift) & 255).join('.')
@@ -65,7 +65,7 @@ test('A219: a network contains exactly the addresses that share its prefix', () 
   )
 })
 
-test('A219: an IPv6 network contains exactly the addresses that share its prefix', () => {
+test('an IPv6 network contains exactly the addresses that share its prefix', () => {
   const wide = fc.bigInt({ min: 0n, max: 2n ** 128n - 1n })
   const length = fc.integer({ min: 0, max: 128 })
   const text = (value: bigint): string =>

@@ -25,7 +25,7 @@ function leadingServer(): Subject {
 
 // Beginning.
 
-test('A120: each server proposes itself first, with its last zxid', () => {
+test('each server proposes itself first, with its last zxid', () => {
   const { election, effects } = makeElection(2, majorityOf(3))
   election.lookForLeader(0x100000004, 1, 0)
   expect(effects.take()).toEqual([
@@ -128,7 +128,7 @@ test('a changed vote is sent at once, and again after the interval', () => {
 
 // Votes of other servers that are looking.
 
-test('A124: a better proposal is adopted, and the changed vote is sent to all', () => {
+test('a better proposal is adopted, and the changed vote is sent to all', () => {
   const { election, effects } = makeElection(1, majorityOf(5))
   election.lookForLeader(1, 0, 0)
   effects.take()
@@ -146,7 +146,7 @@ test('a worse proposal in the same round is answered with the better one, to its
   expect(effects.take()).toEqual([])
 })
 
-test('A121: a vote of an older round is not counted, and its sender is told of the newer round', () => {
+test('a vote of an older round is not counted, and its sender is told of the newer round', () => {
   const { election, effects } = lookingServer(2)
   election.notification(3, notify(1, { electionEpoch: 4 }), 0)
   effects.take()
@@ -156,7 +156,7 @@ test('A121: a vote of an older round is not counted, and its sender is told of t
   expect(election.state).toBe(LOOKING)
 })
 
-test('A121: a vote of a newer round begins that round, and the votes of the older one are forgotten', () => {
+test('a vote of a newer round begins that round, and the votes of the older one are forgotten', () => {
   const { election, effects } = lookingServer(2, 5)
   election.notification(1, notify(2), 0)
   election.notification(3, notify(2, { electionEpoch: 2 }), 0)
@@ -204,7 +204,7 @@ test('a server with untrusted data counts no ballots, but follows an established
 
 // Counting and deciding.
 
-test('A125: more than half of the voters decide, after 200 ms without a better proposal', () => {
+test('more than half of the voters decide, after 200 ms without a better proposal', () => {
   const { election, effects } = lookingServer(2, 5)
   election.notification(1, notify(2), 0)
   expect(effects.dueMs).toBe(200)
@@ -216,7 +216,7 @@ test('A125: more than half of the voters decide, after 200 ms without a better p
   expect(effects.dueMs).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('A126: the supporters of the winner follow it, and the winner leads', () => {
+test('the supporters of the winner follow it, and the winner leads', () => {
   const { election, effects } = lookingServer(1, 3)
   election.notification(3, notify(3), 0)
   election.timer(200, true)
@@ -226,7 +226,7 @@ test('A126: the supporters of the winner follow it, and the winner leads', () =>
   expect(leadingServer().election.state).toBe(LEADING)
 })
 
-test('A126: an observer that overhears a quorum observes', () => {
+test('an observer that overhears a quorum observes', () => {
   const { election, effects } = makeElection(4, majorityOf(3, 1), { role: 'observer' })
   election.lookForLeader(0, 0, 0)
   election.notification(2, notify(3), 0)
@@ -366,7 +366,7 @@ test('a better vote from an older round does not cancel an existing quorum', () 
   expect(effects.take().at(-1)).toBe('LEADING 2 round 2 by 1,2')
 })
 
-test('A125: each group is decided by a majority of its own weight', () => {
+test('each group is decided by a majority of its own weight', () => {
   const committed = verifierOf({
     ...Object.fromEntries([1, 2, 3, 4, 5, 6].map((id) => [`server.${id}`, `h${id}:1:2`])),
     'group.1': '1:2:3',
@@ -382,7 +382,7 @@ test('A125: each group is decided by a majority of its own weight', () => {
   expect(election.state).toBe(LEADING)
 })
 
-test('A125: a server with weight 0 is not elected, even with the latest zxid', () => {
+test('a server with weight 0 is not elected, even with the latest zxid', () => {
   const committed = verifierOf({
     ...Object.fromEntries([1, 2, 3].map((id) => [`server.${id}`, `h${id}:1:2`])),
     'group.1': '1:2:3',

@@ -10,9 +10,9 @@ function vote(peerEpoch: number, zxid: number, leader: number): Vote {
 }
 
 test.each([
-  ['A122: the larger zxid wins, whatever the ids', vote(1, 8, 1), vote(1, 7, 3)],
-  ['A122: the larger epoch wins, whatever the zxids', vote(2, 1, 1), vote(1, 0x100000009, 3)],
-  ['A123: with equal epoch and zxid the larger id wins', vote(1, 7, 3), vote(1, 7, 2)],
+  ['the larger zxid wins, whatever the ids', vote(1, 8, 1), vote(1, 7, 3)],
+  ['the larger epoch wins, whatever the zxids', vote(2, 1, 1), vote(1, 0x100000009, 3)],
+  ['with equal epoch and zxid the larger id wins', vote(1, 7, 3), vote(1, 7, 2)],
   ['a vote wins over none', vote(0, 0, 1), vote(NO_VOTE, NO_VOTE, NO_VOTE)],
 ])('%s', (_name, better, worse) => {
   expect(beats(better, worse, equalWeights)).toBe(true)

@@ -23,7 +23,7 @@ test.each([
   ['[2001:db8::1.2.3.4]:2888:3888', '[2001:db8:0:0:0:0:102:304]:2888:3888:participant'],
   ['[2001:DB8:0:0:0:0:0:1]:2888:3888', '[2001:db8:0:0:0:0:0:1]:2888:3888:participant'],
   ['localhost:2287:3387', 'localhost:2287:3387:participant'],
-])('A147: %s is understood and written as %s', (text, expected) => {
+])('%s is understood and written as %s', (text, expected) => {
   expect(canonical(text)).toBe(expected)
 })
 

@@ -53,7 +53,7 @@ function dataOf(nodes: NodeTable, node: number): Uint8Array | null {
 const NOTHING = new Uint8Array(0)
 const zeros = new Array<number>(RECORD_BYTES).fill(0)
 
-test('A35: a record starts with all eleven Stat fields in wire format', () => {
+test('a record starts with all eleven Stat fields in wire format', () => {
   const nodes = new NodeTable()
   const node = nodes.allocate()
   const stat: Stat = {
@@ -101,7 +101,7 @@ test('numbers beyond 32 bits, including negative ones, survive a round trip', ()
   )
 })
 
-test('A41: the visible cversion is twice the creates minus the current children, in 32 bits', () => {
+test('the visible cversion is twice the creates minus the current children, in 32 bits', () => {
   const nodes = new NodeTable()
   const node = nodes.allocate()
   const seen = (persisted: number, count: number): number => {

@@ -10,7 +10,7 @@ function idsOf(sessions: Iterable<Session>): bigint[] {
   return [...sessions].map((session) => session.id)
 }
 
-test('A91: an idle session expires after its timeout, at most one tick late', () => {
+test('an idle session expires after its timeout, at most one tick late', () => {
   fc.assert(
     fc.property(fc.integer({ min: 2000, max: 20_000 }), fc.double({ min: 0, max: 1e7, noNaN: true }), (timeoutMs, startMs) => {
       const tracker = new SessionTracker(TICK_MS)
@@ -24,7 +24,7 @@ test('A91: an idle session expires after its timeout, at most one tick late', ()
   )
 })
 
-test('A91: the due time is the end of the tick in which the timeout runs out', () => {
+test('the due time is the end of the tick in which the timeout runs out', () => {
   const tracker = new SessionTracker(TICK_MS)
   expect(tracker.expiryMs(tracker.add(1n, 2000, 530))).toBe(3000)
   expect(tracker.expiryMs(tracker.add(2n, 2000, 1000))).toBe(4000)

@@ -125,7 +125,7 @@ test('extra bytes after the record are ignored', () => {
 
 // --- effects -----------------------------------------------------------------------------------
 
-test('A42, A56: the version begins at 0 and rises by one with each change of the data', () => {
+test('the version begins at 0 and rises by one with each change of the data', () => {
   const bench = furnished()
   expect(bench.stat('/a').version).toBe(0)
   for (const data of ['1', '1', null]) bench.apply(bench.setData('/a', data))
@@ -133,7 +133,7 @@ test('A42, A56: the version begins at 0 and rises by one with each change of the
   expect(bench.data('/a')).toBeNull()
 })
 
-test('A37, A38: setData updates mzxid and mtime, and changes of children do not', () => {
+test('setData updates mzxid and mtime, and changes of children do not', () => {
   const bench = furnished()
   const before = bench.stat('/a')
   bench.timeMs = 5000
@@ -146,7 +146,7 @@ test('A37, A38: setData updates mzxid and mtime, and changes of children do not'
   expect(bench.stat('/a')).toMatchObject({ mzxid: after.mzxid, mtime: 5000, version: 1, ctime: before.ctime })
 })
 
-test('A40, A41, A46: pzxid and cversion change when a child is created or deleted, but not when it is updated', () => {
+test('pzxid and cversion change when a child is created or deleted, but not when it is updated', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/a'))
   const three = ['/a/1', '/a/2', '/a/3'].map((path) => bench.create(path))
@@ -160,7 +160,7 @@ test('A40, A41, A46: pzxid and cversion change when a child is created or delete
   expect(bench.children('/a')).toEqual(['2'])
 })
 
-test('A43: aversion rises with each change of the ACL, which changes nothing else', () => {
+test('aversion rises with each change of the ACL, which changes nothing else', () => {
   const bench = furnished()
   const before = bench.stat('/a')
   bench.timeMs = 9999
@@ -169,14 +169,14 @@ test('A43: aversion rises with each change of the ACL, which changes nothing els
   expect(bench.acl('/a')).toEqual(readOnly)
 })
 
-test('A48: a node has the ACL world:anyone with all permissions unless it was made with another', () => {
+test('a node has the ACL world:anyone with all permissions unless it was made with another', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/n'), bench.create('/r', '', 0, 1n, readOnly))
   expect(bench.acl('/n')).toEqual([{ perms: 31, scheme: 'world', id: 'anyone' }])
   expect(bench.acl('/r')).toEqual(readOnly)
 })
 
-test('A57, A58: of two writers who saw the same version, the second is refused', () => {
+test('of two writers who saw the same version, the second is refused', () => {
   const bench = furnished()
   bench.apply(bench.setData('/a', '1'))
   const [first, second] = [bench.setData('/a', '2', 1), bench.setData('/a', '3', 1)]
@@ -211,7 +211,7 @@ test('expected version -1 matches any version, including -1', () => {
   expect(bench.setData('/a', 'x', -1).code).toBe(0)
 })
 
-test('A34: a node with children is not deleted until they are gone, pending or applied', () => {
+test('a node with children is not deleted until they are gone, pending or applied', () => {
   const bench = furnished()
   expect(bench.delete('/a').code).toBe(ErrorCode.NOT_EMPTY)
   const [child, parent] = [bench.delete('/a/b'), bench.delete('/a')]
@@ -222,7 +222,7 @@ test('A34: a node with children is not deleted until they are gone, pending or a
   expect(bench.exists('/a')).toBe(false)
 })
 
-test('A249: setData on a missing child fails with NONODE, and succeeds once the child exists', () => {
+test('setData on a missing child fails with NONODE, and succeeds once the child exists', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/tasks'), bench.create('/tasks/task-', 'cmd', 2))
   expect(bench.setData('/tasks/task-0000000000/status', 'done').code).toBe(ErrorCode.NO_NODE)
@@ -307,23 +307,23 @@ function codesWithout(perm: number): Record<string, number> {
 // The last write deletes /n itself, which depends on the ACL of its parent. The child of /n has been deleted by then.
 const granted = { create: 0, read: 0, write: 0, delete: 0, admin: 0, own: ErrorCode.NOT_EMPTY }
 test.each([
-  ['A210: CREATE: no child can be made', 4, { ...granted, create: ErrorCode.NO_AUTH, own: 0 }],
-  ['A211: READ: its version cannot be checked', 1, { ...granted, read: ErrorCode.NO_AUTH }],
-  ['A212: WRITE: its data cannot be set', 2, { ...granted, write: ErrorCode.NO_AUTH }],
-  ['A213: DELETE: no child can be deleted', 8, { ...granted, delete: ErrorCode.NO_AUTH }],
-  ['A214: ADMIN: its ACL cannot be set', 16, { ...granted, admin: ErrorCode.NO_AUTH }],
+  ['CREATE: no child can be made', 4, { ...granted, create: ErrorCode.NO_AUTH, own: 0 }],
+  ['READ: its version cannot be checked', 1, { ...granted, read: ErrorCode.NO_AUTH }],
+  ['WRITE: its data cannot be set', 2, { ...granted, write: ErrorCode.NO_AUTH }],
+  ['DELETE: no child can be deleted', 8, { ...granted, delete: ErrorCode.NO_AUTH }],
+  ['ADMIN: its ACL cannot be set', 16, { ...granted, admin: ErrorCode.NO_AUTH }],
 ])('%s without this permission, and all other writes succeed', (_row, perm, codes) => {
   expect(codesWithout(perm)).toEqual(codes)
 })
 
-test('A215: a node without CREATE and DELETE can be deleted if its parent allows it', () => {
+test('a node without CREATE and DELETE can be deleted if its parent allows it', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/p'), bench.create('/p/n', '', 0, 1n, readOnly))
   expect(bench.delete('/p/n').code).toBe(0)
   expect(bench.run(bench.setAcl('/p', [{ perms: 31 & ~8, scheme: 'world', id: 'anyone' }]))).toBe(0)
 })
 
-test('A217: auth stores every identity of the session, and is invalid without one', () => {
+test('auth stores every identity of the session, and is invalid without one', () => {
   const bench = new Workbench()
   const auth: readonly Acl[] = [{ perms: 31, scheme: 'auth', id: '' }]
   bench.identities = [{ scheme: 'ip', id: '127.0.0.1' }]

@@ -132,7 +132,7 @@ test('a record that is truncated at any point is malformed, and still takes a zx
 
 // --- kinds of nodes ----------------------------------------------------------------------------
 
-test('A26: the ephemeralOwner is 0 for persistent nodes and the session for ephemeral ones, sequential or not', () => {
+test('the ephemeralOwner is 0 for persistent nodes and the session for ephemeral ones, sequential or not', () => {
   const bench = new Workbench()
   const session = 0x0100000d7af30000n
   bench.apply(bench.create('/q'))
@@ -149,7 +149,7 @@ test('A26: the ephemeralOwner is 0 for persistent nodes and the session for ephe
   }
 })
 
-test('A44: an ephemeral node shows its session, every other kind of node shows 0', () => {
+test('an ephemeral node shows its session, every other kind of node shows 0', () => {
   const bench = new Workbench()
   const session = -0x0123456789abcdefn
   bench.apply(bench.create('/e', '', 1, session), bench.create('/p', '', 0, session), bench.create('/c', '', 4, session))
@@ -185,7 +185,7 @@ test('the shortest and the longest TTL are accepted, with and without a sequence
   expect(bench.database.digestMismatchCount).toBe(0)
 })
 
-test('A25, A45: null data is not empty data, and both have the length 0; other data is counted in bytes', () => {
+test('null data is not empty data, and both have the length 0; other data is counted in bytes', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/null', null), bench.create('/empty', ''), bench.create('/text', 'é€😀'))
   expect([bench.data('/null'), bench.data('/empty'), bench.data('/text')]).toEqual([null, '', 'é€😀'])
@@ -193,7 +193,7 @@ test('A25, A45: null data is not empty data, and both have the length 0; other d
   expect(transactionOf(bench.create('/null2', null)).body).toMatchObject({ txn: { data: null } })
 })
 
-test('A29: an ephemeral node may not have children of any kind', () => {
+test('an ephemeral node may not have children of any kind', () => {
   const bench = furnished()
   for (const flags of [0, 1, 2, 3]) expect(bench.create('/e/x', '', flags as CreateMode).code).toBe(-108)
   expect(bench.create('/e/c', '', 4).code).toBe(-108)
@@ -207,13 +207,13 @@ test('ephemeral nodes may be made below containers and TTL nodes', () => {
   expect(bench.run(bench.create('/t/e', '', 1))).toBe(0)
 })
 
-test('A33: creating an existing path fails, for any kind of node', () => {
+test('creating an existing path fails, for any kind of node', () => {
   const bench = furnished()
   for (const flags of [0, 1] as const) expect(bench.create('/a', '', flags).code).toBe(ErrorCode.NODE_EXISTS)
   expect(bench.create('/a', '', 4).code).toBe(ErrorCode.NODE_EXISTS)
 })
 
-test('A36, A37, A38: the zxids and times of a new node are those of its transaction', () => {
+test('the zxids and times of a new node are those of its transaction', () => {
   const bench = new Workbench()
   bench.timeMs = 1700000000123
   bench.apply(bench.create('/first'), bench.create('/n', 'abc'))
@@ -241,13 +241,13 @@ test('the transaction holds the final path, the stored ACL, the parent cversion,
 
 // --- sequence numbers --------------------------------------------------------------------------
 
-test('A31: the suffix is ten digits, padded with zeros, from 0', () => {
+test('the suffix is ten digits, padded with zeros, from 0', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/tasks'))
   expect(pathOf(bench.create('/tasks/task-', 'cmd', 2))).toBe('/tasks/task-0000000000')
 })
 
-test('A30: sequence numbers rise with each create under the parent, and deletes do not lower them', () => {
+test('sequence numbers rise with each create under the parent, and deletes do not lower them', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/q'))
   const next = (prefix = '/q/n-'): string | null => {
@@ -264,7 +264,7 @@ test('A30: sequence numbers rise with each create under the parent, and deletes 
   expect(next('/q/')).toBe('/q/0000000006')
 })
 
-test('A32: pipelined requests get sequence numbers in zxid order', () => {
+test('pipelined requests get sequence numbers in zxid order', () => {
   const bench = new Workbench()
   bench.apply(bench.create('/q'))
   const prepared = Array.from({ length: 100 }, (_, i) => bench.create('/q/n-', '', i % 2 === 0 ? 2 : 3, BigInt(i)))

@@ -45,7 +45,7 @@ function resultsOf(
   return readMultiResponse(new ByteReader(out.toBytes()))
 }
 
-test('A13: a multi with one part that fails changes nothing, and says which one failed', () => {
+test('a multi with one part that fails changes nothing, and says which one failed', () => {
   const bench = new Workbench()
   const before = describeDatabase(bench.database)
   const multi = bench.multi(create('/ok'), check('/ok', 7), create('/never'), deletion('/ok'))

@@ -73,7 +73,7 @@ test('an accepted path can be looked up', () => {
   expect(bench.database.digestMismatchCount).toBe(0)
 })
 
-test('A31: a trailing slash is valid for a sequential node', () => {
+test('a trailing slash is valid for a sequential node', () => {
   const bench = benchWithA()
   bench.apply(bench.create('/a/x'))
   expect(bench.run(bench.create('/a/', '', 2))).toBe(0)

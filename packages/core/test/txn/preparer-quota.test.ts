@@ -23,7 +23,7 @@ function limited(limits: string, isQuotaEnforced = true): Limited {
 
 const usage = (bench: Workbench): string | null => bench.data('/zookeeper/quota/q/zookeeper_stats')
 
-test('A195: a soft limit is reported and lets the request pass', () => {
+test('a soft limit is reported and lets the request pass', () => {
   const { bench, reports } = limited('count=2,bytes=5')
   expect(bench.run(bench.create('/q/a', 'yyy'))).toBe(0)
   expect(reports).toEqual([])
@@ -34,7 +34,7 @@ test('A195: a soft limit is reported and lets the request pass', () => {
   expect(usage(bench)).toBe('count=3,bytes=6')
 })
 
-test('A195: a hard limit can be reached but not exceeded', () => {
+test('a hard limit can be reached but not exceeded', () => {
   const { bench, reports } = limited('count=-1,bytes=-1=;byteHardLimit=5;countHardLimit=3')
   expect(bench.run(bench.create('/q/a', 'yyy'))).toBe(0)
   expect(bench.run(bench.create('/q/b', 'z'))).toBe(ErrorCode.QUOTA_EXCEEDED)

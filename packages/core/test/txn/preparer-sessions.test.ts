@@ -24,7 +24,7 @@ test('createSession has its own transaction, with the timeout and cxid 0', () =>
   expect([...bench.database.sessions]).toEqual([[0x0100000d7af30000n, 6000]])
 })
 
-test('A28: closing a session deletes exactly its ephemeral nodes, in creation order', () => {
+test('closing a session deletes exactly its ephemeral nodes, in creation order', () => {
   const bench = new Workbench()
   bench.apply(bench.createSession(1n), bench.createSession(2n))
   bench.apply(bench.create('/p', '', 0, 1n), bench.create('/z', '', 1, 1n), bench.create('/a', '', 1, 1n))
@@ -38,7 +38,7 @@ test('A28: closing a session deletes exactly its ephemeral nodes, in creation or
   expect(bench.database.digestMismatchCount).toBe(0)
 })
 
-test('A27: a persistent node outlives the session that made it', () => {
+test('a persistent node outlives the session that made it', () => {
   const bench = new Workbench()
   bench.apply(bench.createSession(1n), bench.create('/p'), bench.closeSession(1n))
   expect(bench.exists('/p')).toBe(true)

@@ -17,7 +17,7 @@ test('an event is a frame with the reply header of a notification, the zxid of i
   expect(frame.length).toBe(37)
 })
 
-test('A69: the type of a created node is 1', () => {
+test('the type of a created node is 1', () => {
   const frame = new EventFrame()
   frame.begin(EventType.nodeCreated, bytesOf('/'), 0, 1, -1)
   expect(hexOf(frame)).toBe(

@@ -50,7 +50,7 @@ const emptied = (bench: Workbench): void => run(bench, bench.delete('/p/n/c'))
 const gone = (bench: Workbench): void => run(bench, bench.delete('/p/n/c'), bench.delete('/p/n'))
 const nothing = { data: [], child: [], persistent: [], recursive: [] }
 
-test('A68, A69: the node is created', () => {
+test('the node is created', () => {
   for (const flags of [0, 1] as const) {
     expect(toldOf((bench) => run(bench, bench.create('/p/n', '', flags)), gone)).toEqual({
       data: ['created /p/n'],
@@ -61,7 +61,7 @@ test('A68, A69: the node is created', () => {
   }
 })
 
-test('A68, A70: the node is deleted', () => {
+test('the node is deleted', () => {
   const all = ['deleted /p/n']
   expect(toldOf((bench) => run(bench, bench.delete('/p/n')), emptied)).toEqual({
     data: all,
@@ -71,7 +71,7 @@ test('A68, A70: the node is deleted', () => {
   })
 })
 
-test('A68, A71: the data of the node is set, to another value or the same', () => {
+test('the data of the node is set, to another value or the same', () => {
   for (const data of ['other', '', null]) {
     expect(toldOf((bench) => run(bench, bench.setData('/p/n', data)))).toEqual({
       data: ['data /p/n'],
@@ -82,7 +82,7 @@ test('A68, A71: the data of the node is set, to another value or the same', () =
   }
 })
 
-test('A68, A72: a child of the node is created', () => {
+test('a child of the node is created', () => {
   expect(toldOf((bench) => run(bench, bench.create('/p/n/new')))).toEqual({
     data: [],
     child: ['children /p/n'],
@@ -91,7 +91,7 @@ test('A68, A72: a child of the node is created', () => {
   })
 })
 
-test('A68: a child of the node is deleted', () => {
+test('a child of the node is deleted', () => {
   expect(toldOf((bench) => run(bench, bench.delete('/p/n/c')))).toEqual({
     data: [],
     child: ['children /p/n'],
@@ -100,18 +100,18 @@ test('A68: a child of the node is deleted', () => {
   })
 })
 
-test('A68, A72: setting the data of a child fires only a recursive watch', () => {
+test('setting the data of a child fires only a recursive watch', () => {
   expect(toldOf((bench) => run(bench, bench.setData('/p/n/c', 'x')))).toEqual({ ...nothing, recursive: ['data /p/n/c'] })
 })
 
-test('A68: a deeper change fires only a recursive watch, and never as a children event', () => {
+test('a deeper change fires only a recursive watch, and never as a children event', () => {
   const recursive = ['created /p/n/c/d', 'data /p/n/c/d', 'deleted /p/n/c/d']
   const operate = (bench: Workbench): void =>
     run(bench, bench.create('/p/n/c/d'), bench.setData('/p/n/c/d', 'x'), bench.delete('/p/n/c/d'))
   expect(toldOf(operate)).toEqual({ ...nothing, recursive })
 })
 
-test('A68: setACL, check and failed writes fire no watch', () => {
+test('setACL, check and failed writes fire no watch', () => {
   expect(toldOf((bench) => run(bench, bench.setAcl('/p/n', openAcl)))).toEqual(nothing)
   expect(toldOf((bench) => run(bench, bench.multi({ op: Op.check, request: { path: '/p/n', version: 0 } })))).toEqual(nothing)
   const fail = (bench: Workbench): void => {
@@ -126,7 +126,7 @@ test('A68: setACL, check and failed writes fire no watch', () => {
   expect(toldOf(fail)).toEqual(nothing)
 })
 
-test('A68: expired containers, TTL nodes and ephemeral nodes fire watches like ordinary deletes', () => {
+test('expired containers, TTL nodes and ephemeral nodes fire watches like ordinary deletes', () => {
   const all = ['deleted /p/n']
   const every = { data: all, child: all, persistent: all, recursive: all }
   const container = (bench: Workbench): void => {
@@ -141,7 +141,7 @@ test('A68: expired containers, TTL nodes and ephemeral nodes fire watches like o
   expect(toldOf((bench) => run(bench, bench.closeSession(7n)), ephemeral)).toEqual(every)
 })
 
-test('A68: a reconfiguration is a change of the data of /zookeeper/config', () => {
+test('a reconfiguration is a change of the data of /zookeeper/config', () => {
   const { bench, watches } = planted()
   const watcher = watch(watches, 'data', '/zookeeper/config')
   bench.identities = [{ scheme: 'super', id: '' }]
@@ -149,7 +149,7 @@ test('A68: a reconfiguration is a change of the data of /zookeeper/config', () =
   expect(watcher.take()).toEqual(['data /zookeeper/config'])
 })
 
-test('A68: updates of quota usage fire no watch', () => {
+test('updates of quota usage fire no watch', () => {
   const { bench, watches } = planted()
   run(bench, bench.create('/zookeeper/quota/p'), bench.create('/zookeeper/quota/p/zookeeper_limits', 'count=9,bytes=9'))
   run(bench, bench.create('/zookeeper/quota/p/zookeeper_stats'))
@@ -173,14 +173,14 @@ test('data and child events of the root have the path /', () => {
   }
 })
 
-test('A66: a one-shot watch gets one event, a persistent one gets them all', () => {
+test('a one-shot watch gets one event, a persistent one gets them all', () => {
   const { bench, watches } = planted()
   const [once, always] = [watch(watches, 'data', '/p/n'), watch(watches, 'persistent', '/p/n')]
   run(bench, bench.setData('/p/n', '1'), bench.setData('/p/n', '2'))
   expect([once.take(), always.take()]).toEqual([['data /p/n'], ['data /p/n', 'data /p/n']])
 })
 
-test('A67: a one-shot watch that is set again gets the next event, too', () => {
+test('a one-shot watch that is set again gets the next event, too', () => {
   const { bench, watches } = planted()
   const watcher = new RecordingWatcher()
   for (let i = 0; i < 5; i++) {
@@ -206,7 +206,7 @@ test('a recursive watch gets the events of all descendants, and a persistent wat
 
 // --- one connection, several watches -----------------------------------------------------------
 
-test('A70: a connection with a data and a child watch gets one event for a delete', () => {
+test('a connection with a data and a child watch gets one event for a delete', () => {
   const { bench, watches } = planted()
   const watcher = new RecordingWatcher()
   for (const kind of kinds) watch(watches, kind, '/p/n', watcher)
@@ -281,7 +281,7 @@ test('every event carries the zxid of the transaction that caused it', () => {
   ])
 })
 
-test('A77: an event is sent after the tree has changed and before the reply to the write', () => {
+test('an event is sent after the tree has changed and before the reply to the write', () => {
   const { bench, watches } = planted()
   const seen: (string | null)[] = []
   const watcher = new (class extends RecordingWatcher {

@@ -86,7 +86,7 @@ test.each([
   ['any', ANY, [0, 0]],
   ['persistent', PERSISTENT, [WATCH_STANDARD | WATCH_RECURSIVE, WATCH_STANDARD]],
   ['persistent recursive', PERSISTENT_RECURSIVE, [WATCH_STANDARD | WATCH_PERSISTENT, WATCH_STANDARD | WATCH_PERSISTENT]],
-])('A191: removing watches of type %s removes only the modes of that type', (_type, [dataModes, childModes], left) => {
+])('removing watches of type %s removes only the modes of that type', (_type, [dataModes, childModes], left) => {
   const watches = table()
   const [watcher, other] = [new RecordingWatcher(), new RecordingWatcher()]
   for (const who of [watcher, other]) {
@@ -274,7 +274,7 @@ test('the memory of a watch is released with the watch, not only with its watche
   expect(watches.table.listing.countPathsOf(watcher)).toBe(0)
 })
 
-test('A209: the paths with data watches are listed with their watchers', () => {
+test('the paths with data watches are listed with their watchers', () => {
   const watches = table()
   const [one, other] = [new RecordingWatcher('one'), new RecordingWatcher('other')]
   watches.addData(one, '/a', WATCH_STANDARD)

@@ -38,7 +38,7 @@ function runSeed(shape: EnsembleShape): Ensemble {
   return ensemble
 }
 
-test('A134, A135: three voters keep the invariants of Zab under crashes, cuts and partitions', UNTIMED, () => {
+test('three voters keep the invariants of Zab under crashes, cuts and partitions', UNTIMED, () => {
   const { commits, epochs, syncs } = runSeeds(1, 400, { voters: 3, observers: 0 })
 
   expect(commits).toBeGreaterThan(4000)
@@ -67,7 +67,7 @@ test('six servers keep the invariants of Zab while members come, go and change t
   expect(epochs).toBeGreaterThan(320)
 })
 
-test('A109: with a quorum of 2 of 5, the schedules find a lost write', UNTIMED, () => {
+test('with a quorum of 2 of 5, the schedules find a lost write', UNTIMED, () => {
   expect(() => runSeeds(400_001, QUORUM_SCHEDULES, { voters: 5, observers: 0, quorumSize: 2 })).toThrow(
     expect.objectContaining({
       cause: expect.objectContaining({ message: expect.stringMatching(/^I6: a leader must have all commits of earlier epochs/) }),
@@ -75,7 +75,7 @@ test('A109: with a quorum of 2 of 5, the schedules find a lost write', UNTIMED, 
   )
 })
 
-test('A109: with a quorum of 3 of 5 the same schedules lose nothing', UNTIMED, () => {
+test('with a quorum of 3 of 5 the same schedules lose nothing', UNTIMED, () => {
   const { commits } = runSeeds(400_001, QUORUM_SCHEDULES, { voters: 5, observers: 0, quorumSize: 3 })
 
   expect(commits).toBeGreaterThan(10 * QUORUM_SCHEDULES)

@@ -202,7 +202,7 @@ test('a follower that joins after the quorum of promises is not checked for bein
   expect(bench.take()).toEqual(['s3 leaderInfo 2.0', 's3 synchronise from 1.7'])
 })
 
-test('A132: a leader sends UPTODATE only after a quorum has acknowledged NEWLEADER', () => {
+test('a leader sends UPTODATE only after a quorum has acknowledged NEWLEADER', () => {
   const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
   const [two, three] = [bench.greet(2), bench.greet(3)]
   for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 5))
@@ -329,9 +329,9 @@ test('proposals are committed in order, up to the highest one that a quorum has 
 })
 
 test.each([
-  ['A100 A136: of three', 3, 1],
-  ['A106: of four', 4, 2],
-  ['A108: of five', 5, 2],
+  ['of three', 3, 1],
+  ['of four', 4, 2],
+  ['of five', 5, 2],
 ])('%s servers a majority commits, and one server fewer does not', (_, count, others) => {
   const voters = Array.from({ length: count }, (_, index) => index + 1)
   const bench = new Bench({ voters })
@@ -346,7 +346,7 @@ test.each([
   expect(bench.take()).toEqual(['commit 2.1'])
 })
 
-test('A102: acknowledgements of an observer and of a server that does not vote commit nothing', () => {
+test('acknowledgements of an observer and of a server that does not vote commit nothing', () => {
   const bench = new Bench({ observers: [4] })
   bench.lead(2)
   const observer = bench.join(4, true)
@@ -624,7 +624,7 @@ test('a leader continues while it hears from a quorum of voters, and observers d
   expect(bench.leader.phase).toBe('over')
 })
 
-test('A139: a follower that does not finish synchronising is dropped after initLimit ticks', () => {
+test('a follower that does not finish synchronising is dropped after initLimit ticks', () => {
   const bench = new Bench()
   const [two] = bench.lead(2)
   if (two === undefined) throw new Error('a follower is missing')
@@ -645,7 +645,7 @@ test('A139: a follower that does not finish synchronising is dropped after initL
   expect(bench.leader.phase).toBe('leading')
 })
 
-test('A140: a follower that answers pings but acknowledges nothing for syncLimit ticks is closed', () => {
+test('a follower that answers pings but acknowledges nothing for syncLimit ticks is closed', () => {
   const bench = new Bench()
   const [two] = bench.lead(2)
   if (two === undefined) throw new Error('a follower is missing')

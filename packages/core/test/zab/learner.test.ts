@@ -543,7 +543,7 @@ test('an observer syncs the transactions of early INFORM packets before it ackno
   expect(bench.take()).toEqual(['log 1.4', 'apply 1.4', 'flush log', 'persist currentEpoch 2', 'send ack 2.0'])
 })
 
-test('A139 A140: a silent leader times out after initLimit until NEWLEADER is acknowledged, and after syncLimit from then on', () => {
+test('a silent leader times out after initLimit until NEWLEADER is acknowledged, and after syncLimit from then on', () => {
   const early = new Bench().diff()
   for (let beat = 0; beat < 20; beat++) early.learner.heartbeat()
   expect(early.take()).toEqual([])

@@ -49,7 +49,7 @@ test('a value that cannot be decoded, and the deletion of the node, leave the la
   await until(() => subscription.value?.perSecond === 9)
 })
 
-test('A224: a hundred subscribers get the last published value, even after a lost connection', async () => {
+test('a hundred subscribers get the last published value, even after a lost connection', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const clients = await Promise.all(Array.from({ length: 10 }, () => world.proxied()))

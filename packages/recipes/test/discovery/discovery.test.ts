@@ -36,7 +36,7 @@ test("an instance is stored in Curator's JSON format, and found with its payload
   expect(provider.choose()).toBeNull()
 })
 
-test('A236: calls are spread over the instances, also when some leave or join', async () => {
+test('calls are spread over the instances, also when some leave or join', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   await registerAll(zk, ['a', 'b'])

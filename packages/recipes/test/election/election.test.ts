@@ -33,7 +33,7 @@ test('the candidate that came first leads; when it is closed, the next one does'
   await expect(second?.latch.whenLeading()).rejects.toMatchObject({ code: 'CLOSED' })
 })
 
-test('A229: exactly one of ten candidates leads, however often the leader loses its session', async () => {
+test('exactly one of ten candidates leads, however often the leader loses its session', async () => {
   await using world = await World.start()
   const all = await candidates(world, 10)
   const tokens: bigint[] = []

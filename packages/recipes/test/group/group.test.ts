@@ -5,7 +5,7 @@ import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/workers'
 
-test('A237: joining and leaving reach every observer', async () => {
+test('joining and leaving reach every observer', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   const group = new Group(zk, PATH)
@@ -30,7 +30,7 @@ test('A237: joining and leaving reach every observer', async () => {
   expect(await group.members()).toEqual([])
 })
 
-test('A227: a dead member leaves the group, and one that renews its session joins again', async () => {
+test('a dead member leaves the group, and one that renews its session joins again', async () => {
   await using world = await World.start()
   const [dying, renewing, observer] = [await world.client(), await world.client({ renewSession: true }), await world.client()]
   const [dead, living] = [await new Group(dying, PATH).join('dead'), await new Group(renewing, PATH).join('living')]

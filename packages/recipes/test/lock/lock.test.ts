@@ -36,7 +36,7 @@ test("a lease is one node in Curator's layout, and releasing it deletes the node
   expect(await nodesOf(zk)).toEqual([])
 })
 
-test('A232: the lock is granted in the order of asking, and a release wakes one waiter', async () => {
+test('the lock is granted in the order of asking, and a release wakes one waiter', async () => {
   await using world = await World.start()
   const first = await world.client()
   const requests: { readonly client: number; readonly operation: string }[] = []
@@ -63,7 +63,7 @@ test('A232: the lock is granted in the order of asking, and a release wakes one 
   expect(order).toEqual([0, 1, 2, 3])
 })
 
-test('A231: with twenty clients and cut connections, the lock is exclusive, tokens grow, and no node is left', async () => {
+test('with twenty clients and cut connections, the lock is exclusive, tokens grow, and no node is left', async () => {
   await using world = await World.start()
   const clients = await Promise.all(Array.from({ length: 20 }, () => world.proxied()))
   const tokens: bigint[] = []
@@ -147,7 +147,7 @@ test('a deadline ends the wait, and an already aborted signal prevents it', asyn
   expect(free?.signal.aborted).toBe(false)
 })
 
-test('A234: the lease of an expired session is lost, and the next waiter gets the lock', async () => {
+test('the lease of an expired session is lost, and the next waiter gets the lock', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   const held = await new Lock(zk, PATH).acquire()

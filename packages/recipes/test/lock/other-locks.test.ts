@@ -83,7 +83,7 @@ test('a lost lease is lost for all nested acquisitions, and the owner gets a new
   expect(again.fencingToken).toBeGreaterThan(outer.fencingToken)
 })
 
-test('A233: readers share the lock, a writer holds it alone, and requests are granted in order', async () => {
+test('readers share the lock, a writer holds it alone, and requests are granted in order', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const lock = new ReadWriteLock(zk, PATH)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { NameRegistry, UniqueIds } from '../../src/index.ts'
 import { Opcode, World } from '../support/test-world.ts'
 
-test('A223: ten clients get a thousand numbers and a thousand names each, all of them different', async () => {
+test('ten clients get a thousand numbers and a thousand names each, all of them different', async () => {
   await using world = await World.start()
   const clients = await Promise.all(Array.from({ length: 10 }, () => world.client()))
   const [numbers, names] = [new Set<bigint>(), new Set<string>()]
@@ -37,7 +37,7 @@ test('a lost reply causes neither a duplicate name nor a second node', async () 
   expect(await ids.nextNumber()).toBeGreaterThan(number)
 })
 
-test("A222: a name resolves to its owner's text until the owner releases it", async () => {
+test("a name resolves to its owner's text until the owner releases it", async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
   const [mine, theirs] = [new NameRegistry(zk, '/names'), new NameRegistry(other, '/names')]

@@ -4,7 +4,7 @@ import { until, World } from '../support/test-world.ts'
 
 const PATH = '/import'
 
-test("A228: the board shows each living worker's last report, which disappears with the worker", async () => {
+test("the board shows each living worker's last report, which disappears with the worker", async () => {
   await using world = await World.start()
   const [zk, other, observer] = [await world.client(), await world.client(), await world.client()]
   const [first, second] = [new ProgressReporter(zk, PATH, 'a'), new ProgressReporter(other, PATH, 'b')]

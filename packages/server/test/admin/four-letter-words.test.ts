@@ -14,7 +14,7 @@ afterEach(() => vi.unstubAllEnvs())
 const NOTHING = new Uint8Array(0)
 const EVERY_PATH = { mayKnow: () => true }
 
-test('A199: a word is recognised by the first four bytes, lower-case only', () => {
+test('a word is recognised by the first four bytes, lower-case only', () => {
   for (const name of 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst srvr stat stmk wchc wchp wchs'.split(
     ' ',
   )) {
@@ -32,7 +32,7 @@ test('a word is recognised as a signed and as an unsigned number', () => {
   expect(lookupWord(0xfff4fffd | 0)?.name).toBe('telnet close')
 })
 
-test('A199: a word that is not in the whitelist gets a refusal that names it and ends with a newline', () => {
+test('a word that is not in the whitelist gets a refusal that names it and ends with a newline', () => {
   const view = new FakeServerView()
   view.whitelist = new Whitelist(null, false)
   expect(ask(view, 'wchp')).toBe('wchp is not executed because it is not in the whitelist.\n')
@@ -112,7 +112,7 @@ test('crst and srst change nothing if they are refused or the server is not serv
   expect(view.connectionResets).toBe(0)
 })
 
-test('A205: ruok is answered with imok and no line end', () => {
+test('ruok is answered with imok and no line end', () => {
   expect(ask(new FakeServerView(), 'ruok')).toBe('imok')
 })
 
@@ -203,7 +203,7 @@ test('srvr of a leader has a line with proposal sizes, which are -1 before the f
   expect(ask(view, 'srvr')).toMatch(/Proposal sizes last\/min\/max: 92\/48\/92\n$/)
 })
 
-test('A206: stat shows the clients between the version and the state', () => {
+test('stat shows the clients between the version and the state', () => {
   const view = busyView()
   view.connectionList = [fakeConnection(), askingConnection]
   expect(ask(view, 'stat')).toBe(
@@ -235,7 +235,7 @@ test('srvr and stat of a read-only server say so on the second line', () => {
   expect(ask(view, 'stat').startsWith(`${start}Clients:\n`)).toBe(true)
 })
 
-test('A201: cons shows a line for each connection, with the last operation of its session', () => {
+test('cons shows a line for each connection, with the last operation of its session', () => {
   const view = new FakeServerView()
   view.connectionList = [fakeConnection(), askingConnection]
   expect(ask(view, 'cons')).toBe(
@@ -269,7 +269,7 @@ test('cons without connections is one empty line', () => {
   expect(ask(new FakeServerView(), 'cons')).toBe('\n')
 })
 
-test('A200: conf shows the configuration, including tickTime and dataDir', () => {
+test('conf shows the configuration, including tickTime and dataDir', () => {
   expect(ask(new FakeServerView(), 'conf')).toBe('clientPort=2181\ntickTime=2000\ndataDir=/var/lib/zk/version-2\n')
 })
 
@@ -277,7 +277,7 @@ test('dirs shows the sizes of both directories', () => {
   expect(ask(new FakeServerView(), 'dirs')).toBe('datadir_size: 67109358\nlogdir_size: 67108880\n')
 })
 
-test("A203: envi has the same keys in the same order as Apache's", () => {
+test("envi has the same keys in the same order as Apache's", () => {
   expect(ask(new FakeServerView(), 'envi')).toBe(
     lines(
       'Environment:',
@@ -307,7 +307,7 @@ test("A203: envi has the same keys in the same order as Apache's", () => {
   )
 })
 
-test('A202: dump shows sessions by expiry, ephemeral nodes and connections', () => {
+test('dump shows sessions by expiry, ephemeral nodes and connections', () => {
   const view = new FakeServerView()
   view.expiry = {
     kind: 'tracker',
@@ -387,13 +387,13 @@ test('dump of a leader with local sessions names both kinds', () => {
   )
 })
 
-test('A207: wchs shows the numbers of connections, paths and watches', () => {
+test('wchs shows the numbers of connections, paths and watches', () => {
   const view = new FakeServerView()
   view.totals = { connectionCount: 1, pathCount: 2, watchCount: 3 }
   expect(ask(view, 'wchs')).toBe('1 connections watching 2 paths\nTotal watches:3\n')
 })
 
-test('A208: wchc groups paths under sessions and ends with an empty line', () => {
+test('wchc groups paths under sessions and ends with an empty line', () => {
   const view = new FakeServerView()
   expect(ask(view, 'wchc')).toBe('\n')
   view.watchedPaths = new Map([[0x100000dfeea0010n, ['/h-none', '/h1']]])
@@ -409,7 +409,7 @@ test('a newline in a path cannot forge a line of a reply', () => {
   for (const word of ['wchc', 'wchp', 'dump']) expect(ask(view, word)).toContain('/a\\u000a0x1\\u2028\\u001b[2J\n')
 })
 
-test('A209: wchp groups sessions under paths and ends with an empty line', () => {
+test('wchp groups sessions under paths and ends with an empty line', () => {
   const view = new FakeServerView()
   expect(ask(view, 'wchp')).toBe('\n')
   view.watchers = new Map([
@@ -429,7 +429,7 @@ test('hash shows the digests by zxid, oldest first, and nothing at first', () =>
   expect(ask(view, 'hash')).toBe('80: 10970780714\n100000100: 1371985504\n')
 })
 
-test('A204: reqs shows the outstanding requests', () => {
+test('reqs shows the outstanding requests', () => {
   const view = new FakeServerView()
   expect(ask(view, 'reqs')).toBe('Outstanding requests: 0\n')
   view.requests = [

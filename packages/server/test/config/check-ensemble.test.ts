@@ -14,7 +14,7 @@ function cause(text: string, myId = '1'): string {
   return text_
 }
 
-test('A139, A140, A148: missing ensemble settings are reported in order', () => {
+test('missing ensemble settings are reported in order', () => {
   const members = `dataDir=/data\n${THREE}`
   expect(refusal(() => load(members)).cause).toMatch(/^initLimit is not set: /)
   expect(refusal(() => load(`initLimit=1\n${members}`)).cause).toMatch(/^syncLimit is not set: /)
@@ -25,7 +25,7 @@ test.each([
   ['a:2888:3999', 'port 2888 of a is used twice: it is the quorum port of server.1 and the quorum port of server.3'],
   ['a:2999:3888', 'port 3888 of a is used twice: it is the election port of server.1 and the election port of server.3'],
   ['a:3888:3999', 'port 3888 of a is used twice: it is the election port of server.1 and the quorum port of server.3'],
-])('A150: a third server at %s is refused with the port that clashes', (line, message) => {
+])('a third server at %s is refused with the port that clashes', (line, message) => {
   expect(cause(`${BASE}${THREE.replace('c:2888:3888', line)}`)).toMatch(message)
 })
 
@@ -33,7 +33,7 @@ test.each([
   ['clientPort=3888', /^port 3888 is used twice: clientPort is also the election port of server\.1/],
   ['clientPort=2888', /^port 2888 is used twice: clientPort is also the quorum port of server\.1/],
   ['secureClientPort=3888', /^port 3888 is used twice: secureClientPort is also the election port of server\.1/],
-])('A150: %s is refused if it conflicts with a peer port of this server', (line, message) => {
+])('%s is refused if it conflicts with a peer port of this server', (line, message) => {
   expect(cause(`${BASE}${line}\n${THREE}`)).toMatch(message)
 })
 

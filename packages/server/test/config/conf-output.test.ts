@@ -5,7 +5,7 @@ import { load } from './sources.ts'
 
 const FACTS = { clientPort: 37181, secureClientPort: -1, dataDirSize: 67109358, dataLogSize: 67109359 }
 
-test('A138: conf of a standalone server shows the configuration in twelve lines', () => {
+test('conf of a standalone server shows the configuration in twelve lines', () => {
   const { config } = load('tickTime=2000\ndataDir=/var/lib/zk\ndataLogDir=/var/log/zk\nclientPort=37181\n')
   expect(confOutput(config, FACTS)).toBe(
     'clientPort=37181\nsecureClientPort=-1\ndataDir=/var/lib/zk/version-2\ndataDirSize=67109358\ndataLogDir=/var/log/zk/version-2\n' +
@@ -26,7 +26,7 @@ test('conf of a member adds the lines of the ensemble and the membership, withou
   )
 })
 
-test('A153: the explanation shows how timeouts follow from ticks', () => {
+test('the explanation shows how timeouts follow from ticks', () => {
   const { config } = load('tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/d\nmaxSessionTimeout=50000\n')
   expect(explainConfig(config)).toEqual([
     'tickTime           2000 ms                    the base unit of time',

@@ -4,5 +4,5 @@ import { renderConfigurationPage } from '../../../../scripts/generate-configurat
 
 test('the page docs/operating/configuration.md is what the table of settings generates', () => {
   const page = readFileSync(new URL('../../../../docs/operating/configuration.md', import.meta.url), 'utf8')
-  expect(page).toBe(renderConfigurationPage())
+  expect(page, 'npm run generate').toBe(renderConfigurationPage())
 })

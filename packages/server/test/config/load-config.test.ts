@@ -22,7 +22,7 @@ clientPort=2181
 #autopurge.snapRetainCount=3
 `
 
-test('A137: the sample file is read', () => {
+test('the sample file is read', () => {
   const { config } = load(SAMPLE)
   expect(config).toMatchObject({
     tickTimeMs: 2000,
@@ -35,7 +35,7 @@ test('A137: the sample file is read', () => {
   expect(config).toMatchObject({ configPath: '/srv/conf/zoo.cfg', configText: SAMPLE, isDistributed: false, membership: null })
 })
 
-test('A138: tickTime is read, and the session timeouts are derived from it', () => {
+test('tickTime is read, and the session timeouts are derived from it', () => {
   expect(load(`${MINIMAL}tickTime=500\n`).config).toMatchObject({
     tickTimeMs: 500,
     minSessionTimeoutMs: 1000,
@@ -44,22 +44,22 @@ test('A138: tickTime is read, and the session timeouts are derived from it', () 
   expect(load(MINIMAL).config).toMatchObject({ tickTimeMs: 3000, minSessionTimeoutMs: 6000, maxSessionTimeoutMs: 60000 })
 })
 
-test('A139, A140: initLimit and syncLimit are read', () => {
+test('initLimit and syncLimit are read', () => {
   expect(load(`${MINIMAL}initLimit=10\nsyncLimit=5\n`).config).toMatchObject({ initLimit: 10, syncLimit: 5 })
 })
 
-test('A141: a data directory below /tmp causes a warning', () => {
+test('a data directory below /tmp causes a warning', () => {
   expect(linesAt(load(SAMPLE).log, 'warn')).toEqual([expect.stringContaining('/tmp/zookeeper is below /tmp')])
   expect(linesAt(load(MINIMAL).log, 'warn')).toEqual([])
 })
 
-test('A142: clientPort is read and its address logged', () => {
+test('clientPort is read and its address logged', () => {
   const { config, log } = load(`${MINIMAL}clientPortAddress=127.0.0.1\n`)
   expect(config).toMatchObject({ clientPort: 2181, clientPortAddress: '127.0.0.1' })
   expect(linesAt(log, 'info')).toContain('clientPortAddress is 127.0.0.1:2181')
 })
 
-test('A142: no address, or 0.0.0.0, means all addresses', () => {
+test('no address, or 0.0.0.0, means all addresses', () => {
   expect(load(MINIMAL).config.clientPortAddress).toBe('')
   expect(load(`${MINIMAL}clientPortAddress=0.0.0.0\n`).config.clientPortAddress).toBe('')
   expect(linesAt(load(MINIMAL).log, 'info')).toContain('clientPortAddress is 0.0.0.0:2181')
@@ -71,34 +71,34 @@ test('no clientPort means no listener, and 0 means any free port unless there is
   expect(load('dataDir=/d\nclientPort=0\nsecureClientPort=2281\n').config.clientPort).toBeNull()
 })
 
-test('A143: maxClientCnxns is read', () => {
+test('maxClientCnxns is read', () => {
   expect(load(`${MINIMAL}maxClientCnxns=7\n`).config.maxClientCnxns).toBe(7)
 })
 
-test('A144: autopurge.snapRetainCount below 3 is raised to 3 with a warning', () => {
+test('autopurge.snapRetainCount below 3 is raised to 3 with a warning', () => {
   const { config, log } = load(`${MINIMAL}autopurge.snapRetainCount=1\n`)
   expect(config.autopurgeSnapRetainCount).toBe(3)
   expect(linesAt(log, 'warn')).toEqual(['Invalid autopurge.snapRetainCount: 1. Defaulting to 3'])
   expect(load(`${MINIMAL}autopurge.snapRetainCount=5\n`).config.autopurgeSnapRetainCount).toBe(5)
 })
 
-test('A145: autopurge.purgeInterval is in hours and defaults to 0', () => {
+test('autopurge.purgeInterval is in hours and defaults to 0', () => {
   expect(load(`${MINIMAL}autopurge.purgeInterval=1\n`).config.autopurgePurgeIntervalHours).toBe(1)
   expect(load(MINIMAL).config.autopurgePurgeIntervalHours).toBe(0)
 })
 
-test('A146: dataLogDir defaults to dataDir', () => {
+test('dataLogDir defaults to dataDir', () => {
   expect(load(`${MINIMAL}dataLogDir=/log\n`).config).toMatchObject({ dataDir: '/var/lib/zookeeper', dataLogDir: '/log' })
   expect(load(MINIMAL).config.dataLogDir).toBe('/var/lib/zookeeper')
 })
 
-test('A147: two or more voting servers form an ensemble', () => {
+test('two or more voting servers form an ensemble', () => {
   const { config } = load(`${ENSEMBLE}server.4=d:1:2:observer;2181\n`, { files: { [MYID]: '4\n' } })
   expect(config).toMatchObject({ isDistributed: true, myId: 4, peerRole: 'observer' })
   expect([...(config.membership?.members.keys() ?? [])]).toEqual([1, 2, 3, 4])
 })
 
-test('A148: an ensemble without myid is refused with exit code 2', () => {
+test('an ensemble without myid is refused with exit code 2', () => {
   const { exitCode, cause } = refusal(() => load(ENSEMBLE))
   expect(exitCode).toBe(2)
   expect(cause).toBe(
@@ -106,16 +106,16 @@ test('A148: an ensemble without myid is refused with exit code 2', () => {
   )
 })
 
-test('A148: a standalone server needs no myid', () => {
+test('a standalone server needs no myid', () => {
   expect(load(MINIMAL).config.myId).toBeNull()
 })
 
-test('A149: id 0 is valid if there is a server.0', () => {
+test('id 0 is valid if there is a server.0', () => {
   const { config } = load(`${ENSEMBLE}server.0=z:1:2\n`, { files: { [MYID]: '0' } })
   expect(ownMember(config).addresses[0]?.host).toBe('z')
 })
 
-test('A149: an id without a server line is refused', () => {
+test('an id without a server line is refused', () => {
   const { config } = load(ENSEMBLE, { files: { [MYID]: '9' } })
   expect(refusal(() => ownMember(config))).toMatchObject({
     exitCode: 1,
@@ -125,7 +125,7 @@ test('A149: an id without a server line is refused', () => {
   })
 })
 
-test('A150, A151: each of three servers on one host has its own ports and directories', () => {
+test('each of three servers on one host has its own ports and directories', () => {
   const servers = 'server.1=localhost:2287:3387\nserver.2=localhost:2288:3388\nserver.3=localhost:2289:3389\n'
   const configs = [1, 2, 3].map((id) => {
     const text = `tickTime=2000\ninitLimit=10\nsyncLimit=5\ndataDir=/zk${id}/data\nclientPort=${2181 + id}\ndataLogDir=/zk${id}/logs\n\n${servers}`

@@ -53,7 +53,7 @@ test('a file in UTF-16 that lacks a byte is refused', () => {
   expect(() => parseProperties(Buffer.from('\ufeffa=b', 'utf16le').subarray(0, 7))).toThrow('the file is cut short')
 })
 
-test('A137: a file with comments at the start of lines is read', () => {
+test('a file with comments at the start of lines is read', () => {
   expect(parse('# The number of milliseconds of each tick\ntickTime=2000\n#maxClientCnxns=60\n#\n')).toEqual({ tickTime: '2000' })
 })
 

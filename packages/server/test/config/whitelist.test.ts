@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Whitelist } from '../../src/config/whitelist.ts'
 
-test('A199: without a setting only srvr is allowed', () => {
+test('without a setting only srvr is allowed', () => {
   const whitelist = new Whitelist(null, false)
   expect(whitelist.allows('srvr')).toBe(true)
   for (const name of ['ruok', 'stat', 'mntr', 'conf', 'isro', 'wchp', 'reqs']) expect(whitelist.allows(name)).toBe(false)

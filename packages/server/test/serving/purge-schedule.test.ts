@@ -3,7 +3,7 @@ import { VirtualServer } from '../requests/virtual-server.ts'
 
 const MINUTE_MS = 60_000
 
-test('A145: old files are purged at the start and after each interval, which is in hours', async () => {
+test('old files are purged at the start and after each interval, which is in hours', async () => {
   const server = await VirtualServer.start({ 'autopurge.purgeInterval': 2 })
   const purges = (): number => server.logger.linesWith('Purge task completed').length
   server.settle()
@@ -17,7 +17,7 @@ test('A145: old files are purged at the start and after each interval, which is 
   await server.stop()
 })
 
-test('A145: without an interval nothing is ever purged', async () => {
+test('without an interval nothing is ever purged', async () => {
   const server = await VirtualServer.start({ 'autopurge.purgeInterval': 0 })
   server.advance(48 * 60 * MINUTE_MS)
   expect(server.logger.linesWith('Purge task started')).toEqual([])

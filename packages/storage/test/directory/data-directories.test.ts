@@ -19,7 +19,7 @@ function refusal(work: () => unknown): StartupError {
   throw new Error('expected an error, but none was thrown')
 }
 
-test('A146: logs live below dataLogDir and snapshots below dataDir, each in version-2', () => {
+test('logs live below dataLogDir and snapshots below dataDir, each in version-2', () => {
   const disk = new MemoryDisk()
   expect(open(disk, '/data', '/logs/')).toEqual({
     dataDir: '/data',

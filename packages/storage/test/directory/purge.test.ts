@@ -19,7 +19,7 @@ function run(disk: MemoryDisk, retainCount = 3): PurgeResult {
   return purge({ disk, snapshotDirectory: DIRECTORY, logDirectory: DIRECTORY, retainCount, logger: silentLogger })
 }
 
-test('A144: the newest snapshots stay, with every log that they need', () => {
+test('the newest snapshots stay, with every log that they need', () => {
   const disk = diskWith(
     'snapshot.0',
     'snapshot.10',

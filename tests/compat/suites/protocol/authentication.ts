@@ -16,7 +16,7 @@ const bytes = (value: string): Uint8Array => new TextEncoder().encode(value)
 
 export const authenticationCases: readonly ProtocolCase[] = [
   {
-    name: 'A76 A221: what the auth request accepts and refuses, and when the connection is closed',
+    name: 'what the auth request accepts and refuses, and when the connection is closed',
     play: async (stage) => {
       const tries: readonly [what: string, payload: Uint8Array][] = [
         ['digest', authPayload(-4, 'digest', bytes('u:p'))],
@@ -52,7 +52,7 @@ export const authenticationCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A218: identities accumulate, and whoAmI lists them',
+    name: 'identities accumulate, and whoAmI lists them',
     play: async (stage) => {
       const client = await stage.client()
       const tell = async (what: string): Promise<void> => {
@@ -73,7 +73,7 @@ export const authenticationCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A217 A219: which ACLs are accepted, normalised or refused',
+    name: 'which ACLs are accepted, normalised or refused',
     play: async (stage) => {
       const client = await stage.client()
       await client.auth('digest', 'u:p')
@@ -157,7 +157,7 @@ export const authenticationCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A18 A210 A211 A212 A213 A214 A215: which permission each operation needs',
+    name: 'which permission each operation needs',
     play: async (stage) => {
       const admin = await stage.administrator()
       const client = await stage.client()
@@ -199,7 +199,7 @@ export const authenticationCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A218: who sees the digests of an ACL',
+    name: 'who sees the digests of an ACL',
     play: async (stage) => {
       const acl = [
         { perms: 1, scheme: 'world', id: 'anyone' },

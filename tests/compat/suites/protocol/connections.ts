@@ -50,7 +50,7 @@ async function noteResponse(stage: Stage, what: string, payload: Buffer | null, 
 
 export const connectionCases: readonly ProtocolCase[] = [
   {
-    name: 'A90: time-outs are negotiated',
+    name: 'time-outs are negotiated',
     play: async (stage) => {
       for (const timeoutMs of [0, -1, 1, 999, 1000, 1001, 5000, 9999, 10_000, 10_001, 3_600_000, 0x7fffffff, -0x80000000]) {
         const client = await stage.client({ timeoutMs })
@@ -89,7 +89,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A84: a request before the handshake closes the connection',
+    name: 'a request before the handshake closes the connection',
     play: async (stage) => {
       for (const op of [RawOp.getData, RawOp.ping, RawOp.closeSession] as const) {
         const connection = await stage.connection()
@@ -102,7 +102,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A95: a client that has seen a later zxid is refused',
+    name: 'a client that has seen a later zxid is refused',
     play: async (stage) => {
       const first = await stage.client()
       await first.create('/n')
@@ -117,7 +117,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A75: sessions that are refused',
+    name: 'sessions that are refused',
     play: async (stage) => {
       const client = await stage.client()
       const { sessionId, password } = client
@@ -155,7 +155,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A86: a session moves to a new connection and keeps its ephemeral nodes',
+    name: 'a session moves to a new connection and keeps its ephemeral nodes',
     play: async (stage) => {
       const client = await stage.client({ timeoutMs: 5000 })
       await client.create('/e', null, RawCreateMode.ephemeral)
@@ -174,7 +174,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A28 A85: closing a session sends a reply, closes the connection and deletes its ephemeral nodes',
+    name: 'closing a session sends a reply, closes the connection and deletes its ephemeral nodes',
     play: async (stage) => {
       const owner = await stage.client()
       const observer = await stage.client()
@@ -194,7 +194,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A28 A91: a silent session ends after its time-out and not before',
+    name: 'a silent session ends after its time-out and not before',
     play: async (stage) => {
       const observer = await stage.client()
       const silent = await stage.client({ timeoutMs: 1500, pingIntervalMs: 0 })
@@ -212,7 +212,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A92: pings keep a session alive',
+    name: 'pings keep a session alive',
     play: async (stage) => {
       const client = await stage.client({ timeoutMs: 1000, pingIntervalMs: 300 })
       await client.create('/e', null, RawCreateMode.ephemeral)
@@ -225,7 +225,7 @@ export const connectionCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A16: a frame of the maximum size, and one that is a byte larger',
+    name: 'a frame of the maximum size, and one that is a byte larger',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/n')

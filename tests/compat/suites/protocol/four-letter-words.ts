@@ -26,7 +26,7 @@ const ask = (stage: Stage, word: string): Promise<string> => fourLetterWord(stag
 
 export const fourLetterWordCases: readonly ProtocolCase[] = [
   {
-    name: 'A111 A199 A205: ruok, isro and unknown words',
+    name: 'ruok, isro and unknown words',
     play: async (stage) => {
       for (const word of ['ruok', 'ruok\n', 'isro', 'gtmk', TRACE_MASK, 'ruoka']) stage.note(word, await ask(stage, word))
       const srvr = await ask(stage, 'srvr')
@@ -34,14 +34,14 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A206: srvr and stat, apart from the version',
+    name: 'srvr and stat, apart from the version',
     play: async (stage) => {
       await stage.client()
       for (const word of ['srvr', 'stat']) stage.note(word, form(await ask(stage, word)).slice(1))
     },
   },
   {
-    name: 'A201 A261: cons shows each live session',
+    name: 'cons shows each live session',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/n')
@@ -58,7 +58,7 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A202: dump shows sessions and their ephemeral nodes',
+    name: 'dump shows sessions and their ephemeral nodes',
     play: async (stage) => {
       const owner = await stage.client()
       await owner.create('/b', null, RawCreateMode.ephemeral)
@@ -78,7 +78,7 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A207 A208 A209: wchs, wchc and wchp',
+    name: 'wchs, wchc and wchp',
     play: async (stage) => {
       const client = await stage.client()
       const other = await stage.client()
@@ -101,7 +101,7 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A200: conf',
+    name: 'conf',
     play: async (stage) => {
       const lines = (await ask(stage, 'conf')).split('\n').filter((line) => line !== '')
       const fixed = lines.map((line) =>
@@ -111,7 +111,7 @@ export const fourLetterWordCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A203: the platform-independent keys of envi',
+    name: 'the platform-independent keys of envi',
     play: async (stage) => {
       const keys = (await ask(stage, 'envi')).split('\n').map((line) => line.replace(/=.*/, ''))
       stage.note('keys', withOneMemoryName(keys.filter((key) => !/^(java|node)\.|^$/.test(key))))

@@ -36,7 +36,7 @@ function header(type: number): (writer: ByteWriter) => void {
 
 export const multiCases: readonly ProtocolCase[] = [
   {
-    name: 'A13: a multi of every operation and what each returns',
+    name: 'a multi of every operation and what each returns',
     play: async (stage) => {
       const client = await stage.client()
       await play(stage, client, 'all kinds', [
@@ -73,7 +73,7 @@ export const multiCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A13: a failing operation rolls back the multi, and the reply identifies it',
+    name: 'a failing operation rolls back the multi, and the reply identifies it',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/m')
@@ -256,7 +256,7 @@ export const multiCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A5 A12: pipelined writes see the effects of earlier unanswered writes',
+    name: 'pipelined writes see the effects of earlier unanswered writes',
     play: async (stage) => {
       const client = await stage.client()
       const replies: readonly Promise<unknown>[] = [

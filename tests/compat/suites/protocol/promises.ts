@@ -8,7 +8,7 @@ const PATTERN_BYTES = 65_536
 
 export const promiseCases: readonly ProtocolCase[] = [
   {
-    name: 'A5 A12 A87: 10,000 pipelined requests of one session take effect in the order sent',
+    name: '10,000 pipelined requests of one session take effect in the order sent',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/n')
@@ -42,7 +42,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A10: sync, then a read sees what was written through another session',
+    name: 'sync, then a read sees what was written through another session',
     play: async (stage) => {
       const writer = await stage.client()
       const reader = await stage.client()
@@ -56,7 +56,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A17 A18: reads concurrent with two writers never return mixed data',
+    name: 'reads concurrent with two writers never return mixed data',
     play: async (stage) => {
       const first = await stage.client()
       const second = await stage.client()
@@ -89,7 +89,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A19 A59 A62: 20 clients increment a counter 100 times each and lose no update',
+    name: '20 clients increment a counter 100 times each and lose no update',
     play: async (stage) => {
       const clients = await Promise.all(Array.from({ length: 20 }, () => stage.client()))
       const [first] = clients
@@ -101,7 +101,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A32 A223 A235: sequence numbers are distinct and give the order of creation over all clients',
+    name: 'sequence numbers are distinct and give the order of creation over all clients',
     play: async (stage) => {
       const clients = await Promise.all(Array.from({ length: 10 }, () => stage.client()))
       await clients[0]?.create('/q')
@@ -119,7 +119,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A24 A25 A47: data is read back byte for byte, with the matching Stat',
+    name: 'data is read back byte for byte, with the matching Stat',
     play: async (stage) => {
       const client = await stage.client()
       const everyByte = Uint8Array.from({ length: 256 }, (_, value) => value)
@@ -132,7 +132,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A64: the server pushes an event without any request from the client',
+    name: 'the server pushes an event without any request from the client',
     play: async (stage) => {
       const watcher = await stage.client({ pingIntervalMs: 0 })
       const changer = await stage.client()
@@ -145,7 +145,7 @@ export const promiseCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A66: a one-shot watch reports only the first of two changes',
+    name: 'a one-shot watch reports only the first of two changes',
     play: async (stage) => {
       const watcher = await stage.client()
       const changer = await stage.client()

@@ -18,7 +18,7 @@ async function usage(client: RawClient, path: string): Promise<string> {
 
 export const quotaCases: readonly ProtocolCase[] = [
   {
-    name: 'A195: quota usage tracks creates, updates and deletes in the subtree',
+    name: 'quota usage tracks creates, updates and deletes in the subtree',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/q', 'abc')
@@ -48,7 +48,7 @@ export const quotaCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A195: hard limits reject writes and soft limits do not',
+    name: 'hard limits reject writes and soft limits do not',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/hard')

@@ -33,7 +33,7 @@ const OP_PING = 11
 /** Protocol version, time-out, session id, and a password of 16 bytes with its length. */
 const CONNECT_RESPONSE_BYTES_MIN = 36
 
-/** A case with its rows and its name. The suite compares its notes between the servers. */
+/** The suite compares the notes of a case between the servers. */
 export interface ProtocolCase {
   readonly name: string
   readonly play: (stage: Stage) => Promise<void>

@@ -18,7 +18,7 @@ export const statCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A35 A36 A38 A40 A41 A42 A43 A45 A46: the Stat after each change',
+    name: 'the Stat after each change',
     play: async (stage) => {
       const client = await stage.client()
       const look = async (what: string): Promise<void> => {
@@ -56,7 +56,7 @@ export const statCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A26 A44: the Stat of every kind of node',
+    name: 'the Stat of every kind of node',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/k')
@@ -77,7 +77,7 @@ export const statCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A30 A31 A32: sequence numbers count the children created under the parent',
+    name: 'sequence numbers count the children created under the parent',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/q')

@@ -49,7 +49,7 @@ const changes: Readonly<Record<string, (client: RawClient) => Promise<unknown>>>
 
 export const watchCases: readonly ProtocolCase[] = [
   {
-    name: 'A65 A66 A68 A69 A70 A71 A72: each kind of watch against each kind of change',
+    name: 'each kind of watch against each kind of change',
     play: async (stage) => {
       const changer = await stage.client()
       for (const [changeName, change] of Object.entries(changes)) {
@@ -123,7 +123,7 @@ export const watchCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A77: the event of a change comes before the reply to it and before any read of it',
+    name: 'the event of a change comes before the reply to it and before any read of it',
     play: async (stage) => {
       const client = await stage.client()
       const other = await stage.client()
@@ -155,7 +155,7 @@ export const watchCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A64: an event carries type, state and path and nothing else',
+    name: 'an event carries type, state and path and nothing else',
     play: async (stage) => {
       const client = await stage.client()
       await client.create('/n')
@@ -260,7 +260,7 @@ export const watchCases: readonly ProtocolCase[] = [
     },
   },
   {
-    name: 'A86: watches restored after a reconnect report missed events before the reply',
+    name: 'watches restored after a reconnect report missed events before the reply',
     play: async (stage) => {
       const setter = await stage.client()
       for (const path of ['/kept', '/changed', '/filled', '/deleted', '/again']) await setter.create(path)

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { clientConfig } from '../../../src/shell/commands/membership.ts'
 
-test('A175: config -c prints the version and the client addresses on one line', () => {
+test('config -c prints the version and the client addresses on one line', () => {
   const text = [
     'server.1=127.0.0.1:2888:3888:participant;127.0.0.1:2181',
     'server.2=127.0.0.1:2889:3889:participant',
@@ -10,6 +10,6 @@ test('A175: config -c prints the version and the client addresses on one line', 
   expect(clientConfig(text)).toBe('100000000 127.0.0.1:2181,')
 })
 
-test('A175: config -c prints no version or addresses for a standalone server', () => {
+test('config -c prints no version or addresses for a standalone server', () => {
   expect(clientConfig('')).toBe(' ')
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { aclLines, readAcl } from '../../../src/shell/text/acl-text.ts'
 
-test('A182: an entry is printed on two lines, with the permissions in their order', () => {
+test('an entry is printed on two lines, with the permissions in their order', () => {
   expect(aclLines([{ scheme: 'world', id: 'anyone', perms: 31 }])).toEqual(["'world,'anyone", ': cdrwa'])
   expect(aclLines([{ scheme: 'digest', id: 'u:x', perms: 1 }])).toEqual(["'digest,'u:x", ': r'])
 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { formatLimits, formatUsage, parseLimits, parseUsage } from '../../../src/shell/text/quota-text.ts'
 
-test("A184: limits are parsed and formatted as in Apache's releases", () => {
+test("limits are parsed and formatted as in Apache's releases", () => {
   const text = 'count=1,bytes=10=;byteHardLimit=20;countHardLimit=3'
   expect(parseLimits(text)).toEqual({ count: 1, bytes: 10, countHardLimit: 3, byteHardLimit: 20 })
   expect(formatLimits(parseLimits(text))).toBe(text)

@@ -20,7 +20,7 @@ const stat: Stat = {
 beforeEach(() => vi.stubEnv('TZ', 'UTC'))
 afterEach(() => vi.unstubAllEnvs())
 
-test("A170: a Stat is printed as eleven lines, in Apache's order", () => {
+test("a Stat is printed as eleven lines, in Apache's order", () => {
   expect(statLines(stat)).toEqual([
     'cZxid = 0x2',
     'ctime = Fri Nov 20 15:52:26 UTC 2026',

@@ -55,7 +55,7 @@ async function survey(lines: string, answers: Readonly<Record<string, string>>):
   return surveyEnsemble(viewOf(lines), { network: networkOf(answers), timers: new ManualTimers() })
 }
 
-test("A116: our and Apache's members are queried at their configured addresses and compared with the leader", async () => {
+test("our and Apache's members are queried at their configured addresses and compared with the leader", async () => {
   const lines = 'server.1=a:1:2;2181\nserver.2=b:1:2;2182\nserver.3=c:1:2;c-clients:2183\nserver.4=d:1:2:observer;2184'
   const { members, quorum } = await survey(lines, {
     'b:2182': report('leader', 0x20000000b),

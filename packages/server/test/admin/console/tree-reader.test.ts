@@ -37,7 +37,7 @@ test('a node is described with its kind, data, Stat and ACL', () => {
   })
 })
 
-test('A257: a protected node is visible only with an identity that its ACL names', () => {
+test('a protected node is visible only with an identity that its ACL names', () => {
   const tree = new SampleTree().add('/vault', { acl: OPS_ONLY, data: 'secret' }).add('/vault/key', { owner: 9n })
   const [anyone, ops] = [tree.readBy(), tree.readBy(OPS)]
   expect([anyone.mayRead(anyone.find('/vault')), ops.mayRead(ops.find('/vault'))]).toEqual([false, true])

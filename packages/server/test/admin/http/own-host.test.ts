@@ -21,7 +21,7 @@ test.each([
 })
 
 test.each(['evil.example.org:8080', 'zk1.evil.example.org', '127.0.0.1.evil.example.org', ''])(
-  'A257: the foreign host name %j is refused',
+  'the foreign host name %j is refused',
   (host) => {
     expect(isOwnHost(host, RULES)).toBe(false)
   },

@@ -35,7 +35,7 @@ test('the digest scheme is disabled if its setting has any value other than true
   }
 })
 
-test('A218: the super digest is used as written', () => {
+test('the super digest is used as written', () => {
   const superDigest = 'super:D/InIHSb7yEEbrWz8b9l71RjZJU='
   expect(read({ 'DigestAuthenticationProvider.superDigest': superDigest }).superDigest).toBe(superDigest)
 })

@@ -10,12 +10,12 @@ function idOf(data: string | Uint8Array, from: DigestProvider = provider): strin
   return from.authenticate(bytes, connection)?.[0]?.id
 }
 
-test("A218: the digest of super:test equals Apache's", () => {
+test("the digest of super:test equals Apache's", () => {
   expect(generateDigest('super:test')).toBe('super:D/InIHSb7yEEbrWz8b9l71RjZJU=')
   expect(generateDigest('u:p')).toBe('u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=')
 })
 
-test('A218: a login with name and password gets the id that generateDigest returns', () => {
+test('a login with name and password gets the id that generateDigest returns', () => {
   expect(provider.authenticate(new TextEncoder().encode('u:p'), connection)).toEqual([
     { scheme: 'digest', id: 'u:Jq7wMyA/w2Vd5WIDAKdu4OIIFEQ=' },
   ])

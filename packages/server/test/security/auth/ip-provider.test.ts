@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { ipIdentity, ipProvider } from '../../../src/security/auth/ip-provider.ts'
 
-test('A219: the ip identity is the address in canonical form', () => {
+test('the ip identity is the address in canonical form', () => {
   expect(ipIdentity({ remoteAddress: '10.0.0.7' })).toEqual({ scheme: 'ip', id: '10.0.0.7' })
   expect(ipIdentity({ remoteAddress: '::ffff:10.0.0.7' })).toEqual({ scheme: 'ip', id: '10.0.0.7' })
   expect(ipIdentity({ remoteAddress: '::1' })).toEqual({ scheme: 'ip', id: '0:0:0:0:0:0:0:1' })

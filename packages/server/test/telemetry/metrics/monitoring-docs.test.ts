@@ -6,7 +6,7 @@ import { METRICS } from '../../../src/telemetry/metrics/metric-table.ts'
 const page = new URL('../../../../../docs/operating/monitoring.md', import.meta.url)
 
 test('the monitoring page matches the tables of words and metrics', () => {
-  expect(readFileSync(page, 'utf8')).toBe(renderMonitoringPage())
+  expect(readFileSync(page, 'utf8'), 'npm run generate').toBe(renderMonitoringPage())
 })
 
 test('the monitoring page lists every metric once', () => {

@@ -15,7 +15,7 @@ import { hasManyLoopbackAddresses } from '../support/system.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
 
-test('A104: the leader counts followers and observers as its learners', async () => {
+test('the leader counts followers and observers as its learners', async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 2 })
   const leader = await ensemble.whenServing()
   expect(await ensemble.metric(leader, 'learners')).toBe(4)
@@ -23,7 +23,7 @@ test('A104: the leader counts followers and observers as its learners', async ()
   expect(await ensemble.metric(leader, 'synced_observers')).toBe(2)
 })
 
-test('A105, A131: each member reports looking, then recovery, then its role', async () => {
+test('each member reports looking, then recovery, then its role', async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 1 })
   const leader = await ensemble.whenServing()
   for (const id of ensemble.ids) {
@@ -36,7 +36,7 @@ test('A105, A131: each member reports looking, then recovery, then its role', as
   }
 })
 
-test('A131: members return to recovery when the leader fails, and then serve again', async () => {
+test('members return to recovery when the leader fails, and then serve again', async () => {
   await using ensemble = await startEnsemble(3)
   const leader = await ensemble.whenReady()
   const others = ensemble.followers()
@@ -57,7 +57,7 @@ test.for([
   [5, 2, 40],
   [6, 2, 33],
   [7, 3, 43],
-])('A106, A107: an ensemble of %i keeps serving without %i members', ([size = 0, losses = 0, percent = 0]) => {
+])('an ensemble of %i keeps serving without %i members', ([size = 0, losses = 0, percent = 0]) => {
   const lines = Array.from({ length: size }, (_, i) => [`server.${i + 1}`, `127.0.0.1:${3000 + i}:${4000 + i}`] as const)
   const verifier = makeQuorumVerifier(parseMembership(new Map(lines), 0, false))
   const ids = lines.map((_, i) => i + 1)
@@ -66,7 +66,7 @@ test.for([
   expect(Math.round((losses / size) * 100)).toBe(percent)
 })
 
-test('A106: an ensemble of four tolerates one failure, but not two', async () => {
+test('an ensemble of four tolerates one failure, but not two', async () => {
   await using ensemble = await EnsembleFixture.start(4)
   const first = await ensemble.whenServing()
   const others = ensemble.ids.filter((id) => id !== first)
@@ -80,12 +80,12 @@ test('A106: an ensemble of four tolerates one failure, but not two', async () =>
   })
 })
 
-test('A111, A112: a single server runs in standalone mode', async () => {
+test('a single server runs in standalone mode', async () => {
   await using server = await ServerFixture.start()
   expect(await fourLetterWord(server.port, 'srvr')).toMatch(/^Mode: standalone$/m)
 })
 
-test('A112: three servers on one host with different ports form an ensemble', async () => {
+test('three servers on one host with different ports form an ensemble', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const clients = await Promise.all(ensemble.ids.map((id) => ensemble.connect(id)))
   await clients[0]?.create('/pseudo', 'x')
@@ -96,7 +96,7 @@ test('A112: three servers on one host with different ports form an ensemble', as
 })
 
 test.runIf(hasManyLoopbackAddresses)(
-  'A112: three servers on different addresses with the same ports form an ensemble',
+  'three servers on different addresses with the same ports form an ensemble',
   async () => {
     const directory = mkdtempSync(join(tmpdir(), 'tskeeper-cluster-'))
     const [clientPort, quorumPort, electionPort] = [await freePort(), await freePort(), await freePort()]
@@ -137,7 +137,7 @@ async function writeAndRead(host: string, port: number, path: string): Promise<s
   }
 }
 
-test('A119: electionAlg=3 is accepted, and no other', () => {
+test('electionAlg=3 is accepted, and no other', () => {
   const { disk } = nodeRuntime()
   const configure = (algorithm: string): unknown => {
     const file = new Map([
@@ -166,7 +166,7 @@ function failureOf(run: () => unknown): string {
   return 'nothing was thrown'
 }
 
-test('A152: every member listens for votes and clients, and only the current leader listens for learners', async () => {
+test('every member listens for votes and clients, and only the current leader listens for learners', async () => {
   await using ensemble = await EnsembleFixture.start(3, { observers: 1 })
   const listening = async (port: (id: number) => number): Promise<number[]> => {
     const answers = await Promise.all(ensemble.runningIds.map(async (id) => ((await isListening(port(id))) ? [id] : [])))
@@ -185,7 +185,7 @@ test('A152: every member listens for votes and clients, and only the current lea
   expect(await check()).not.toBe(first)
 })
 
-test('A152: the page on ensembles says what each port is for', () => {
+test('the page on ensembles says what each port is for', () => {
   const page = readFileSync(new URL('../../docs/operating/ensemble.md', import.meta.url), 'utf8')
   const ports = [...page.matchAll(/^\| (\d+)(?: \(`clientPort`\))? \| (.+?) \| /gm)].map(([, port, who]) => `${port}: ${who}`)
   const described = ['2888: the leader only', '3888: every voter and observer', '2181: every server that serves']

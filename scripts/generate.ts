@@ -1,0 +1,88 @@
+// Writes the checked-in files that are generated from the sources. For each of them, a test fails when it is out of date.
+
+import { execSync, spawnSync } from 'node:child_process'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { choiceOption, readCommandLine } from '../packages/bench/src/command-line.ts'
+
+const ROOT = fileURLToPath(new URL('..', import.meta.url))
+
+/** The parts run in this order, and load their modules late, because the later ones import the generated records. */
+const PARTS = { protocol, configuration, monitoring, api, kubernetes, surface }
+const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[]
+
+const USAGE = `usage: generate [options]
+
+Writes the generated records, reference pages and manifests, and records the public surface.
+
+  --only PART   ${NAMES.join(', ')} (all of them)
+  --force       records the surface even if an entry is gone or narrower; only for entries that no release has had`
+
+const options = { only: { type: 'string' }, force: { type: 'boolean' } } as const
+const { only, isForced } = readCommandLine(USAGE, { options }, ({ values }) => ({
+  only: choiceOption(values, 'only', null, NAMES),
+  isForced: values.force === true,
+}))
+
+let isBuilt = false
+for (const name of only === null ? NAMES : [only]) await PARTS[name]()
+
+async function protocol(): Promise<void> {
+  const { emitAll } = await import('../packages/protocol/generate/emit.ts')
+  const { schemaFiles } = await import('../packages/protocol/schema/index.ts')
+  for (const [name, text] of emitAll(schemaFiles)) write(`packages/protocol/src/generated/${name}`, text)
+}
+
+async function configuration(): Promise<void> {
+  build()
+  const { renderConfigurationPage } = await import('./generate-configuration-docs.ts')
+  write('docs/operating/configuration.md', renderConfigurationPage())
+}
+
+async function monitoring(): Promise<void> {
+  build()
+  const { renderMonitoringPage } = await import('./generate-monitoring-docs.ts')
+  write('docs/operating/monitoring.md', renderMonitoringPage())
+}
+
+async function api(): Promise<void> {
+  const { apiPages } = await import('./generate-api-docs.ts')
+  for (const [name, text] of apiPages()) write(`docs/api/${name}`, text)
+}
+
+async function kubernetes(): Promise<void> {
+  const { MANIFESTS, plainManifests } = await import('./generate-kubernetes-manifests.ts')
+  // Only a change of the chart should make a contributor install Helm.
+  const isLeftOut = only === null && spawnSync('helm', ['version']).error !== undefined
+  if (isLeftOut) console.log(`${MANIFESTS} was not generated, because there is no helm on the PATH.`)
+  else write(MANIFESTS, plainManifests())
+}
+
+async function surface(): Promise<void> {
+  build()
+  const { formatRecord, losses, parseRecord, RECORD_PATH, readSurface } = await import('./surface/surface.ts')
+  const today = await readSurface(ROOT)
+  const lost = losses(parseRecord(read(RECORD_PATH)), today)
+  for (const loss of lost) console.error(loss)
+  if (lost.length === 0 || isForced) return write(RECORD_PATH, formatRecord(today))
+  console.error('\nThe surface was not recorded. Restore these entries, or add `-- --force` if no release has had them.')
+  process.exitCode = 1
+}
+
+/** A package's sources import the other packages in their built form. */
+function build(): void {
+  if (!isBuilt) execSync('npm run --silent build', { cwd: ROOT, stdio: 'inherit' })
+  isBuilt = true
+}
+
+function read(path: string): string {
+  return existsSync(join(ROOT, path)) ? readFileSync(join(ROOT, path), 'utf8') : ''
+}
+
+/** An unchanged file keeps its modification time, so that it causes no new build. */
+function write(path: string, text: string): void {
+  if (read(path) === text) return
+  writeFileSync(join(ROOT, path), text)
+  console.log(`wrote ${path}`)
+}
