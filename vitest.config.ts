@@ -1,8 +1,10 @@
+// Each project is one suite. Without `--project`, Vitest runs `main`, which is `npm test`. CONTRIBUTING.md describes the others.
+
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { defaultExclude, defineConfig } from 'vitest/config'
+import { defaultExclude, defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 
 /** Without a seed, properties draw anew in each run. */
 const isSeeded = process.env['TSKEEPER_SEED'] !== undefined
@@ -29,23 +31,78 @@ const POSIX_TESTS = [
   'tests/integration/{container-entrypoint,host-troubles,launcher-logs,launcher-status,launchers,lock-command,shell-process,zabbix}.test.ts',
 ]
 
+const COMPILE = 'tests/support/compile.ts'
+const PACK = 'tests/support/pack.ts'
+const APACHE_SERVER = 'tests/support/apache-server.ts'
+const MINUTE_MS = 60_000
+
+type Settings = NonNullable<TestProjectInlineConfiguration['test']>
+
+/** No test is decided by time. A timeout only ends one that hangs. */
+function timeouts(testMinutes: number, hookMinutes = testMinutes): Settings {
+  return { testTimeout: testMinutes * MINUTE_MS, hookTimeout: hookMinutes * MINUTE_MS }
+}
+
+const MAIN: Settings = {
+  include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts'],
+  exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
+  setupFiles: ['tests/support/before-each-file.ts'],
+  execArgv: isSeeded ? ['--import', fileURLToPath(new URL('tests/support/fixed-draws.mjs', import.meta.url))] : [],
+  // Modules are loaded once for all files of a worker, which takes half of the processor time away: nothing in them outlives a test.
+  isolate: false,
+  // Many of the tests wait for processes of their own: with no more workers than cores these would be idle for a third of the time.
+  maxWorkers: availableParallelism() + 1,
+  ...timeouts(1),
+}
+
+function recipesAgainst(line: '3.4' | '3.5'): Settings {
+  const include = ['packages/recipes/test/every-recipe.test.ts']
+  return { ...MAIN, include, globalSetup: [COMPILE, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
+}
+
+/** Unless it says otherwise, a project has the tests in the folder of its name. */
+export const PROJECTS: Readonly<Record<string, Settings>> = {
+  main: MAIN,
+  // The applications have timeouts, so they must not compete for processors.
+  applications: { fileParallelism: false, ...timeouts(20) },
+  client: { fileParallelism: false, ...timeouts(60) },
+  'client-apache': {
+    ...MAIN,
+    include: ['tests/integration/client/*.test.ts', 'packages/recipes/test/**/*.test.ts'],
+    globalSetup: [COMPILE, APACHE_SERVER],
+    env: { TSKEEPER_TARGET: 'apache' },
+  },
+  // Each test continues from the state that the previous one left.
+  console: { bail: 1, ...timeouts(5) },
+  image: { globalSetup: [COMPILE, PACK], ...timeouts(2) },
+  kerberos: { fileParallelism: false, ...timeouts(5) },
+  // `run.sh` in that folder provides the tools and the namespaces.
+  kubernetes: timeouts(30, 5),
+  'old-servers-3.4': recipesAgainst('3.4'),
+  'old-servers-3.5': recipesAgainst('3.5'),
+  operations: { globalSetup: [COMPILE, PACK], ...timeouts(2) },
+  release: { globalSetup: [COMPILE, PACK], ...timeouts(1) },
+  runtimes: timeouts(1, 10),
+  upgrade: { globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], fileParallelism: false, ...timeouts(30) },
+}
+
 export default defineConfig({
-  plugins: [compiledPackages],
   test: {
-    include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts'],
-    exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
-    globalSetup: 'tests/support/compile.ts',
-    setupFiles: ['tests/support/before-each-file.ts'],
-    server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
-    // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a server that
-    // a test starts again finds its own port taken.
-    pool: 'forks',
-    execArgv: isSeeded ? ['--import', fileURLToPath(new URL('tests/support/fixed-draws.mjs', import.meta.url))] : [],
-    // Modules are loaded once for all files of a worker, which takes half of the processor time away: nothing in them outlives a test.
-    isolate: false,
-    // Many of the tests wait for processes of their own: with no more workers than cores these would be idle for a third of the time.
-    maxWorkers: availableParallelism() + 1,
-    // No test is decided by time. This only ends one that hangs.
-    testTimeout: 60_000,
+    project: 'main',
+    projects: Object.entries(PROJECTS).map(([name, settings], index) => ({
+      plugins: [compiledPackages],
+      test: {
+        name,
+        include: [`tests/${name}/**/*.test.ts`],
+        globalSetup: [COMPILE],
+        server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
+        // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
+        // server that a test starts again finds its own port taken.
+        pool: 'forks',
+        // The projects of one run take turns.
+        sequence: { groupOrder: index },
+        ...settings,
+      },
+    })),
   },
 })

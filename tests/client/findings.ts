@@ -1,4 +1,4 @@
-/** A mistake that a suite has found. The message describes it and has the seed that repeats it. */
+/** A mistake that a suite has found. */
 export class Finding extends Error {
   constructor(message: string) {
     super(message)

@@ -20,4 +20,4 @@ TMPDIR=$work unshare --net --pid --mount-proc --kill-child sh -ec '
   ip link set lo up
   mkdir -p /run/netns
   mount -t tmpfs netns /run/netns
-  npx vitest run --config tests/kubernetes/vitest.config.ts "$@"' sh "$@"
+  npx vitest run --project kubernetes --reporter verbose "$@"' sh "$@"

@@ -12,7 +12,7 @@ const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
 
   list change|nightly   prints the suites as JSON, for the matrix of a workflow
   install [NAME]        installs what a suite needs; without a name, what all suites of a change need (Debian, root)
-  run NAME              runs one suite
+  run NAME              runs one suite; \`npm run suite NAME\` does the same, and lists the names without one
   all                   runs all suites of a change
 
 TSKEEPER_SEED sets the seed (default: 1). A suite that exceeds its time limit is ended, and fails.`
@@ -121,15 +121,16 @@ function printSummary(results: readonly Result[]): void {
     console.log(`${String(seconds).padStart(5)} s  stage ${suite.stage}, lane ${suite.lane}: ${suite.name}`)
   for (const { suite, lines } of results.filter((result) => !result.isPassed)) {
     const seed = process.env['TSKEEPER_SEED'] ?? '1'
-    console.log(`FAILED. To repeat it: TSKEEPER_SEED=${seed} npx tsx tests/suites/run.ts run '${suite.name}'`)
+    console.log(`FAILED. To repeat it: TSKEEPER_SEED=${seed} npm run suite '${suite.name}'`)
     for (const line of lines.slice(-FAILURE_LINES)) console.log(line.slice(0, 500))
   }
 }
 
-function suiteNamed(name: string): Suite {
-  const suites = [...CHANGE_SUITES, ...NIGHTLY_SUITES]
-  const names = suites.map((suite) => suite.name).join(', ')
-  return suites.find((suite) => suite.name === name) ?? refuse(`There is no suite '${name}'. The suites are: ${names}`)
+function suiteNamed(name: string | undefined): Suite {
+  const suite = [...CHANGE_SUITES, ...NIGHTLY_SUITES].find((each) => each.name === name)
+  const namesOf = (suites: readonly Suite[]): string => suites.map((each) => `'${each.name}'`).join(', ')
+  const problem = name === undefined ? 'Name a suite.' : `There is no suite '${name}'.`
+  return suite ?? refuse(`${problem}\n\nFor each change: ${namesOf(CHANGE_SUITES)}\n\nEach night: ${namesOf(NIGHTLY_SUITES)}`)
 }
 
 function refuse(message: string): never {
@@ -140,7 +141,7 @@ function refuse(message: string): never {
 async function main([command, argument, ...rest]: readonly string[]): Promise<boolean> {
   if (rest.length > 0) refuse(USAGE)
   if (command === 'all' && argument === undefined) return runAll()
-  if (command === 'run' && argument !== undefined) {
+  if (command === 'run') {
     const suite = suiteNamed(argument)
     const outcome = await run(suite.command, environmentOf(suite), limitMinutesOf(suite))
     if (outcome === 'timed out') console.error(timeoutLine(suite))

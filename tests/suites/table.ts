@@ -46,15 +46,9 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'newest',
     command: 'npx vitest run packages/{cli,client,server,storage,history,testing}',
   },
-  { stage: 1, lane: 1, name: 'runtimes', command: 'npx vitest run --config tests/runtimes/vitest.config.ts' },
-  {
-    stage: 1,
-    lane: 1,
-    name: 'previous release',
-    command: `npx vitest run --config tests/upgrade/vitest.config.ts -t ${RELEASES[0].version}`,
-  },
+  { stage: 1, lane: 1, name: 'runtimes', command: 'npm run --silent test:runtimes' },
 
-  // These rebuild the bundles, so only the linters can run beside them.
+  // `release` and `operations` both write the directory `release`, so they share a lane.
   { stage: 2, lane: 1, name: 'release', packages: 'iproute2', command: 'npm run --silent test:release' },
   {
     stage: 2,
@@ -65,6 +59,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: 'npm run --silent test:operations',
   },
   { stage: 2, lane: 1, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },
+  { stage: 2, lane: 2, name: 'previous release', command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}` },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
 
   // These spend much of their time waiting. The simulator takes the processor time that they leave.
@@ -73,7 +68,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'client',
     packages: APACHE,
-    command: 'npm run --silent test:client -- --seed "$TSKEEPER_SEED" --grants 2000',
+    command: 'TSKEEPER_GRANTS=2000 npm run --silent test:client',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   { stage: 3, lane: 2, name: 'tools and random requests', packages: CLIENTS, command: `${COMPAT} --only ${TOOLS}` },
@@ -85,7 +80,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     name: 'Kerberos',
     node: 'threads',
     packages: KERBEROS,
-    command: 'npx vitest run --config tests/kerberos/vitest.config.ts --exclude long-life.test.ts',
+    command: 'npm run --silent test:kerberos -- --exclude tests/kerberos/long-life.test.ts',
   },
   { stage: 3, lane: 3, name: 'protocol', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
   {
@@ -102,7 +97,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'threads',
     packages: 'python3-venv',
     setUp: 'tests/applications/install-chdb.sh',
-    command: 'npx vitest run --config tests/applications/vitest.config.ts chdb',
+    command: 'npm run --silent test:applications -- chdb',
   },
   { stage: 3, lane: 4, name: 'limits', node: 'threads', packages: DISKS, command: `${QUICK_FAULTS} --only ${LIMITS},non-reader` },
   {
@@ -143,7 +138,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
   { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },
   { name: 'history', command: 'TSKEEPER_HISTORIES=2000 npx vitest run packages/simulator/test/history' },
-  { name: 'whole client', packages: APACHE, command: 'npm run test:client -- --seed "$TSKEEPER_SEED"' },
+  { name: 'whole client', packages: APACHE, command: 'npm run test:client' },
   { name: 'compatibility', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --except configuration` },
   {
     name: 'compatibility with 3.9',

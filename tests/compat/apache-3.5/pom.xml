@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The last server of Apache's release 3.5, for tests/old-servers/run.ts. -->
+<!-- The last server of Apache's release 3.5, for `npm run test:old-servers`. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>tskeeper</groupId>

@@ -1,14 +1,14 @@
 // Tests the console in a real browser against an ensemble of three processes: by mouse and keyboard, in light and dark mode, on
-// wide and narrow screens. axe-core checks the accessibility of every view. See --help. The suite needs Debian's package
-// `chromium`, or the path of a Chromium in the variable CHROMIUM.
+// wide and narrow screens. axe-core checks the accessibility of every view. The suite needs Debian's package `chromium`, or the
+// path of a Chromium in the variable CHROMIUM. It saves a screenshot of every view if TSKEEPER_SCREENSHOTS names a directory.
 
-import assert from 'node:assert/strict'
-import { execFileSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { connect } from '@tskeeper/client'
 import { type Browser, chromium } from 'playwright-core'
-import { readCommandLine } from '../../packages/bench/src/command-line.ts'
+import { aroundAll, expect, onTestFailed, test } from 'vitest'
 import { deletedNode, versions } from './history-steps.ts'
 import { clientsElsewhere, loss, makeLeader, overview, sessions, top } from './member-steps.ts'
 import { planEnsemble, Stage, WIDE } from './stage.ts'
@@ -16,14 +16,6 @@ import { edit, fillTree, find, lockedNode, tree } from './tree-steps.ts'
 import { enter, leave, otherMember, restart, views } from './visit-steps.ts'
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
-
-const USAGE = `usage: test:console [options]
-
-Uses the web console in a real browser, on an ensemble of three processes.
-
-  --screenshots DIRECTORY   save a screenshot of every view in this directory`
-
-const options = readCommandLine(USAGE, { options: { screenshots: { type: 'string' } } }, ({ values }) => values)
 
 /** Each step continues from the state that the previous step left. */
 const STEPS: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
@@ -46,24 +38,9 @@ const STEPS: readonly (readonly [string, (stage: Stage) => Promise<void>])[] = [
   ['after signing out, the API refuses requests', leave],
 ]
 
-/** Checks that the published packages contain the console. */
-function checkPackages(): void {
-  for (const name of ['cli', 'server']) {
-    const listed = execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts', '-w', `@tskeeper/${name}`], {
-      cwd: REPOSITORY,
-    })
-    assert.match(String(listed), /console-page\/index\.html/, `the package ${name} lacks the page`)
-  }
-}
+let stage: Stage
 
-async function launchBrowser(): Promise<Browser> {
-  const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
-  if (!existsSync(executablePath)) throw new Error(`there is no ${executablePath}: apt-get install chromium, or set CHROMIUM`)
-  return chromium.launch({ executablePath, args: ['--no-sandbox'] })
-}
-
-async function main(): Promise<void> {
-  checkPackages()
+aroundAll(async (runTests) => {
   await using ensemble = await planEnsemble()
   await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
   await ensemble.whenServing()
@@ -71,27 +48,32 @@ async function main(): Promise<void> {
     auth: [{ scheme: 'digest', auth: 'ops:secret' }],
   })
   await fillTree(client)
-  const browser = await launchBrowser()
-  try {
-    // During a colour transition, axe-core would measure the wrong contrast.
-    const context = await browser.newContext({
-      viewport: WIDE,
-      reducedMotion: 'reduce',
-      permissions: ['clipboard-read', 'clipboard-write'],
-    })
-    const stage = new Stage(ensemble, client, await context.newPage(), options.screenshots)
-    for (const [name, act] of STEPS) {
-      const beganMs = performance.now()
-      await act(stage).catch(async (error: unknown) => {
-        await stage.keepPicture('failure')
-        throw error
-      })
-      console.log(`${name}  ${((performance.now() - beganMs) / 1000).toFixed(1)} s`)
-    }
-    assert.deepEqual(stage.complaints, [])
-  } finally {
-    await browser.close()
-  }
-}
+  await using browser = await launchBrowser()
+  // During a colour transition, axe-core would measure the wrong contrast.
+  const context = await browser.newContext({
+    viewport: WIDE,
+    reducedMotion: 'reduce',
+    permissions: ['clipboard-read', 'clipboard-write'],
+  })
+  stage = new Stage(ensemble, client, await context.newPage(), process.env['TSKEEPER_SCREENSHOTS'])
+  await runTests()
+})
 
-await main()
+test.each(STEPS)('%s', async (_name, act) => {
+  onTestFailed(() => stage.keepPicture('failure'))
+  await act(stage)
+  expect(stage.complaints).toEqual([])
+})
+
+// Asynchronous, because the client's session must stay alive meanwhile.
+test.each(['cli', 'server'])('the published package %s contains the page', async (name) => {
+  const words = ['pack', '--dry-run', '--json', '--ignore-scripts', '-w', `@tskeeper/${name}`]
+  const { stdout } = await promisify(execFile)('npm', words, { cwd: REPOSITORY })
+  expect(stdout).toContain('console-page/index.html')
+})
+
+async function launchBrowser(): Promise<Browser> {
+  const executablePath = process.env['CHROMIUM'] ?? '/usr/bin/chromium'
+  if (!existsSync(executablePath)) throw new Error(`there is no ${executablePath}: apt-get install chromium, or set CHROMIUM`)
+  return chromium.launch({ executablePath, args: ['--no-sandbox'] })
+}
