@@ -95,32 +95,29 @@ test('three servers on one host with different ports form an ensemble', async ()
   }
 })
 
-test.runIf(hasManyLoopbackAddresses)(
-  'three servers on different addresses with the same ports form an ensemble',
-  async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'tskeeper-cluster-'))
-    const [clientPort, quorumPort, electionPort] = [await freePort(), await freePort(), await freePort()]
-    const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
-    const members = hosts.map((host, index) => [`server.${index + 1}`, `${host}:${quorumPort}:${electionPort}`] as const)
-    const properties = { tickTime: 500, initLimit: 20, syncLimit: 10 }
-    const servers = hosts.map((clientPortAddress, index) => {
-      const id = index + 1
-      const dataDir = join(directory, `data-${index}`)
-      mkdirSync(dataDir)
-      writeFileSync(join(dataDir, 'myid'), `${id}\n`)
-      const ownProperties = { dataDir, clientPort, clientPortAddress, ...Object.fromEntries(members) }
-      return ServerFixture.member(properties, { id, port: clientPort, directory, ownProperties })
-    })
-    try {
-      for (const server of servers) await server.start()
-      const seen = await Promise.all(hosts.map((host, index) => writeAndRead(host, clientPort, `/from-${index}`)))
-      expect(seen).toEqual(['/from-0', '/from-1', '/from-2'])
-    } finally {
-      await Promise.all(servers.map((server) => server.close()))
-      rmSync(directory, { recursive: true, force: true })
-    }
-  },
-)
+test.runIf(hasManyLoopbackAddresses)('three servers on different addresses with the same ports form an ensemble', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-cluster-'))
+  const [clientPort, quorumPort, electionPort] = [await freePort(), await freePort(), await freePort()]
+  const hosts = ['127.0.0.1', '127.0.0.2', '127.0.0.3']
+  const members = hosts.map((host, index) => [`server.${index + 1}`, `${host}:${quorumPort}:${electionPort}`] as const)
+  const properties = { tickTime: 500, initLimit: 20, syncLimit: 10 }
+  const servers = hosts.map((clientPortAddress, index) => {
+    const id = index + 1
+    const dataDir = join(directory, `data-${index}`)
+    mkdirSync(dataDir)
+    writeFileSync(join(dataDir, 'myid'), `${id}\n`)
+    const ownProperties = { dataDir, clientPort, clientPortAddress, ...Object.fromEntries(members) }
+    return ServerFixture.member(properties, { id, port: clientPort, directory, ownProperties })
+  })
+  try {
+    for (const server of servers) await server.start()
+    const seen = await Promise.all(hosts.map((host, index) => writeAndRead(host, clientPort, `/from-${index}`)))
+    expect(seen).toEqual(['/from-0', '/from-1', '/from-2'])
+  } finally {
+    await Promise.all(servers.map((server) => server.close()))
+    rmSync(directory, { recursive: true, force: true })
+  }
+})
 
 /** A server without a leader closes the connection, so the client tries again. */
 async function writeAndRead(host: string, port: number, path: string): Promise<string> {

@@ -29,9 +29,7 @@ async function runCClient(context: SuiteContext): Promise<void> {
   const address = `${server.host}:${server.port}`
   try {
     await reportProgram(context, { command: program, arguments: [address], timeoutMs: SUITE_TIMEOUT_MS })
-    await runCase(context, "the C client's command line creates, reads, updates and deletes a node", () =>
-      smokeRun(server),
-    )
+    await runCase(context, "the C client's command line creates, reads, updates and deletes a node", () => smokeRun(server))
   } finally {
     await server.stop()
   }

@@ -52,9 +52,7 @@ const MIXES: readonly (readonly [mix: string, sentence: string])[] = [
 
 async function runMixes(context: SuiteContext): Promise<void> {
   for (const [mix, sentence] of MIXES) {
-    await runCase(context, `${mix}: ${sentence}: every transaction through every member`, () =>
-      everyTransaction(mix),
-    )
+    await runCase(context, `${mix}: ${sentence}: every transaction through every member`, () => everyTransaction(mix))
   }
   for (const mix of ['aoaO', 'oaoA']) {
     await runCase(context, `${mix}: members of both kinds catch up by DIFF and by SNAP`, () => comeBack(mix))
@@ -64,17 +62,13 @@ async function runMixes(context: SuiteContext): Promise<void> {
     await runCase(context, `${mix}: an isolated leader (${leader}) truncates its uncommitted writes`, () => cutOff(mix))
   }
   for (const mix of ['oao', 'aoa', 'aooao']) {
-    await runCase(context, `${mix}: leaders are killed under load and nothing acknowledged is lost`, () =>
-      killLeaders(mix),
-    )
+    await runCase(context, `${mix}: leaders are killed under load and nothing acknowledged is lost`, () => killLeaders(mix))
   }
   await runCase(context, 'aao: an Apache follower rejoins our leader under load on the first attempt', () =>
     comeBackUnderLoad('aao'),
   )
   for (const mix of ['oao', 'aoa']) {
-    await runCase(context, `${mix}: members are added and removed through servers of either kind`, () =>
-      reconfigurations(mix),
-    )
+    await runCase(context, `${mix}: members are added and removed through servers of either kind`, () => reconfigurations(mix))
   }
 }
 
