@@ -247,11 +247,43 @@ test('lists with data obey the limits of multiRead', async () => {
   expect((await keeper.ask(op.list('/51', { filter: 1 }))).names).toHaveLength(51)
 })
 
-test('a reply above 64 MiB is refused; a multiRead may be longer than jute.maxbuffer, but a write may not', async () => {
+test('a block of rows may exceed 64 MiB, but not 100,000 reads', async () => {
+  const [server, keeper] = await start()
+  await using _ = server
+  await keeper.multi(op.create('/large', 'x'.repeat(1_000_000)))
+  expect(codesOf(await keeper.multiRead(Array.from({ length: 70 }, () => op.get('/large'))))).toEqual(Array(70).fill(0))
+  expect(await keeper.multiRead(Array(100_000).fill(op.exists('/none')))).toHaveLength(100_000)
+  expect(await keeper.multiRead(Array(100_001).fill(op.exists('/none')))).toBe(BAD_ARGUMENTS)
+})
+
+test('many lists in one multiRead succeed while their children are written', async () => {
+  const [server, keeper] = await start()
+  await using _ = server
+  const writer = await keeperOf(server.connect())
+  const names = Array.from({ length: 40 }, (_, index) => `c${index}`)
+  await keeper.multi(op.create('/a'), ...names.map((name) => op.create(`/a/${name}`)))
+  const reading = keeper.multiRead(Array(5000).fill(op.list('/a')))
+  let isRead = false
+  void reading.finally(() => {
+    isRead = true
+  })
+  for (let count = 0; !isRead; count++) await writer.multi(op.create(`/a/c0/${count}`))
+  expect(codesOf(await reading)).toEqual(Array(5000).fill(0))
+})
+
+test('children that a filter leaves out count towards the limit of a request', async () => {
+  const [server, keeper] = await start()
+  await using _ = server
+  await keeper.multi(op.create('/a'), ...Array.from({ length: 10_000 }, (_, index) => op.create(`/a/${index}`)))
+  expect(await keeper.multiRead(Array(50_000).fill(op.list('/a', { filter: 2 })))).toBe(MARSHALLING)
+})
+
+test('lists above 64 MiB are refused; a multiRead may be longer than jute.maxbuffer, but a write may not', async () => {
   const [server, keeper] = await start()
   await using _ = server
   await keeper.multi(op.create('/a'), op.create('/a/large', 'x'.repeat(1_000_000)))
   expect(await keeper.multiRead(Array.from({ length: 70 }, () => op.listWithData('/a')))).toBe(MARSHALLING)
+  expect(server.logger.text('warn')).toContain('fails because its reply is too long')
   const long = Array.from({ length: 3000 }, (_, index) => `/${'p'.repeat(500)}${index}`)
   for (let round = 0; round < 2; round++)
     expect(codesOf(await keeper.multiRead(long.map(op.exists)))).toEqual(long.map(() => NO_NODE))

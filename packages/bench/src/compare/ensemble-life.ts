@@ -27,7 +27,7 @@ const QUIET_MS = 1000
 const LOADED_MS = 3000
 const AFTER_KILL_MS = 4000
 const PROBE_INTERVAL_MS = 4
-const PROBE_LIMIT_MS = 60000
+const PROBE_LIMIT_MS = 180000
 const PROBE_PATH = '/probe'
 const SESSION_TIMEOUT_MS = 10000
 const PROBE_TIMEOUTS = { sessionTimeoutMs: SESSION_TIMEOUT_MS, timeoutMs: 2000 }
@@ -119,9 +119,16 @@ async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan)
   return { idleMb, idleOnceMb, loadedMb }
 }
 
-/** The time from the leader's death until a survivor acknowledges a write of a new session. */
 async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan): Promise<number> {
   const victim = await ensemble.leader()
+  const elapsedMs = await firstWriteAfterKill(ensemble, victim)
+  plan.log(`  leader killed: ${ensemble.name}, first write after ${elapsedMs.toFixed(0)} ms`)
+  await ensemble.revive(victim)
+  return elapsedMs
+}
+
+/** Kills a member. Returns the milliseconds until a survivor acknowledges a write of a new session. */
+export async function firstWriteAfterKill(ensemble: MeasuredEnsemble, victim: MeasuredServer): Promise<number> {
   const survivors = ensemble.members.filter((member) => member !== victim)
   await withControl(survivors[0] as MeasuredServer, async (control) => {
     const names = await control.children('/')
@@ -133,8 +140,6 @@ async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan
   const race = { isOver: false }
   const writtenMs = await Promise.race(survivors.map((member) => firstWriteMs(member, killedMs + PROBE_LIMIT_MS, race)))
   race.isOver = true
-  plan.log(`  leader killed: ${ensemble.name}, first write after ${(writtenMs - killedMs).toFixed(0)} ms`)
-  await ensemble.revive(victim)
   return writtenMs - killedMs
 }
 
@@ -184,7 +189,7 @@ function outcomeText(outcome: FailoverOutcome): string {
   )
 }
 
-function withControl(member: MeasuredServer, task: (control: ControlSession) => Promise<void>): Promise<void> {
+export function withControl(member: MeasuredServer, task: (control: ControlSession) => Promise<void>): Promise<void> {
   const transport = new SocketTransport([{ host: HOST, port: member.port }])
   return ControlSession.use(transport, { sessionTimeoutMs: SESSION_TIMEOUT_MS }, task)
 }

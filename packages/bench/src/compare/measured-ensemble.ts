@@ -39,12 +39,15 @@ export class MeasuredEnsemble implements LoadedServer {
   }
 
   /** Starts all members on empty directories and waits until each serves. `extras` has more settings for each member. */
-  async startEmpty(extras: readonly ExtraConfig[] = []): Promise<void> {
+  startEmpty(extras: readonly ExtraConfig[] = []): Promise<void> {
+    this.clear()
+    return this.start(extras)
+  }
+
+  /** Like `startEmpty`, with the data that the members have. */
+  async start(extras: readonly ExtraConfig[]): Promise<void> {
     this.extras = extras
-    for (const member of this.members) {
-      member.clear()
-      this.launch(member)
-    }
+    for (const member of this.members) this.launch(member)
     for (const member of this.members) await member.untilServing()
   }
 

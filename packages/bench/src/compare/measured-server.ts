@@ -1,5 +1,5 @@
-import { mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { linkSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { freePort, HOST, sleep, tryRead } from './loopback.ts'
 import { ProcessGroup } from './process-group.ts'
 import { residentMb } from './process-sampler.ts'
@@ -8,7 +8,7 @@ import { commandFor, type Target } from './target.ts'
 /** Additional lines of the configuration. */
 export type ExtraConfig = Readonly<Record<string, string | number>>
 
-const START_TIMEOUT_MS = 180000
+const START_TIMEOUT_MS = 600000
 const POLL_INTERVAL_MS = 3
 
 /** A server or ensemble to load: its addresses, separated by commas, and the processes whose resources count. */
@@ -51,6 +51,13 @@ export class MeasuredServer implements LoadedServer {
     rmSync(this.directory, { recursive: true, force: true })
   }
 
+  /** Replaces its data by these logs and snapshots. Hard links suffice, because a server never changes an earlier file. */
+  seed(files: readonly string[]): void {
+    this.clear()
+    mkdirSync(this.folder, { recursive: true })
+    for (const file of files) linkSync(file, join(this.folder, basename(file)))
+  }
+
   /** Starts the process. Returns the milliseconds until it first answers a read of `path`. */
   async start(extra: ExtraConfig = {}, path = '/'): Promise<number> {
     const startedMs = performance.now()
@@ -81,7 +88,8 @@ export class MeasuredServer implements LoadedServer {
       if (performance.now() - startedMs > START_TIMEOUT_MS) {
         throw new Error(`${this.name} does not serve after ${START_TIMEOUT_MS} ms; its log ends with:\n${group.logTail()}`)
       }
-      await sleep(POLL_INTERVAL_MS)
+      // Frequent attempts would take processor time from a long start.
+      await sleep(Math.max(POLL_INTERVAL_MS, (performance.now() - startedMs) / 100))
     }
   }
 
@@ -104,9 +112,14 @@ export class MeasuredServer implements LoadedServer {
 
   /** Names and sizes in bytes of the snapshots that the server has written. */
   snapshots(): Map<string, number> {
-    const folder = join(this.dataDirectory, 'version-2')
+    const { folder } = this
     const names = readdirSync(folder).filter((name) => name.startsWith('snapshot.'))
     return new Map(names.map((name) => [name, statSync(join(folder, name)).size]))
+  }
+
+  /** The folder of its logs and snapshots. */
+  get folder(): string {
+    return join(this.dataDirectory, 'version-2')
   }
 
   private get dataDirectory(): string {

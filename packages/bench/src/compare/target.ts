@@ -45,6 +45,11 @@ function apacheRelease(directory: string): Target {
   return apache(`Apache ${version}`, join(directory, '*'))
 }
 
+/** The target with another size of the Java heap. A target that is not Apache's server stays as it is. */
+export function withHeap(target: Target, megabytes: number): Target {
+  return { ...target, command: target.command.map((word) => word.replace(/^(-Xm[sx])1g$/, `$1${megabytes}m`)) }
+}
+
 /** Checks before the measurement that the target's files exist. */
 export function checkTarget(target: Target): void {
   if (target.command.includes(APACHE_JAR) && !existsSync(APACHE_JAR)) {

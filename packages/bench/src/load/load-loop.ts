@@ -24,6 +24,8 @@ export interface LoopOutcome {
   readonly operations: number
   readonly seconds: number
   readonly latencyUs: LatencySummary
+  /** The latencies of reads and of writes, for an open loop that mixes them. */
+  readonly mixedUs?: Readonly<Record<'reads' | 'writes', LatencySummary>>
   /** The number of all replies, including those of the warm-up. Each of them is verified. */
   readonly verifiedReplies: number
   /** Due operations of an open loop that found no free session. */
@@ -39,6 +41,9 @@ const TICK_MS = 50
 const OPEN_LOOP_GRACE_MS = 5000
 /** An open loop sleeps only if the next operation is due later than this, because timers are imprecise. */
 const TIMER_SLACK_MS = 2
+/** For shorter waits it blocks, so that the servers get the core. A reply that arrives meanwhile is noticed up to this much later. */
+const BLOCK_MS_MAX = 0.1
+const NEVER_NOTIFIED = new Int32Array(new SharedArrayBuffer(4))
 
 /**
  * Keeps a workload going on a group of sessions, and measures it.
@@ -54,6 +59,8 @@ export class LoadLoop implements SessionHandler {
   private readonly plan: LoopPlan
   private readonly requestsPerOperation: number
   private readonly histogram = new LatencyHistogram()
+  private readonly reads = new LatencyHistogram()
+  private readonly writes = new LatencyHistogram()
   /** The start time of the operation in each slot. */
   private readonly slotStartMs: Float64Array
   private readonly firstXid: Int32Array
@@ -137,7 +144,7 @@ export class LoadLoop implements SessionHandler {
     const slot = session.index * this.plan.window + (operation % this.plan.window)
     this.workload.verify(session, slot, part, reply)
     this.replies += 1
-    if (part === perOperation - 1) this.complete(session, this.slotStartMs[slot] as number)
+    if (part === perOperation - 1) this.complete(session, slot)
   }
 
   onEvent(_session: Session, reply: ReplyFrame): void {
@@ -164,7 +171,8 @@ export class LoadLoop implements SessionHandler {
     this.fail(error ?? new Error('a session was closed during the load'))
   }
 
-  private complete(session: Session, startedMs: number): void {
+  private complete(session: Session, slot: number): void {
+    const startedMs = this.slotStartMs[slot] as number
     this.completed[session.index] = (this.completed[session.index] as number) + 1
     this.operationsCompleted += 1
     this.lastCompletedMs = this.batchMs
@@ -173,7 +181,11 @@ export class LoadLoop implements SessionHandler {
     const decisiveMs = this.plan.ratePerS === null ? this.batchMs : startedMs
     if (decisiveMs < this.beginMs || decisiveMs >= this.endMs) return
     this.operationsCounted += 1
-    this.histogram.record((this.batchMs - startedMs) * 1000)
+    const latencyUs = (this.batchMs - startedMs) * 1000
+    this.histogram.record(latencyUs)
+    if (this.plan.ratePerS === null || this.workload.isWrite === undefined) return
+    const kind = this.workload.isWrite(slot) ? this.writes : this.reads
+    kind.record(latencyUs)
   }
 
   private fillWindow(session: Session): void {
@@ -229,6 +241,9 @@ export class LoadLoop implements SessionHandler {
   /** Schedules the next due operation: with a timer if there is enough time, otherwise for the next turn. */
   private pump(): void {
     if (this.isFinished) return
+    // Blocking comes first, because the event loop has just delivered all replies.
+    const blockMs = Math.min(this.nextDueMs() - performance.now(), BLOCK_MS_MAX)
+    if (blockMs > 0) Atomics.wait(NEVER_NOTIFIED, 0, 0, blockMs)
     const nowMs = performance.now()
     this.issueDue(nowMs)
     this.finishWhenDone()
@@ -293,6 +308,8 @@ export class LoadLoop implements SessionHandler {
       operations: this.operationsCounted,
       seconds: (this.endMs - this.beginMs) / 1000,
       latencyUs: this.histogram.summary(),
+      ...(this.reads.count > 0 &&
+        this.writes.count > 0 && { mixedUs: { reads: this.reads.summary(), writes: this.writes.summary() } }),
       verifiedReplies: this.replies,
       notIssued: Math.max(0, due - this.operationsIssued),
       longestGapMs: this.measured.longestGapMs,

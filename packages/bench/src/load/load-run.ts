@@ -182,7 +182,7 @@ export function loadLine(result: LoadReport): string {
   const { outcome } = result
   const { p50, p99, max } = outcome.latencyUs
   const told = result.allToldMs === null ? '' : `, all told after ${result.allToldMs.map((ms) => ms.toFixed(1)).join(', ')} ms`
-  // An open loop busy-waits on the clock, so high CPU use does not mean that the generator is the bottleneck.
+  // An open loop polls the clock, so high CPU use does not mean that the generator is the bottleneck.
   const limit = result.ratePerS === null && outcome.generator.utilisation > 0.85 ? ' (the generator is the limit)' : ''
   return (
     `${result.workload} ${result.connections}x${result.window}: ${result.throughputPerS.toFixed(0)}/s over ${outcome.seconds.toFixed(1)} s, ` +

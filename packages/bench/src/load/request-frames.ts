@@ -17,6 +17,7 @@ export const RequestType = {
   sync: 9,
   ping: 11,
   multi: 14,
+  setWatches: 101,
   getAllChildrenNumber: 104,
   closeSession: -11,
 } as const
@@ -84,6 +85,13 @@ export function pathFrame(type: number, path: string): Buffer {
 /** exists, getData or getChildren, with or without leaving a watch. */
 export function readFrame(type: number, path: string, watch: boolean): Buffer {
   return requestFrame(type, [stringField(path), Buffer.from([watch ? 1 : 0])], 0)
+}
+
+/** Renews one data watch on a new connection. `lastZxid` is the newest zxid that the session has seen. */
+export function setWatchFrame(path: string, lastZxid: number): Buffer {
+  const zxid = Buffer.alloc(8)
+  zxid.writeBigInt64BE(BigInt(lastZxid))
+  return requestFrame(RequestType.setWatches, [zxid, intField(1), stringField(path), intField(0), intField(0)], 0)
 }
 
 /** A delete of any version. */

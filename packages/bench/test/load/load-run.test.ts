@@ -87,6 +87,13 @@ describe('against a correct server', () => {
     expect(report.outcome.notIssued).toBe(0)
   })
 
+  test('an open loop times reads and writes separately', async () => {
+    const { outcome } = await run({}, '--workload', 'mix', '--read-share', '0.8', '--window', '2', '--rate', '50000')
+    const [reads = 0, writes = 0] = [outcome.mixedUs?.reads.count, outcome.mixedUs?.writes.count]
+    expect(reads + writes).toBe(200)
+    expect(reads).toBeGreaterThan(2 * writes)
+  })
+
   test('a measured interval ends by itself, after the warm-up', async () => {
     const timed = { ...options('--workload', 'mix'), operations: null, warmupMs: 10, durationMs: 40 }
     const report = await runLoad(timed, new FakeServer())

@@ -2,6 +2,7 @@
 // slices. Other clients are served meanwhile, and this client's later requests wait.
 
 import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
+import type { Logger } from '@tskeeper/protocol/basics'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import { Priority, type Scheduler } from '../runtime/scheduler.ts'
 import type { ClientConnection } from './listener/client-connection.ts'
@@ -46,11 +47,13 @@ export class LongReplies {
   /** Limits the current reply. Receives the size of its body so far, and returns OK or the error that replaces the reply. */
   checkSize: (bodyBytes: number) => number = checkFrameSize
   private readonly scheduler: Scheduler
+  private readonly logger: Logger
   private readonly gaps: Gap[] = []
   private work: (() => boolean) | null = null
 
-  constructor(scheduler: Scheduler) {
+  constructor(scheduler: Scheduler, logger: Logger) {
     this.scheduler = scheduler
+    this.logger = logger
   }
 
   /** Inserts the list into the current reply, at the current end of `out`. */
@@ -68,7 +71,7 @@ export class LongReplies {
 
   /** Moves the reply at `start` out of the connection's buffer, and sends it when it is complete. `onSent` receives its size. */
   finishLater(connection: ClientConnection, out: ByteWriter, start: number, onSent: (size: number) => void): void {
-    const { work, checkSize } = this
+    const { work, checkSize, logger } = this
     const gaps = this.gaps.splice(0).map((gap) => ({ ...gap, at: gap.at - start }))
     this.work = null
     this.isDue = false
@@ -97,8 +100,12 @@ export class LongReplies {
         connection.memory.refused(`a reply of ${sizeOf(frame, gaps)} bytes or more to ${connection.name}`)
         fillWithError(frame, ErrorCode.SYSTEM_ERROR, slot)
       } else if (work !== null) connection.replies().writeBytes(frame)
-      else if (sizeError() !== ErrorCode.OK) fillWithError(frame, sizeError(), slot)
-      else fillGaps(frame, gaps, slot.pieces)
+      else if (sizeError() !== ErrorCode.OK) {
+        // The client sees only "marshalling error", which does not point to a size.
+        if (sizeError() === ErrorCode.MARSHALLING_ERROR)
+          logger.warn(`A read of ${connection.name} fails because its reply is too long. Read fewer nodes with each request`)
+        fillWithError(frame, sizeError(), slot)
+      } else fillGaps(frame, gaps, slot.pieces)
       onSent(new DataView(frame.buffer).getInt32(0))
       slot.close()
     }

@@ -9,7 +9,14 @@ import { HELD_BYTES_MIN, type RequestMemory } from '../runtime/process-memory.ts
 import { MultiReadPart, partsPerSlice, STAT_BYTES } from './multi-read-part.ts'
 
 /** Appends the answer to one part. If the answer ends with a long list, that list is returned instead of appended. */
-export type AnswerPart = (part: MultiReadPart, out: ByteWriter) => LateList | null
+export type AnswerPart = (part: MultiReadPart, out: ByteWriter, isEarly: boolean) => LateList | null
+
+export interface MultiReadBounds {
+  /** Reading stops once the answers exceed this. */
+  readonly bytesMax: number
+  /** Early answers are written during a write, which delays all clients. The reply fails if they exceed this. */
+  readonly earlyBytesMax: number
+}
 
 /**
  * An early answer of at least this size is sent without copying. A copy would use twice the memory that the guard has granted.
@@ -28,7 +35,7 @@ export class LongMultiRead implements LongPart, PathReader {
   readsChildren = false
   private readonly tree: DataTree
   private readonly answerPart: AnswerPart
-  private readonly bytesMax: number
+  private readonly bounds: MultiReadBounds
   private readonly memory: RequestMemory
   /** A copy of the request, positioned at the next part. */
   private readonly input: ByteReader
@@ -43,12 +50,12 @@ export class LongMultiRead implements LongPart, PathReader {
   private readonly early: Map<number, EarlyAnswer> = new Map()
   private earlyBytes = 0
 
-  /** `input` is positioned at a part of a valid request. Reading stops once the answers exceed `bytesMax`. */
-  constructor(tree: DataTree, input: ByteReader, answerPart: AnswerPart, bytesMax: number, memory: RequestMemory) {
+  /** `input` is positioned at a part of a valid request. */
+  constructor(tree: DataTree, input: ByteReader, answerPart: AnswerPart, bounds: MultiReadBounds, memory: RequestMemory) {
     this.tree = tree
     this.input = new ByteReader(new Uint8Array(input.bytes.subarray(input.position, input.end)))
     this.answerPart = answerPart
-    this.bytesMax = bytesMax
+    this.bounds = bounds
     this.memory = memory
   }
 
@@ -74,14 +81,14 @@ export class LongMultiRead implements LongPart, PathReader {
       const at = input.position
       this.isComplete = !part.read(input)
       if (this.isComplete) break
-      this.late = this.early.has(at) ? this.takeEarly(at) : this.answer(part, out)
+      this.late = this.early.has(at) ? this.takeEarly(at) : this.answer(part, out, false)
     }
     if (this.isComplete) this.tree.readers.delete(this)
     if (this.isComplete || this.late !== null || out.position >= PIECE_BYTES) this.endPiece()
   }
 
-  private answer(part: MultiReadPart, out: ByteWriter): LateList | null {
-    const late = this.answerPart(part, out)
+  private answer(part: MultiReadPart, out: ByteWriter, isEarly: boolean): LateList | null {
+    const late = this.answerPart(part, out, isEarly)
     late?.list.use()
     return late
   }
@@ -129,14 +136,14 @@ export class LongMultiRead implements LongPart, PathReader {
   private answerEarly(at: number): void {
     const { input, part, out } = this
     const next = input.position
-    if (at < next || this.isOutOfMemory || this.byteCount > this.bytesMax) return
+    if (at < next || this.isOutOfMemory || this.byteCount > this.bounds.bytesMax) return
     input.position = at
     part.read(input)
     input.position = next
-    this.isOutOfMemory = !this.hasRoomEarly(part)
+    this.isOutOfMemory = this.earlyBytes > this.bounds.earlyBytesMax || !this.hasRoomEarly(part)
     if (this.isOutOfMemory) return
     const begin = out.position
-    const late = this.answer(part, out)
+    const late = this.answer(part, out, true)
     const bytes = out.bytes.slice(begin, out.position)
     out.position = begin
     this.early.set(at, { bytes, late })

@@ -42,7 +42,7 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
 import { type AnswerPart, LongMultiRead } from './long-multi-read.ts'
-import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, writeMultiHeader } from './multi-read-part.ts'
+import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, STAT_BYTES, writeMultiHeader } from './multi-read-part.ts'
 import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
 
 /** A pseudo-operation for a request that is refused because it has waited too long. */
@@ -57,11 +57,14 @@ export interface MultiReadDialect {
   readonly ops: readonly number[]
   /** See `PathReader`. */
   readonly readsChildren: boolean
+  readonly partsMax: number
+  readonly replyBytesMax: number
   readonly answer: (
     part: MultiReadPart,
     identities: readonly Identity[],
     limit: PayloadLimit | null,
     out: ByteWriter,
+    isEarly: boolean,
   ) => LateList | null
 }
 
@@ -75,11 +78,7 @@ export class ReadAnswers {
   private readonly childrenCache: ChildrenCache
   protected readonly traffic: NamespaceTraffic
   protected readonly part: MultiReadPart = new MultiReadPart()
-  private readonly apacheDialect: MultiReadDialect = {
-    ops: [Op.getData, Op.getChildren],
-    readsChildren: false,
-    answer: (part, identities, limit, out) => this.readPart(part, identities, limit, out),
-  }
+  private readonly apacheDialect: MultiReadDialect
 
   constructor(
     database: Database,
@@ -98,6 +97,13 @@ export class ReadAnswers {
     this.long = long
     this.limits = limits
     this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, limits.juteMaxBuffer)
+    this.apacheDialect = {
+      ops: [Op.getData, Op.getChildren],
+      readsChildren: false,
+      partsMax: Number.POSITIVE_INFINITY,
+      replyBytesMax: this.multiReadBytesMax,
+      answer: (part, identities, limit, out) => this.readPart(part, identities, limit, out),
+    }
   }
 
   /**
@@ -288,7 +294,7 @@ export class ReadAnswers {
     const { multiReadMaxOps, multiReadMaxResponseBytes } = this.limits
     const count = countParts(input, part, dialect.ops)
     if (count < 0) return ErrorCode.MARSHALLING_ERROR
-    if (multiReadMaxOps > 0 && count > multiReadMaxOps) return ErrorCode.BAD_ARGUMENTS
+    if (count > dialect.partsMax || (multiReadMaxOps > 0 && count > multiReadMaxOps)) return ErrorCode.BAD_ARGUMENTS
     const limit = multiReadMaxResponseBytes > 0 ? new PayloadLimit(multiReadMaxResponseBytes) : null
     const begin = out.position
     const endMax = begin + PIECE_BYTES
@@ -299,11 +305,11 @@ export class ReadAnswers {
         long.leaveGap(out, this.readRestLater(input, identities, limit, memory, dialect))
         break
       }
-      const late = dialect.answer(part, identities, limit, out)
+      const late = dialect.answer(part, identities, limit, out, false)
       if (late !== null) long.leaveGap(out, late.list, late.onComplete)
     }
     writeMultiHeader(out, Op.error, true, -1)
-    if (long.isDue) long.checkSize = (bodyBytes) => this.checkMultiReadSize(bodyBytes, limit)
+    if (long.isDue) long.checkSize = (bodyBytes) => this.checkMultiReadSize(bodyBytes, limit, dialect.replyBytesMax)
     else if (limit?.isExceededBy(out.position - begin)) {
       out.position = begin
       return ErrorCode.BAD_ARGUMENTS
@@ -311,9 +317,9 @@ export class ReadAnswers {
     return ErrorCode.OK
   }
 
-  protected checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null): number {
+  protected checkMultiReadSize(bodyBytes: number, limit: PayloadLimit | null, bytesMax: number): number {
     if (limit?.isExceededBy(bodyBytes)) return ErrorCode.BAD_ARGUMENTS
-    return bodyBytes > this.multiReadBytesMax ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
+    return bodyBytes > bytesMax ? ErrorCode.MARSHALLING_ERROR : ErrorCode.OK
   }
 
   private readRestLater(
@@ -323,8 +329,9 @@ export class ReadAnswers {
     memory: RequestMemory,
     dialect: MultiReadDialect,
   ): LongMultiRead {
-    const answer: AnswerPart = (part, out) => dialect.answer(part, identities, limit, out)
-    const rest = new LongMultiRead(this.database.tree, input, answer, this.multiReadBytesMax, memory)
+    const answer: AnswerPart = (part, out, isEarly) => dialect.answer(part, identities, limit, out, isEarly)
+    const bounds = { bytesMax: dialect.replyBytesMax, earlyBytesMax: this.multiReadBytesMax }
+    const rest = new LongMultiRead(this.database.tree, input, answer, bounds, memory)
     rest.readsChildren = dialect.readsChildren
     return rest
   }
@@ -438,7 +445,6 @@ const MULTI_READ_BYTES_MAX = 64 * 1024 * 1024
 const CACHED_BYTES_MAX = 64 * 1024 * 1024
 /** The size of the length field of a string or buffer. */
 const LENGTH_BYTES = 4
-const STAT_BYTES = 68
 
 /** Appends a vector with the entries of these nodes. */
 function writeList(nodes: Iterable<number>, write: (node: number, out: ByteWriter) => boolean, out: ByteWriter): void {

@@ -154,7 +154,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     })
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic } = metrics.requests
-    const longReplies = new LongReplies(scheduler)
+    const longReplies = new LongReplies(scheduler, logger)
     const readParts = [
       database,
       authentication.schemes,

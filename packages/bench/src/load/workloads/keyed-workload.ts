@@ -63,6 +63,10 @@ export class KeyedWorkload implements Workload {
     this.slotSequence[slot] = this.keys.writeSet(session, at, key)
   }
 
+  isWrite(slot: number): boolean {
+    return this.slotKind[slot] === SET
+  }
+
   verify(_session: Session, slot: number, _part: number, reply: ReplyFrame): void {
     reply.expectSuccess()
     const key = this.slotKey[slot] as number

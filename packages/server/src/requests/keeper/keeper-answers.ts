@@ -16,7 +16,7 @@ import {
 } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { LateList } from '../../connections/long-replies.ts'
-import { type MultiReadPart, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
+import { MultiReadPart, PayloadLimit, STAT_BYTES, writeMultiHeader } from '../multi-read-part.ts'
 import { ReadAnswers } from '../read-answers.ts'
 import { KeeperList, type KeeperListParts, ListBudget } from './keeper-list.ts'
 
@@ -38,6 +38,10 @@ const FLAGS_STAT = new Uint8Array(STAT_BYTES).with(NodeField.DATA_LENGTH + 3, FL
 const PART_OPS = [Op.exists, Op.getData, Op.getChildren, Op.getChildren2, KeeperOp.filteredList, KeeperOp.listWithData]
 /** One slice of a multiRead answers so many parts that each may visit only this share of a slice's nodes. */
 const LISTS_PER_SLICE = 256
+/** More than the 65,409 rows of a block, which ClickHouse reads with one request. Each part may have to be answered during a write. */
+const PARTS_MAX = 100_000
+/** The values of a block, at 16 KB each. The memory guard can refuse less. */
+const REPLY_BYTES_MAX = 1024 * 1024 * 1024
 /** `PayloadLimit` expects the header of each part, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
 
@@ -78,8 +82,9 @@ export class KeeperAnswers extends ReadAnswers {
     const limit = bytesMax > 0 ? new PayloadLimit(bytesMax) : null
     limit?.addOverhead(-TWO_HEADERS_BYTES)
     const budget = new ListBudget(this.multiReadBytesMax, memory)
-    const list = this.beginList(node, part, identities, { budget, limit, partType: null })
-    const check = (bodyBytes: number): number => budget.code || list.code || this.checkMultiReadSize(bodyBytes, limit)
+    const list = this.beginList(node, part, identities, { budget, limit, partType: null }, false)
+    const check = (bodyBytes: number): number =>
+      budget.code || list.code || this.checkMultiReadSize(bodyBytes, limit, this.multiReadBytesMax)
     if (list.isComplete && check(list.byteCount) !== ErrorCode.OK) return check(list.byteCount)
     if (part.isWatched) watches.addChild(connection, input, part.pathStart, part.pathLength, WATCH_STANDARD)
     const late = this.writeList(list, part, out)
@@ -92,14 +97,21 @@ export class KeeperAnswers extends ReadAnswers {
 
   private keeperMultiRead(connection: ClientConnection, input: ByteReader, out: ByteWriter): number {
     const { long } = this
+    const begin = out.position
     const budget = new ListBudget(this.multiReadBytesMax, connection.memory)
     const code = this.multiRead(connection, input, out, {
       ops: PART_OPS,
       readsChildren: true,
-      answer: (part, identities, limit, to) => this.answerPart(part, identities, { budget, limit }, to),
+      partsMax: Math.max(PARTS_MAX, this.limits.juteMaxBuffer / MultiReadPart.BYTES_MIN),
+      replyBytesMax: Math.max(REPLY_BYTES_MAX, this.multiReadBytesMax),
+      answer: (part, identities, limit, to, isEarly) => this.answerPart(part, identities, { budget, limit }, to, isEarly),
     })
     const { checkSize } = long
     if (long.isDue) long.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
+    else if (budget.code !== ErrorCode.OK) {
+      out.position = begin
+      return budget.code
+    }
     return code
   }
 
@@ -108,6 +120,7 @@ export class KeeperAnswers extends ReadAnswers {
     identities: readonly Identity[],
     { budget, limit }: Pick<KeeperListParts, 'budget' | 'limit'>,
     out: ByteWriter,
+    isEarly: boolean,
   ): LateList | null {
     const { op, view, pathStart, pathLength } = part
     const { tree } = this.database
@@ -115,8 +128,10 @@ export class KeeperAnswers extends ReadAnswers {
     const code = this.refusalOf(part, node, identities)
     // Keeper answers a filtered list with the type of the list whose reply it shares.
     const partType = op === KeeperOp.filteredList ? Op.getChildren2 : op
+    // The whole reply is already lost.
+    if (budget.code !== ErrorCode.OK) return null
     if (code === ErrorCode.OK && op !== Op.exists && op !== Op.getData)
-      return this.writeList(this.beginList(node, part, identities, { budget, limit, partType }), part, out)
+      return this.writeList(this.beginList(node, part, identities, { budget, limit, partType }, isEarly), part, out)
     const begin = out.position
     writeMultiHeader(out, partType, false, code)
     const hasData = code === ErrorCode.OK && op === Op.getData
@@ -141,27 +156,31 @@ export class KeeperAnswers extends ReadAnswers {
       : ErrorCode.OK
   }
 
-  /** A short list is completed at once. */
+  /** A short list is completed at once. So is an early one of up to a slice, because a request may leave only few lists open. */
   private beginList(
     node: number,
     part: MultiReadPart,
     identities: readonly Identity[],
     shared: Pick<KeeperListParts, 'budget' | 'limit' | 'partType'>,
+    isEarly: boolean,
   ): KeeperList {
     const { tree } = this.database
     shared.limit?.addPart(part.op !== Op.getChildren)
     const list = new KeeperList(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
-    if (tree.nodes.getInt(node, NodeField.CHILD_COUNT) <= tree.sliceNodes / LISTS_PER_SLICE) list.step()
+    const countMax = isEarly ? tree.sliceNodes : tree.sliceNodes / LISTS_PER_SLICE
+    if (tree.nodes.getInt(node, NodeField.CHILD_COUNT) <= countMax) list.completeNow(isEarly)
+    else list.open()
     return list
   }
 
   /** Appends a complete list, and returns any other. Counts it as read traffic. */
   private writeList(list: KeeperList, { view, pathStart, pathLength }: MultiReadPart, out: ByteWriter): LateList | null {
-    const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
-    const onComplete = (): void => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount)
-    if (!list.isComplete) return { list, onComplete }
+    if (!list.isComplete) {
+      const path = new DataView(new Uint8Array(view.buffer, view.byteOffset + pathStart, pathLength).slice().buffer)
+      return { list, onComplete: () => this.traffic.record(path, 0, pathLength, pathLength + list.byteCount) }
+    }
     for (const piece of list.pieces) out.writeBytes(piece)
-    onComplete()
+    this.traffic.record(view, pathStart, pathLength, pathLength + list.byteCount)
     return null
   }
 }

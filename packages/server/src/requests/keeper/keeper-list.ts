@@ -10,8 +10,12 @@ import { type MultiReadPart, type PayloadLimit, STAT_BYTES, writeMultiHeader } f
 
 /** Copying a child takes as long as visiting this many nodes. */
 const NODES_PER_CHILD = 4
+/** A child that is left out counts like the shortest name, so that the budget also bounds the work. */
+const SKIPPED_CHILD_BYTES = 5
 /** Every change of the tree is shown to each unfinished list, so a request may not have many. */
 const OPEN_LISTS_MAX = 256
+
+const STAT_WRITER = new ByteWriter(STAT_BYTES)
 
 /** The limits that all lists of one request share. */
 export class ListBudget {
@@ -65,9 +69,11 @@ export class KeeperList implements LongPart {
   private readonly names = new Vector()
   private readonly stats: Vector | null
   private readonly data: Vector | null
-  private readonly parentStat = new ByteWriter(STAT_BYTES)
-  private walk: ContentWalk | null
-  private isStepping = false
+  private readonly parentStat: Uint8Array
+  private readonly children: ReturnType<typeof nodesBelow>
+  private walk: ContentWalk | null = null
+  /** Children are being copied during a write. */
+  private isEarly = true
 
   constructor(node: number, { op, filter, wantsStats, wantsData }: MultiReadPart, parts: KeeperListParts) {
     const { tree, budget } = parts
@@ -77,19 +83,35 @@ export class KeeperList implements LongPart {
     this.stats = wantsStats ? new Vector() : null
     this.data = wantsData ? new Vector() : null
     this.prefixLength = tree.nodes.pathLength(node) + 1
-    tree.nodes.writeStat(node, this.parentStat)
+    STAT_WRITER.reset()
+    tree.nodes.writeStat(node, STAT_WRITER)
+    this.parentStat = STAT_WRITER.toBytes()
+    this.children = nodesBelow(tree, node, false)
+    budget.take(STAT_BYTES, false)
+  }
+
+  /** The caller chooses between this and `open` before the tree changes. */
+  completeNow(isEarly: boolean): void {
+    const { children, parts } = this
+    this.isEarly = isEarly
+    for (let child = children.take(); child !== 0 && parts.budget.code === ErrorCode.OK; child = children.take()) this.add(child)
+    this.finish()
+  }
+
+  /** Lets `step` build the list. */
+  open(): void {
+    const { tree, budget } = this.parts
     budget.openCount++
-    this.walk = new ContentWalk(tree, nodesBelow(tree, node, false), (child) => this.add(child))
-    if (!budget.take(STAT_BYTES, false)) this.finish()
+    this.walk = new ContentWalk(tree, this.children, (child) => this.add(child))
   }
 
   step(): void {
     const { tree, budget } = this.parts
     const bytesMax = this.byteCount + PIECE_BYTES
-    this.isStepping = true
+    this.isEarly = false
     for (let left = tree.sliceNodes / NODES_PER_CHILD; left > 0 && !this.isComplete && this.byteCount < bytesMax; left--)
       if (this.code !== ErrorCode.OK || budget.code !== ErrorCode.OK || this.walk?.advance() !== true) this.finish()
-    this.isStepping = false
+    this.isEarly = true
   }
 
   /** A list has only one reply. */
@@ -107,7 +129,10 @@ export class KeeperList implements LongPart {
     const { tree, budget, limit, mayRead } = this.parts
     const { nodes } = tree
     const kind = nodes.kind(child) === NodeField.KIND_EPHEMERAL ? ListFilter.ephemeral : ListFilter.persistent
-    if (this.code !== ErrorCode.OK || (this.filter !== ListFilter.all && this.filter !== kind)) return
+    if (this.code !== ErrorCode.OK || (this.filter !== ListFilter.all && this.filter !== kind)) {
+      budget.take(SKIPPED_CHILD_BYTES, false)
+      return
+    }
     if ((stats !== null || data !== null) && !mayRead(child)) {
       this.code = ErrorCode.NO_AUTH
       return
@@ -115,7 +140,7 @@ export class KeeperList implements LongPart {
     const overheadBytes = (stats === null ? 0 : STAT_BYTES) + (data === null ? 0 : 4)
     const dataBytes = data === null ? 0 : Math.max(nodes.getInt(child, NodeField.DATA_LENGTH), 0)
     const bytes = 4 + nodes.nameLength(child, this.prefixLength) + overheadBytes + dataBytes
-    if (!budget.take(bytes, !this.isStepping)) return
+    if (!budget.take(bytes, this.isEarly)) return
     this.byteCount += bytes
     limit?.addOverhead(overheadBytes)
     nodes.writeName(child, this.prefixLength, names.next())
@@ -127,17 +152,15 @@ export class KeeperList implements LongPart {
     const { pieces, code, op } = this
     const { partType, limit } = this.parts
     this.leave()
-    if (partType !== null) {
-      const header = new ByteWriter(16)
-      writeMultiHeader(header, partType, false, code)
-      pieces.push(header.written())
-    }
+    const out = new ByteWriter(2 * STAT_BYTES)
+    if (partType !== null) writeMultiHeader(out, partType, false, code)
     if (code === ErrorCode.OK) {
-      this.names.moveTo(pieces)
-      if (op !== Op.getChildren) pieces.push(this.parentStat.written())
-      if (op === KeeperOp.listWithData) for (const vector of [this.stats, this.data]) (vector ?? new Vector()).moveTo(pieces)
+      this.names.moveTo(out, pieces)
+      if (op !== Op.getChildren) out.writeBytes(this.parentStat)
+      if (op === KeeperOp.listWithData) for (const vector of [this.stats, this.data]) (vector ?? new Vector()).moveTo(out, pieces)
       limit?.addOverhead(op === KeeperOp.listWithData ? 8 : 0)
     }
+    pieces.push(out.written())
     this.byteCount = pieces.reduce((sum, piece) => sum + piece.length, 0)
     this.isComplete = true
   }
@@ -146,11 +169,13 @@ export class KeeperList implements LongPart {
 /** A count and its entries, kept in pieces so that a long one is never copied as a whole. */
 class Vector {
   private readonly pieces: Uint8Array[] = []
-  private readonly out = new ByteWriter(64)
+  /** Made for the first entry, because a request may hold very many empty lists. */
+  private out: ByteWriter | null = null
   private count = 0
 
   /** Returns the writer for one more entry. */
   next(): ByteWriter {
+    this.out ??= new ByteWriter()
     const { out } = this
     this.count++
     if (out.position >= PIECE_BYTES) {
@@ -160,10 +185,13 @@ class Vector {
     return out
   }
 
-  moveTo(pieces: Uint8Array[]): void {
-    const head = new ByteWriter(4)
-    head.writeInt(this.count)
-    pieces.push(head.written(), ...this.pieces.splice(0))
-    if (this.count > 0) pieces.push(this.out.toBytes())
+  /** Appends to a reply that consists of `pieces`, followed by the content of `out`. */
+  moveTo(out: ByteWriter, pieces: Uint8Array[]): void {
+    out.writeInt(this.count)
+    if (this.pieces.length > 0) {
+      pieces.push(out.toBytes(), ...this.pieces.splice(0))
+      out.reset()
+    }
+    if (this.out !== null) out.writeBytes(this.out.written())
   }
 }

@@ -1,0 +1,74 @@
+import { type ChildProcess, fork } from 'node:child_process'
+import { withControl } from '../compare/ensemble-life.ts'
+import { programPath } from '../compare/load-process.ts'
+import { HOST, sleep } from '../compare/loopback.ts'
+import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
+import { spreadOf } from '../compare/statistics.ts'
+import type { CrowdPlan, CrowdStep } from './crowd.ts'
+import { type Figures, followerOf } from './tree-figures.ts'
+
+const PATH = '/watched'
+const WARMUP_EVENTS = 3
+const EVENTS = 5
+const QUIET_MS = 500
+
+/** Measures how soon an event reaches all clients, and how soon those of a stopped member are back. An expired session throws. */
+export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number): Promise<Figures> {
+  const leader = await ensemble.leader()
+  const follower = await followerOf(ensemble)
+  const { members } = ensemble
+  await withControl(leader, (control) => control.create(PATH, Buffer.alloc(0)))
+  const crowds = members.map((own) => {
+    const servers = [own, ...members.filter((member) => member !== own)].map(({ port }) => ({ host: HOST, port }))
+    const plan: CrowdPlan = { servers, count: Math.ceil(clients / members.length), path: PATH }
+    return fork(programPath('large/crowd'), [JSON.stringify(plan)])
+  })
+  const eventMs = async (): Promise<number> => {
+    let elapsedMs = 0
+    await withControl(leader, async (control) => {
+      elapsedMs = await timed(crowds, 'event', () => control.set(PATH, Buffer.alloc(0)))
+    })
+    await ask(crowds, 'watch')
+    return elapsedMs
+  }
+  try {
+    await ask(crowds, 'open')
+    await ask(crowds, 'watch')
+    const eventsMs: number[] = []
+    while (eventsMs.length < WARMUP_EVENTS + EVENTS) eventsMs.push(await eventMs())
+    const moving = crowds.filter((_, index) => members[index] === follower)
+    const reconnectMs = await timed(moving, 'reconnect', () => follower.stop())
+    // This proves that every session and every watch has survived.
+    await eventMs()
+    return {
+      [`${clients} clients: one event reaches all, ms`]: spreadOf(eventsMs.slice(WARMUP_EVENTS))?.median ?? Number.NaN,
+      [`${clients} clients: those of a stopped member are back, ms`]: reconnectMs,
+    }
+  } finally {
+    for (const crowd of crowds) crowd.kill('SIGKILL')
+  }
+}
+
+/** Returns the milliseconds from the start of `cause` until all clients have finished the step. */
+async function timed(crowds: readonly ChildProcess[], step: CrowdStep, cause: () => Promise<void>): Promise<number> {
+  await ask(crowds, step)
+  await sleep(QUIET_MS)
+  const startedMs = performance.now()
+  const [endedMs] = await Promise.all([Promise.all(crowds.map(answerOf)).then(() => performance.now()), cause()])
+  return endedMs - startedMs
+}
+
+async function ask(crowds: readonly ChildProcess[], step: CrowdStep): Promise<void> {
+  for (const crowd of crowds) crowd.send(step)
+  await Promise.all(crowds.map(answerOf))
+}
+
+function answerOf(crowd: ChildProcess): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const fail = (): void => reject(new Error('a process of clients has failed; its error is above'))
+    crowd.once('exit', fail).once('message', () => {
+      crowd.off('exit', fail)
+      resolve()
+    })
+  })
+}

@@ -1,0 +1,118 @@
+// A process with the clients of one member, each with a watch on the same node. There is one for each member, because many systems
+// allow a process fewer open files than all clients need. The parent sends it steps, and it answers when all clients are done.
+
+import type { ReplyFrame } from '../load/reply-frame.ts'
+import { RequestType, readFrame, setWatchFrame } from '../load/request-frames.ts'
+import { Session, type SessionHandler } from '../load/session.ts'
+import { type ServerAddress, SocketTransport } from '../load/socket-transport.ts'
+
+export interface CrowdPlan {
+  /** The clients begin at the first server, and move to the others. */
+  readonly servers: readonly ServerAddress[]
+  readonly count: number
+  readonly path: string
+}
+
+/** `open` and `watch` send requests. `event` and `reconnect` only wait, and are answered twice: when they begin, and when they end. */
+export type CrowdStep = 'open' | 'watch' | 'event' | 'reconnect'
+
+const SESSION_TIMEOUT_MS = 30_000
+const PING_ROUND_MS = SESSION_TIMEOUT_MS / 3
+const PING_TICK_MS = 50
+/** Apache's Java client waits a random time of up to this before each attempt. */
+const RECONNECT_MS_MAX = 1000
+const OPENING_MAX = 16
+
+class Crowd implements SessionHandler {
+  private readonly plan: CrowdPlan
+  private readonly transport: SocketTransport
+  private readonly sessions: Session[] = []
+  /** The credentials of the sessions that have lost their connection. */
+  private readonly tickets = new Map<number, Session['ticket']>()
+  private step: CrowdStep = 'open'
+  private waiting = 0
+  private pinged = 0
+
+  constructor(plan: CrowdPlan) {
+    this.plan = plan
+    this.transport = new SocketTransport(plan.servers)
+    setInterval(() => this.pingSome(), PING_TICK_MS)
+  }
+
+  begin(step: CrowdStep): void {
+    this.step = step
+    this.waiting = this.plan.count
+    if (step === 'open') for (let count = 0; count < OPENING_MAX; count++) this.openNext()
+    else if (step === 'watch') {
+      const frame = readFrame(RequestType.exists, this.plan.path, true)
+      for (const session of this.sessions) send(session, frame)
+    } else answer()
+  }
+
+  onReady(session: Session): void {
+    const ticket = this.tickets.get(session.index)
+    if (ticket !== undefined) send(session, setWatchFrame(this.plan.path, ticket.lastZxid))
+    else {
+      this.openNext()
+      this.finishOne('open')
+    }
+  }
+
+  onBatchBegin(): void {}
+
+  onReply(session: Session, reply: ReplyFrame): void {
+    reply.expectSuccess()
+    this.finishOne(this.tickets.delete(session.index) ? 'reconnect' : 'watch')
+  }
+
+  onEvent(): void {
+    this.finishOne('event')
+  }
+
+  onBatchEnd(): void {}
+
+  onClosed(session: Session, error: Error | null): void {
+    // A server refuses an expired session in the handshake, which is a violation.
+    if (this.step !== 'reconnect' || error?.name === 'Violation') throw error ?? new Error('a session was closed')
+    const { index } = session
+    const ticket = this.tickets.get(index) ?? session.ticket
+    this.tickets.set(index, ticket)
+    const server = 1 + (index % (this.plan.servers.length - 1))
+    setTimeout(() => {
+      this.sessions[index] = new Session(this.transport, index, SESSION_TIMEOUT_MS, this, server, ticket)
+    }, Math.random() * RECONNECT_MS_MAX)
+  }
+
+  private openNext(): void {
+    const { sessions } = this
+    if (sessions.length < this.plan.count)
+      sessions.push(new Session(this.transport, sessions.length, SESSION_TIMEOUT_MS, this, 0))
+  }
+
+  private finishOne(step: CrowdStep): void {
+    if (step !== this.step) throw new Error(`a client finished the step "${step}" during "${this.step}"`)
+    if (--this.waiting === 0) answer()
+  }
+
+  /** Spreads the pings evenly, as independent clients would. */
+  private pingSome(): void {
+    const { count } = this.plan
+    for (let left = Math.ceil((count * PING_TICK_MS) / PING_ROUND_MS); left > 0; left--) {
+      const session = this.sessions[this.pinged++ % count]
+      if (session !== undefined && session.sessionId !== 0n && !this.tickets.has(session.index)) session.ping()
+    }
+  }
+}
+
+function send(session: Session, frame: Buffer): void {
+  session.send(frame, 0)
+  session.flush()
+}
+
+function answer(): void {
+  process.send?.('done')
+}
+
+const crowd = new Crowd(JSON.parse(process.argv[2] as string) as CrowdPlan)
+process.on('message', (step: CrowdStep) => crowd.begin(step))
+process.on('disconnect', () => process.exit())

@@ -1,0 +1,54 @@
+import { existsSync, linkSync, mkdirSync, readdirSync, renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { sleep } from '../compare/loopback.ts'
+import { measureLoad } from '../compare/measured-load.ts'
+import { type LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
+import { parseTarget } from '../compare/target.ts'
+import type { LoadReport } from '../load/load-run.ts'
+
+export const NODE_BYTES = 100
+const SNAP_COUNT_NEVER = 1_000_000_000
+
+/**
+ * Returns the files of a tree with so many nodes: a snapshot and the few transactions after it. All members of all systems start
+ * from these files, because filling each ensemble would take far longer than the measurement.
+ */
+export async function seedFiles(directory: string, nodes: number): Promise<string[]> {
+  const folder = join(directory, `nodes-${nodes}`)
+  if (!existsSync(folder)) await makeSeed(folder, nodes)
+  return readdirSync(folder).map((name) => join(folder, name))
+}
+
+async function makeSeed(folder: string, nodes: number): Promise<void> {
+  const server = await MeasuredServer.create(parseTarget('ours'), `${folder}-server`)
+  server.clear()
+  await server.start({ snapCount: SNAP_COUNT_NEVER, snapSizeLimitInKb: 0, forceSync: 'no' })
+  await load(server, `load --operations ${nodes} --root /loaded --keep --connections 8 --window 256`)
+  await server.stop()
+  // A server that has replayed so many transactions takes a snapshot.
+  await server.start()
+  await load(server, 'set --operations 1000')
+  const complete = (): string | undefined => [...server.snapshots()].find(([, bytes]) => bytes > nodes * NODE_BYTES)?.[0]
+  while (complete() === undefined) await sleep(100)
+  const snapshot = complete() as string
+  await server.stop()
+  const logs = readdirSync(server.folder)
+    .filter((name) => name.startsWith('log.'))
+    .sort((a, b) => zxidOf(a) - zxidOf(b))
+  const first = logs.findLastIndex((name) => zxidOf(name) <= zxidOf(snapshot) + 1)
+  mkdirSync(join(server.folder, 'seed'))
+  for (const name of [snapshot, ...logs.slice(first)]) linkSync(join(server.folder, name), join(server.folder, 'seed', name))
+  renameSync(join(server.folder, 'seed'), folder)
+  server.clear()
+}
+
+function zxidOf(name: string): number {
+  return Number.parseInt(name.slice(name.indexOf('.') + 1), 16)
+}
+
+/** Runs a workload, given as the generator's arguments, and throws if it fails. */
+export async function load(server: LoadedServer, words: string): Promise<LoadReport> {
+  const result = await measureLoad(server, ['--payload', `${NODE_BYTES}`, '--stall', '120', '--workload', ...words.split(' ')])
+  if ('failed' in result) throw new Error(`the load "${words}" failed on ${server.name}: ${result.failed}`)
+  return result.report
+}

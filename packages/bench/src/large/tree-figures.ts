@@ -1,0 +1,99 @@
+// The measurements on an ensemble that holds a large tree.
+
+import { firstWriteAfterKill } from '../compare/ensemble-life.ts'
+import { sleep } from '../compare/loopback.ts'
+import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
+import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
+import { untilMachineRests, writeCachesBack } from '../compare/resting-machine.ts'
+import { load } from './seed-data.ts'
+
+/** Each value with the name of its row. */
+export type Figures = Record<string, number>
+
+/** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
+const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
+const CATCH_UP_S = 15
+const WARMUP_S = 4
+const WARMUP_ROUNDS_MAX = 10
+/** The rate counts as steady once a round is less than this much faster than the best before it. */
+const STEADY_GAIN = 1.05
+
+/** Measures the latencies under the steady load, and again while an empty member catches up. */
+export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<Figures> {
+  await warmUp(ensemble)
+  await load(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
+  await settle()
+  const leader = await ensemble.leader()
+  const before = leader.snapshots().size
+  const steady = await percentiles(ensemble, `--warmup 2 --duration ${durationS}`, 'steady load')
+  const snapshotCount = leader.snapshots().size - before
+  const follower = await followerOf(ensemble)
+  await follower.stop()
+  follower.clear()
+  await settle()
+  const others = ensemble.members.filter((member) => member !== follower)
+  const rest: LoadedServer = {
+    name: ensemble.name,
+    address: others.map((member) => member.address).join(),
+    groupIds: others.flatMap((member) => member.groupIds),
+  }
+  const [catchingUp] = await Promise.all([
+    percentiles(rest, `--warmup 1 --duration ${CATCH_UP_S}`, 'an empty member catches up'),
+    sleep(3000).then(() => ensemble.revive(follower)),
+  ])
+  return { ...steady, "steady load: the leader's snapshots": snapshotCount, ...catchingUp }
+}
+
+async function warmUp(ensemble: MeasuredEnsemble): Promise<void> {
+  const busy = `mix --connections 64 --window 4 --warmup 0 --duration ${WARMUP_S}`
+  for (let round = 0, bestPerS = 0; round < WARMUP_ROUNDS_MAX; round++) {
+    const { throughputPerS } = await load(ensemble, busy)
+    if (round >= 2 && throughputPerS < bestPerS * STEADY_GAIN) return
+    bestPerS = Math.max(bestPerS, throughputPerS)
+  }
+}
+
+async function percentiles(server: LoadedServer, interval: string, title: string): Promise<Figures> {
+  const { mixedUs } = (await load(server, `${STEADY} ${interval}`)).outcome
+  const figures: Figures = {}
+  for (const [kind, { p50, p99, p999 }] of Object.entries(mixedUs ?? {})) {
+    figures[`${title}: ${kind}, median, ms`] = p50 / 1000
+    figures[`${title}: ${kind}, 99th percentile, ms`] = p99 / 1000
+    figures[`${title}: ${kind}, 99.9th percentile, ms`] = p999 / 1000
+  }
+  return figures
+}
+
+/** Measures memory, and the return of a member with and without its data. The ensemble ends without its leader. */
+export async function measureSize(ensemble: MeasuredEnsemble, title: string): Promise<Figures> {
+  const follower = await followerOf(ensemble)
+  const returnS = async (isEmpty: boolean): Promise<number> => {
+    await follower.stop()
+    if (isEmpty) follower.clear()
+    await settle()
+    const startedMs = performance.now()
+    await ensemble.revive(follower)
+    return (performance.now() - startedMs) / 1000
+  }
+  const restartS = await returnS(false)
+  await settle()
+  const memoryMb = follower.residentMb()
+  const catchUpS = await returnS(true)
+  await settle()
+  return {
+    [`${title}: memory of a member, MB`]: memoryMb,
+    [`${title}: a member restarts, s`]: restartS,
+    [`${title}: an empty member catches up, s`]: catchUpS,
+    [`${title}: first write after the leader is killed, ms`]: await firstWriteAfterKill(ensemble, await ensemble.leader()),
+  }
+}
+
+export async function followerOf(ensemble: MeasuredEnsemble): Promise<MeasuredServer> {
+  const leader = await ensemble.leader()
+  return ensemble.members.find((member) => member !== leader) as MeasuredServer
+}
+
+async function settle(): Promise<void> {
+  await writeCachesBack()
+  await untilMachineRests()
+}
