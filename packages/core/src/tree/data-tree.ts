@@ -204,6 +204,11 @@ export class DataTree implements TreeAccess {
     return utf8Read(this.pathArea.bytes, 0, length)
   }
 
+  /** The paths of these nodes. Each is read only when the caller asks for it. */
+  *paths(nodes: Iterable<number>): Generator<string> {
+    for (const node of nodes) yield this.path(node)
+  }
+
   /** A copy of the node's data, which may be null. */
   data(node: number): Uint8Array | null {
     if (this.nodes.hasFlag(node, FLAG_NULL_DATA)) return null

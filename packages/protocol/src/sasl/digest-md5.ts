@@ -7,6 +7,7 @@
 // It only authenticates: later traffic is neither signed nor encrypted. The tokens match Java's implementation, which Apache's
 // servers and clients use. This module does no I/O.
 
+import { bytesAsHex } from '../basics/hex.ts'
 import { utf8Bytes, utf8Read } from '../utf8.ts'
 import { type DigestFacts, digestResponse } from './digest-response.ts'
 import { type Directives, parseDirectives, quoted, required, single } from './directives.ts'
@@ -25,7 +26,7 @@ export const QUORUM_SERVICE: DigestService = { protocol: 'zookeeper-quorum', ser
 
 /** Formats random bytes as a nonce. */
 export function nonceOf(random: Uint8Array): string {
-  return Array.from(random, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return bytesAsHex(random)
 }
 
 /** The RFC requires at least 64 bits of entropy. */

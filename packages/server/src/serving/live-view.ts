@@ -1,7 +1,7 @@
 // The view of a running server for the four-letter words and the admin server. Values are read from the live objects on each
 // request.
 
-import { bracketedHost, type DataTree, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
+import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { listPlausibleSnapshots } from '@tskeeper/storage/snapshot/snapshot-format'
 import { makeSecret } from '../admin/console/console-access.ts'
@@ -402,7 +402,7 @@ export class LiveView implements ServerView, MetricReadings {
 
   *ephemeralsBySession(): Generator<readonly [bigint, Iterable<string>]> {
     const { tree } = this.parts.replica.database
-    for (const [owner, nodes] of tree.ephemerals) yield [owner, pathsOf(tree, nodes)]
+    for (const [owner, nodes] of tree.ephemerals) yield [owner, tree.paths(nodes)]
   }
 
   watchTotals(): WatchTotals {
@@ -437,10 +437,6 @@ export class LiveView implements ServerView, MetricReadings {
   monotonicMs(): number {
     return this.parts.runtime.clock.monotonicMs()
   }
-}
-
-function* pathsOf(tree: DataTree, nodes: Iterable<number>): Generator<string> {
-  for (const node of nodes) yield tree.path(node)
 }
 
 function sessionIdOf(watcher: Watcher): bigint | null {

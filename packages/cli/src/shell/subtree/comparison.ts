@@ -46,7 +46,7 @@ function differingFields(left: NodeRecord, right: NodeRecord): string[] {
 
 function isSameData(left: Uint8Array | null, right: Uint8Array | null): boolean {
   if (left === null || right === null) return left === right
-  return left.length === right.length && left.every((byte, index) => byte === right[index])
+  return Buffer.compare(left, right) === 0
 }
 
 /** If either side has masked password hashes, the hashes are not compared. */

@@ -4,6 +4,7 @@ import type { Database, Identity } from '@tskeeper/core'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
+import { addressText } from '../../runtime/network.ts'
 import type { Random } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { MetricSeries } from '../../telemetry/metrics/metric-series.ts'
@@ -37,5 +38,5 @@ export function consoleUrl({ admin, consolePassword }: ServerConfig, port: numbe
   const host = admin.address === '0.0.0.0' ? '127.0.0.1' : admin.address
   const token = consolePassword === null ? `#token=${password}` : ''
   const scheme = admin.tls?.isPlainAccepted === false ? 'https' : 'http'
-  return `${scheme}://${host.includes(':') ? `[${host}]` : host}:${port}/console/${token}`
+  return `${scheme}://${addressText({ host, port })}/console/${token}`
 }

@@ -5,6 +5,7 @@ import type { QuorumVerifier } from '@tskeeper/core'
 import { isAnyAddress, type Member, makeQuorumVerifier } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
+import { addressText } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { EnsembleView, ServerView } from '../../telemetry/server-view.ts'
 import type { MemberReport, MemberState, MemberStatus, Overview, OwnState, QuorumStatus } from './api.ts'
@@ -186,10 +187,6 @@ function placeOf({ clientPort }: ServerView, { membership, serverId }: EnsembleV
   // Older configurations omit the client port. Guess this server's own port, unless both members are on the same host.
   const ownHosts = membership.members.get(serverId)?.addresses.map((address) => address.host) ?? []
   return ownHosts.includes(host) || clientPort <= 0 ? null : { host, port: clientPort, isGuess: true }
-}
-
-export function addressText({ host, port }: PortAddress): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
 /** Summarises the quorum. `up` has the ids of serving members, and `unknown` those of members that cannot be queried. */

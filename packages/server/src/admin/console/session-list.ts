@@ -1,6 +1,6 @@
 // Lists sessions and outstanding requests, so that an operator can find a misbehaving client.
 
-import { type Database, type DataTree, remoteAddressText, type Watcher } from '@tskeeper/core'
+import { type Database, remoteAddressText, type Watcher } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { parentPath } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
@@ -87,13 +87,9 @@ export async function describeSession(
   const watched = row.connection === null ? [] : watches.listing.pathsOf(row.connection)
   return {
     session,
-    ephemerals: await pathsView(parts.tree, pathsOf(tree, tree.ephemerals.get(row.id) ?? []), pause),
+    ephemerals: await pathsView(parts.tree, tree.paths(tree.ephemerals.get(row.id) ?? []), pause),
     watches: await pathsView(parts.tree, watched, pause),
   }
-}
-
-function* pathsOf(tree: DataTree, nodes: Iterable<number>): Generator<string> {
-  for (const node of nodes) yield tree.path(node)
 }
 
 /** Returns a function that maps a watcher to its session id. */

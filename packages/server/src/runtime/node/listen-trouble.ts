@@ -1,6 +1,7 @@
 // Explains why listening on a port failed. One error code, such as EADDRINUSE, can have several causes.
 
 import { networkInterfaces } from 'node:os'
+import { addressText } from '../network.ts'
 import { readSystemFile } from './control-groups.ts'
 
 /** A configured port, and the name of its setting. */
@@ -21,7 +22,7 @@ export function explainListening(error: unknown, configured: readonly Configured
   const found = findListenError(error)
   if (found === null) return null
   const { code, address, port } = found
-  const name = `${address.includes(':') ? `[${address}]` : address}:${port}`
+  const name = addressText({ host: address, port })
   if (code === 'EADDRINUSE') return `Address already in use: ${name}. ${explainPortInUse(port, configured)}`
   if (code === 'EADDRNOTAVAIL')
     return `Cannot listen on ${name}: this machine has no address ${address}. It has ${ownAddresses().join(', ')}; use 0.0.0.0 for all of them`

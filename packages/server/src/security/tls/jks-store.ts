@@ -29,7 +29,7 @@ const sha1 = (...parts: readonly Uint8Array[]): Uint8Array => {
 export function readJksStore(bytes: Uint8Array, password: string | null): KeyStore {
   const secret = utf16BigEndian(password ?? '')
   const end = bytes.length - DIGEST_BYTES
-  if (password !== null && !isEqual(sha1(secret, WHITENER, bytes.subarray(0, end)), bytes.subarray(end))) {
+  if (password !== null && Buffer.compare(sha1(secret, WHITENER, bytes.subarray(0, end)), bytes.subarray(end)) !== 0) {
     throw new KeyStoreError('the password is wrong, or the file is damaged')
   }
   const reader = new JksReader(bytes.subarray(0, end))
@@ -68,12 +68,8 @@ function recoverKey(encryptedInfo: Uint8Array, secret: Uint8Array): Uint8Array {
     if (at % DIGEST_BYTES === 0) sum = sha1(secret, sum)
     key[at] = (key[at] ?? 0) ^ (sum[at % DIGEST_BYTES] ?? 0)
   }
-  if (isEqual(sha1(secret, key), contents.subarray(end))) return key
+  if (Buffer.compare(sha1(secret, key), contents.subarray(end)) === 0) return key
   throw new KeyStoreError('a key has a different password than the store; make them equal (keytool -keypasswd)')
-}
-
-function isEqual(one: Uint8Array, other: Uint8Array): boolean {
-  return one.length === other.length && one.every((byte, index) => byte === other[index])
 }
 
 class JksReader {

@@ -2,9 +2,10 @@
 // address.
 
 import type { Member } from '@tskeeper/core'
+import { addressText } from '../../../runtime/network.ts'
 import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } from '../api.ts'
 import { type Call, type ConsoleParts, inquiryOf } from '../call.ts'
-import { addressText, surveyEnsemble } from '../ensemble-survey.ts'
+import { surveyEnsemble } from '../ensemble-survey.ts'
 import type { PortAddress } from '../exchange.ts'
 import { NoAnswerError } from '../exchange.ts'
 import { Refused } from '../refused.ts'
