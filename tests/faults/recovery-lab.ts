@@ -118,14 +118,9 @@ export class RecoveryLab implements AsyncDisposable {
   }
 
   private async succeed(id: number, command: string): Promise<string> {
-    const deadlineMs = performance.now() + PATIENCE_MS
-    for (;;) {
-      const { exitCode, output } = await this.execute(id, command)
-      if (exitCode === 0) return output
-      // A reader of the page waits until the server serves.
-      if (command === 'zkServer.sh status' && performance.now() < deadlineMs) continue
-      throw new FaultFound(`on server ${id}, "${command}" ends with ${exitCode}: ${output}\n${this.log(id).slice(-2000)}`)
-    }
+    const { exitCode, output } = await this.execute(id, command)
+    if (exitCode === 0) return output
+    throw new FaultFound(`on server ${id}, "${command}" ends with ${exitCode}: ${output}\n${this.log(id).slice(-2000)}`)
   }
 
   /** Checks that the command fails, and that its output or the server's log names the reason. */
@@ -145,6 +140,8 @@ export class RecoveryLab implements AsyncDisposable {
       HOSTNAME: `zk${id}`,
       ZOOCFGDIR: this.path(id, '/etc/tskeeper'),
       ZOO_LOG_DIR: this.path(id, '/logs'),
+      TSKEEPER_SERVER: [1, 2, 3].map((member) => `127.0.0.1:${this.portsOf(member).client}`).join(','),
+      TSKEEPER_AUTH: 'digest root:secret',
     }
     const child = spawn('sh', ['-c', this.localised(id, command)], {
       cwd: this.directory,
@@ -168,7 +165,6 @@ export class RecoveryLab implements AsyncDisposable {
     const member = (text: string): Ports => this.portsOf(Number(text))
     return command
       .replaceAll(/zk(\d)\.example\.org:2888:3888;2181/g, (_all, other: string) => this.memberText(Number(other)))
-      .replaceAll(/zk(\d)\.example\.org:8080/g, (_all, other: string) => `127.0.0.1:${member(other).admin}`)
       .replaceAll(/zk(\d)\.example\.org:2181/g, (_all, other: string) => `127.0.0.1:${member(other).client}`)
       .replaceAll('21999', String(this.spare))
       .replaceAll(':2888', `:${this.portsOf(id).quorum}`)

@@ -1,14 +1,20 @@
-// Carries out docs/operating/recovery.md literally. Each case causes one problem, runs the commands of its section on the right members,
-// and checks their data afterwards. Only hosts, ports and directories differ from the page.
+// Carries out docs/operating/recovery.md literally, and the procedures of other pages that move data. Each case causes one problem, runs
+// the commands of its section on the right members, and checks their data afterwards. Only hosts, ports and directories differ.
 
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { codeBlocks } from '../support/documented-file.ts'
 import { RecoveryLab } from './recovery-lab.ts'
 import { expect, type FaultCase, type FaultSuite } from './suite.ts'
 
-const PAGE = fileURLToPath(new URL('../../docs/operating/recovery.md', import.meta.url))
+/** The procedures that are not in recovery.md, by their headings. */
+const OTHER_PAGES: Readonly<Record<string, string>> = {
+  'Back up': 'backup.md',
+  Restore: 'backup.md',
+  'One server becomes three': 'ensemble.md',
+  'Add a member': 'runbook.md',
+}
 
 const RECONFIGURABLE = { reconfigEnabled: 'true', skipACL: 'yes' }
 
@@ -62,12 +68,12 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect((await lab.has(3, '/kept')) && !(await lab.has(3, '/other')), 'server 3 does not hold the data of the ensemble')
   },
 
-  'A backup takes the place of all data': async (lab, [backup = '', restore = '']) => {
+  Restore: async (lab) => {
     await lab.startEnsemble()
     await lab.create(1, '/kept')
-    await lab.run(backup)
+    await runOnFirst(lab, 'Back up')
     await lab.create(1, '/later')
-    await lab.run(restore)
+    await runOnFirst(lab, 'Restore')
     await lab.whenServing([1, 2, 3])
     for (const id of [1, 2, 3])
       expect((await lab.has(id, '/kept')) && !(await lab.has(id, '/later')), `server ${id} does not hold the backup`)
@@ -75,10 +81,10 @@ const scenarios: Readonly<Record<string, Scenario>> = {
 
   'Writes are missed': async (lab, [bringBack = '']) => {
     await lab.startEnsemble()
-    await lab.run(blocksOf('A backup takes the place of all data')[0] ?? '')
+    await runOnFirst(lab, 'Back up')
     await lab.create(1, '/orders')
     await lab.create(1, '/orders/1')
-    await lab.run(blocksOf('A backup takes the place of all data')[1] ?? '')
+    await runOnFirst(lab, 'Restore')
     await lab.whenServing([1, 2, 3])
     expect(!(await lab.has(1, '/orders')), 'the backup has a node that was written after the backup')
     await lab.run(bringBack)
@@ -171,7 +177,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.whenServing([1, 2, 3])
   },
 
-  'A new member': async (lab, [add = '']) => {
+  'Add a member': async (lab, [add = '']) => {
     for (const id of [1, 2, 3, 4]) lab.writeConfig(id, 'zoo.cfg', [1, 2, 3], RECONFIGURABLE)
     await lab.startEnsemble()
     await lab.create(1, '/kept')
@@ -184,21 +190,31 @@ const scenarios: Readonly<Record<string, Scenario>> = {
 
 /** The commands of a section, one text for each block. */
 function blocksOf(heading: string): string[] {
-  const section = sectionsOf(readFileSync(PAGE, 'utf8')).get(heading) ?? ''
-  return [...section.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, commands]) => commands ?? '')
+  return codeBlocks(sectionsOf(pageOf(heading)).get(heading) ?? '', 'sh')
+}
+
+/** Runs a section whose commands name no server, because they work on any machine. */
+async function runOnFirst(lab: RecoveryLab, heading: string): Promise<void> {
+  const blocks = blocksOf(heading)
+  expect(blocks.length > 0, `the page has no commands under "${heading}"`)
+  await lab.run(`# zk1\n${blocks.join('')}`)
+}
+
+function pageOf(heading: string): string {
+  return OTHER_PAGES[heading] ?? 'recovery.md'
 }
 
 function sectionsOf(page: string): ReadonlyMap<string, string> {
   return new Map(
-    page
-      .split(/^## /m)
+    readFileSync(new URL(`../../docs/operating/${page}`, import.meta.url), 'utf8')
+      .split(/^###? /m)
       .slice(1)
       .map((text) => [text.slice(0, text.indexOf('\n')), text]),
   )
 }
 
 const cases: FaultCase[] = Object.entries(scenarios).map(([heading, scenario]) => ({
-  name: `recovery.md, ${heading}`,
+  name: `${pageOf(heading)}, ${heading}`,
   only: 'ours',
   async run() {
     const blocks = blocksOf(heading)
@@ -217,7 +233,7 @@ export const recoverySuite: FaultSuite = {
       name: 'every procedure in recovery.md has a test case',
       only: 'ours',
       async run() {
-        const headings = [...sectionsOf(readFileSync(PAGE, 'utf8')).keys()].filter((name) => name !== 'Reference')
+        const headings = [...sectionsOf('recovery.md').keys()].filter((name) => name !== 'History that was set aside')
         const untried = headings.filter((heading) => scenarios[heading] === undefined)
         expect(untried.length === 0, `there is no case for ${untried.join(', ')}`)
         return `${headings.length} procedures`

@@ -1,6 +1,7 @@
 # The settings of the chart. docs/operating/kubernetes.md explains how to scale, upgrade and remove an ensemble.
+# Values are never evaluated as templates.
 
-# The number of members, which must be odd. 0 stops all of them and keeps their data.
+# The number of members, which must be odd and at most 9. 0 stops all of them and keeps their data.
 replicas: 3
 
 image:
@@ -13,7 +14,8 @@ image:
   pullSecrets: []
 
 # Lines of zoo.cfg. The chart adds directories, members and the administrator.
-# They go into a ConfigMap, or into a Secret if one of them sets a password.
+# They go into a ConfigMap, or into a Secret if one of them sets a password. Each pod writes /data/conf/zoo.cfg from them when it starts.
+# With audit.enable=true, the audit log goes to /data/audit.
 settings: |
   tickTime=2000
   initLimit=30
@@ -45,7 +47,7 @@ resources:
 
 admin:
   # A secret with the key `password`, for the user `super`. Unless set, `helm install` makes one with a random password.
-  # `helm template` and Argo CD make none, and each pod then has a random password of its own.
+  # `helm template` and Argo CD make none, and each pod then has a random password of its own, in /data/conf/password.
   existingSecret: ""
 
 tls:
@@ -86,6 +88,12 @@ podAnnotations: {}
 serviceAccountAnnotations: {}
 
 # Copied unchanged into the pod's spec. The mounts apply to the server's container.
+# For Kerberos, put krb5.conf, the keytabs and a login file for each pod into a Secret, and the lines of zoo.cfg into `settings`:
+#   extraVolumes: [{ name: kerberos, secret: { secretName: zk-kerberos, defaultMode: 0440 } }]
+#   extraVolumeMounts: [{ name: kerberos, mountPath: /etc/kerberos }]
+#   environment:
+#     - name: SERVER_JVMFLAGS
+#       value: -Djava.security.auth.login.config=/etc/kerberos/$(POD_NAME).jaas -Djava.security.krb5.conf=/etc/kerberos/krb5.conf
 extraVolumes: []
 extraVolumeMounts: []
 initContainers: []
@@ -103,7 +111,7 @@ networkPolicy:
   # Peers that may reach the admin port, which needs no password, as `from` entries of a NetworkPolicy. Include Prometheus.
   adminFrom: []
 
-# A CronJob that runs `tskeeper backup` as the user `super`.
+# A CronJob that runs `tskeeper backup` as the user `super`. With `helm template` it needs admin.existingSecret.
 backup:
   enabled: false
   # Your PersistentVolumeClaim for the backups. It is not part of the release, so `helm uninstall` keeps it.

@@ -30,10 +30,15 @@ export const accessSettings: ConfigSection = {
       'Credentials of the superuser, who may do everything: what `tskeeper digest` prints for a password.',
       { property: true, defaultNote: 'no superuser', importance: 'must', secret: true },
     ),
-    setting('DigestAuthenticationProvider.digestAlg', 'text', 'Hash algorithm of the scheme `digest`.', {
-      property: true,
-      default: 'SHA1',
-    }),
+    setting(
+      'DigestAuthenticationProvider.digestAlg',
+      'text',
+      'Hash algorithm of the scheme `digest`. `SHA-256` is stronger, but all members and all ACLs must use the same one.',
+      {
+        property: true,
+        default: 'SHA1',
+      },
+    ),
     setting(
       'IPAuthenticationProvider.usexforwardedfor',
       'boolean',
@@ -46,7 +51,7 @@ export const accessSettings: ConfigSection = {
     setting(
       'X509AuthenticationProvider.superUser',
       'text',
-      'Certificate subject of the superuser, who may do everything, as `whoami` shows it.',
+      'Certificate subject of the superuser, who may do everything, as `whoami` shows it. Write each backslash twice.',
       { property: true, defaultNote: 'no superuser' },
     ),
     ...sasl(),
@@ -113,13 +118,18 @@ function sasl(): ConfigEntry[] {
     setting(
       'java.security.auth.login.config',
       'path',
-      "File with the SASL users or keytabs, as login sections in Java's format (JAAS). Without it there is no SASL.",
+      "File with the SASL users or keytabs, as login sections in Java's format (JAAS). Without it there is no SASL. Kafka's `PlainLoginModule` counts as `DigestLoginModule`. Values can refer to `-D` properties and to Java's `user.home` and similar ones; one that is not set is an error.",
       { property: 'java.security.auth.login.config' },
     ),
-    setting('java.security.krb5.conf', 'path', 'Kerberos configuration file, with the default realm and the KDCs.', {
-      property: 'java.security.krb5.conf',
-      defaultNote: '`KRB5_CONFIG`, or else `/etc/krb5.conf`',
-    }),
+    setting(
+      'java.security.krb5.conf',
+      'path',
+      "Kerberos configuration file, with the default realm and the KDCs. Java's flags `java.security.krb5.realm` and `java.security.krb5.kdc` have no effect. If the header of its first section is indented, the server uses a corrected copy on Linux, so later edits need a restart.",
+      {
+        property: 'java.security.krb5.conf',
+        defaultNote: '`KRB5_CONFIG`, or else `/etc/krb5.conf`',
+      },
+    ),
     setting('sasl.serverconfig', 'text', 'Name of the login section that authenticates clients.', {
       property: true,
       default: 'Server',
@@ -155,10 +165,15 @@ function sasl(): ConfigEntry[] {
         status: 'ensemble',
       },
     ),
-    setting('security.auth_to_local', 'text', 'Rules that map Kerberos names to short names.', {
-      ...rare,
-      default: 'DEFAULT',
-    }),
+    setting(
+      'security.auth_to_local',
+      'text',
+      "[Rules](kerberos.md#names-in-acls) that map Kerberos names to short names. Regular expressions have the syntax that Java and JavaScript share, and also `\\Q...\\E`, `\\A`, `\\z`, a leading `(?i)`, `\\p{Lower}`, `\\p{Upper}`, `\\p{Alpha}`, `\\p{Digit}` and `\\p{Alnum}`. Other syntax, including Hadoop's `/L`, stops the start. In a container, do not put it into `ZOO_CFG_EXTRA`, which splits at spaces.",
+      {
+        ...rare,
+        default: 'DEFAULT',
+      },
+    ),
   ]
 }
 
@@ -285,17 +300,22 @@ function tlsTwin(prefix: 'ssl.' | 'ssl.quorum.', who: string): ConfigEntry[] {
     setting(
       `${prefix}ciphersuites`,
       'text',
-      "Comma-separated list of the accepted cipher suites, by Java's or OpenSSL's names.",
+      "Comma-separated list of the accepted cipher suites, by Java's or OpenSSL's names. A list without a suite of TLS 1.3 turns that version off, unless nobody could connect then.",
       {
         ...common,
         defaultNote: "the runtime's own list",
       },
     ),
-    setting(`${prefix}clientAuth`, 'text', 'Whether the connecting side must present a certificate.', {
-      ...common,
-      default: 'need',
-      choices: ['need', 'want', 'none'],
-    }),
+    setting(
+      `${prefix}clientAuth`,
+      'text',
+      'Whether the connecting side must present a certificate. One that it does present must be valid.',
+      {
+        ...common,
+        default: 'need',
+        choices: ['need', 'want', 'none'],
+      },
+    ),
     setting(`${prefix}hostnameVerification`, 'boolean', 'Compare the name in a certificate with the host.', {
       ...common,
       default: 'true',
@@ -370,7 +390,12 @@ function admin(): ConfigEntry[] {
     setting('admin.commandURL', 'text', 'Path prefix of the admin commands.', { ...common, default: '/commands' }),
     setting('admin.portUnification', 'boolean', 'Accept both HTTP and HTTPS, with the key store of `ssl.quorum.*`.', off),
     setting('admin.forceHttps', 'boolean', 'Accept HTTPS only, with the same key store.', off),
-    setting('admin.needClientAuth', 'boolean', 'Refuse HTTPS clients without a certificate.', off),
+    setting(
+      'admin.needClientAuth',
+      'boolean',
+      'Refuse HTTPS clients without a certificate from an authority in `ssl.quorum.trustStore`.',
+      off,
+    ),
     setting('admin.httpVersion', 'integer', 'HTTP version that the admin server offers to HTTPS clients: 11 is HTTP/1.1.', {
       ...common,
       default: '11',
@@ -384,11 +409,16 @@ function admin(): ConfigEntry[] {
       status: 'not yet',
       note: 'There is no such port. Tests can stop, pause and disconnect servers with `@tskeeper/testing`.',
     }),
-    setting('admin.rateLimiterIntervalInMS', 'integer', 'Shortest time between two snapshots or restores over HTTP.', {
-      ...common,
-      default: '300000',
-      unit: 'ms',
-    }),
+    setting(
+      'admin.rateLimiterIntervalInMS',
+      'integer',
+      'Shortest time between two snapshots or restores over HTTP. A failed restore does not count.',
+      {
+        ...common,
+        default: '300000',
+        unit: 'ms',
+      },
+    ),
     setting('admin.snapshot.enabled', 'boolean', 'Allow snapshots over HTTP.', { ...common, default: 'true' }),
     setting('admin.restore.enabled', 'boolean', 'Allow `restore` and `move_leader` over HTTP.', { ...common, default: 'true' }),
     setting(
@@ -518,7 +548,7 @@ function store(key: string, content: string, common: SettingOptions, defaultNote
     setting(`${key}.location`, 'path', `File with ${content}: PEM, PKCS12 or JKS.`, location),
     setting(`${key}.password`, 'text', `Password of the ${name}.`, { ...common, secret: true }),
     setting(`${key}.passwordPath`, 'path', `File that contains the password of the ${name}.`, common),
-    setting(`${key}.type`, 'text', `Type of the ${name}. The server refuses a file of another type.`, {
+    setting(`${key}.type`, 'text', `Type of the ${name}. The server refuses a file of another type, and cannot read BCFKS.`, {
       ...common,
       defaultNote: 'detected from the contents',
       choices: ['PEM', 'PKCS12', 'JKS', 'BCFKS'],

@@ -40,7 +40,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'leader.silenceLimitMs',
       'integer',
-      'A follower that receives nothing from the leader for this long asks the other voters. If a quorum agrees that the leader has failed, they elect a new one, without waiting for `syncLimit`. The leader must [allow this](ensemble.md#failures). A server that has just been elected gets twice this time. With 0, only `syncLimit` and `initLimit` apply.',
+      'A follower that receives nothing from the leader for this long asks the other voters. If a quorum agrees that the leader has failed, they elect a new one, without waiting for `syncLimit`. Some [mixed ensembles](migration.md#weaker-guarantees) do not allow this. A server that has just been elected gets twice this time. With 0, only `syncLimit` and `initLimit` apply.',
       {
         ...rare,
         property: true,
@@ -75,12 +75,22 @@ export const ensembleSettings: ConfigSection = {
       default: 'true',
       importance: 'must',
     }),
-    setting('reconfigEnabled', 'boolean', 'Allow the `reconfig` command.', { default: 'false', importance: 'must' }),
+    setting(
+      'reconfigEnabled',
+      'boolean',
+      'Allow the `reconfig` command, for the superuser and clients with WRITE on `/zookeeper/config`. Set it on all members.',
+      { default: 'false', importance: 'must' },
+    ),
     setting('dynamicConfigFile', 'path', 'File with the lines that describe the members. The servers rewrite it themselves.', {
       ...ensemble,
       importance: 'must',
     }),
-    setting('observerMasterPort', 'port', 'Port on which a follower accepts observers and sends them the transactions.', rare),
+    setting(
+      'observerMasterPort',
+      'port',
+      'Port on which a follower accepts observers and sends them the transactions. If a session moves from such an observer to another server behind the same follower while one of its writes is on the way, the observer rejoins and its clients reconnect.',
+      rare,
+    ),
     setting('observerMaster.sizeLimit', 'long', 'Size of the queue of transactions for observers.', {
       importance: 'rare',
       status: 'no effect',
@@ -255,7 +265,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'oraclePath',
       'path',
-      'File that decides whether one of two servers [continues alone](ensemble.md#two-servers) when the other is gone. It does if the first character is `1`.',
+      'File that decides whether one of two servers [continues alone](ensemble.md#two-servers) when the other is gone. It does if the first character is `1`. An unreadable file, or a read that takes more than 0.5 s, counts as no. A leader that is alone reads it again before it acknowledges a write. With more than two voters, or with groups, the file is ignored.',
       rare,
     ),
     setting(

@@ -127,7 +127,7 @@ export const limitSettings: ConfigSection = {
     setting(
       'memoryLimit',
       'long',
-      'Memory limit of the process. The server keeps a reserve free, and refuses data, replies, watches and restores that exceed their [limits](limits.md). 0 means the limit of the container, or else the memory of the machine. A negative value turns the limit off. `ulimit -d` and `ulimit -v` always apply. In an ensemble, the memory of the leader decides.',
+      'Memory limit of the process. The server keeps a reserve free, and refuses data, replies, watches and restores that exceed their [limits](limits.md). 0 means the lowest limit of its cgroup and of the ancestors that it can see, including `memory.high`, or else the memory of the machine. A negative value turns the limit off. `ulimit -d` and `ulimit -v` always apply. In an ensemble, the memory of the leader decides.',
       { property: true, default: '0', unit: 'bytes' },
     ),
     setting(

@@ -8,7 +8,7 @@ export const tracingSettings: ConfigSection = {
       'tracing.endpoint',
       'text',
       'Send [traces of slow requests](tracing.md) to this OpenTelemetry collector, by OTLP over HTTP. A URL without a path gets ' +
-        '`/v1/traces`. Needs the package `@tskeeper/opentelemetry`.',
+        '`/v1/traces`. Needs the package `@tskeeper/opentelemetry`, which also reads `OTEL_EXPORTER_OTLP_HEADERS`, `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES`.',
       { property: true, defaultNote: 'no tracing', secret: true },
     ),
     setting('tracing.thresholdMs', 'integer', 'Trace requests that take longer than this.', {
