@@ -1,7 +1,8 @@
 import type { Acl } from '@tskeeper/protocol'
 import type { Logger } from '@tskeeper/protocol/basics'
-import type { RetryPolicy } from './retry.ts'
-import type { ClientRuntime } from './runtime/runtime.ts'
+import type { DataInput } from './data.ts'
+import type { ZooKeeperError } from './errors.ts'
+import type { ClientRuntime, Random } from './runtime/runtime.ts'
 import type { SaslMechanism } from './sasl.ts'
 import type { TlsOptions } from './transport/tls-options.ts'
 import type { WatchFn } from './watch/watch-event.ts'
@@ -68,6 +69,20 @@ export interface SessionCredentials {
 export interface AuthCredentials {
   readonly scheme: string
   readonly auth: string | Uint8Array
+}
+
+/** Decides whether a failed operation is tried again, and when. */
+export interface RetryPolicy {
+  /**
+   * The pause before the next attempt, in milliseconds, or null to give up.
+   * `attempt` is the number of attempts made so far (1 after the first), `elapsedMs` the time since the first began.
+   */
+  nextDelayMs(attempt: number, elapsedMs: number, error: ZooKeeperError, random: Random): number | null
+  /**
+   * Whether to also retry writes that may already have taken effect. If false, the client retries only reads and writes that
+   * certainly had no effect. A protected create can usually determine the outcome itself.
+   */
+  readonly repeatsAmbiguousWrites: boolean
 }
 
 /** Options of every operation. */
@@ -161,6 +176,19 @@ export type CreateOptions = OperationOptions &
      */
     readonly protected?: boolean
   }
+
+/** The mode and ACL of a node that a transaction creates. */
+export type TransactionCreateOptions = CreateKind & { readonly acl?: readonly Acl[] }
+
+/** One operation of a transaction. */
+export type TransactionOperation =
+  | ({ readonly type: 'create'; readonly path: string; readonly data?: DataInput } & TransactionCreateOptions)
+  | { readonly type: 'set'; readonly path: string; readonly data: DataInput; readonly version?: number }
+  | { readonly type: 'delete'; readonly path: string; readonly version?: number }
+  | { readonly type: 'check'; readonly path: string; readonly version: number }
+
+/** One read of a `multiRead`. */
+export type ReadOperation = { readonly type: 'get' | 'children'; readonly path: string }
 
 /** Options of `reconfig`: either the changes, or the whole new membership. */
 export type ReconfigOptions = OperationOptions & {

@@ -16,9 +16,8 @@ export {
   ZooKeeperError,
 } from './errors.ts'
 export type * from './options.ts'
-export type { ReadableValue, Schema } from './readable-value.ts'
 export type * from './results.ts'
-export { type BoundedRetryOptions, type RetryPolicy, retries } from './retry.ts'
+export { type BoundedRetryOptions, retries } from './retry.ts'
 export { afterDeadline, type DeadlineRuntime } from './runtime/deadline.ts'
 export type * from './runtime/runtime.ts'
 export type { SaslExchange, SaslMechanism, SaslServer } from './sasl.ts'

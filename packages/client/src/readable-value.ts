@@ -1,29 +1,7 @@
 import { checkMethods, rules } from './checks.ts'
 import { decodeText } from './data.ts'
-import type { NodeValue } from './results.ts'
+import type { ReadableValue, Schema } from './results.ts'
 import type { Stat } from './stat.ts'
-
-/**
- * Validates a node's JSON value and returns it as a `T`, or throws. It can be a function, an object with a `parse` method (such
- * as a zod schema), or a [Standard Schema](https://standardschema.dev).
- */
-export type Schema<T> =
-  | ((value: unknown) => T)
-  | { parse(value: unknown): T }
-  | { readonly '~standard': { validate(value: unknown): StandardResult<T> | Promise<StandardResult<T>> } }
-
-type StandardResult<T> =
-  | { readonly value: T; readonly issues?: undefined }
-  | { readonly issues: readonly { readonly message: string }[] }
-
-/** A node's data and Stat, as returned by a read. */
-export interface ReadableValue extends NodeValue {
-  /** Decodes the data as UTF-8. */
-  text(): string
-  /** Parses the data as JSON; `schema` checks the value. Throws an error that names the node if either fails. */
-  json(): unknown
-  json<T>(schema: Schema<T>): T
-}
 
 /** The result of a read. Its public fields are those of a `NodeValue`. */
 export class ReadValue implements ReadableValue {

@@ -2,7 +2,6 @@
 
 import type { Acl } from '@tskeeper/protocol'
 import type { ZooKeeperError } from './errors.ts'
-import type { ReadableValue } from './readable-value.ts'
 import type { Stat } from './stat.ts'
 
 /** A node's data and Stat. */
@@ -12,6 +11,28 @@ export interface NodeValue {
   /** Whether the node's data is null, which servers distinguish from empty data. */
   readonly isNull: boolean
   readonly stat: Stat
+}
+
+/**
+ * Validates a node's JSON value and returns it as a `T`, or throws. It can be a function, an object with a `parse` method (such
+ * as a zod schema), or a [Standard Schema](https://standardschema.dev).
+ */
+export type Schema<T> =
+  | ((value: unknown) => T)
+  | { parse(value: unknown): T }
+  | { readonly '~standard': { validate(value: unknown): StandardResult<T> | Promise<StandardResult<T>> } }
+
+type StandardResult<T> =
+  | { readonly value: T; readonly issues?: undefined }
+  | { readonly issues: readonly { readonly message: string }[] }
+
+/** A node's data and Stat, as returned by a read. */
+export interface ReadableValue extends NodeValue {
+  /** Decodes the data as UTF-8. */
+  text(): string
+  /** Parses the data as JSON; `schema` checks the value. Throws an error that names the node if either fails. */
+  json(): unknown
+  json<T>(schema: Schema<T>): T
 }
 
 /** A node's children and Stat. */

@@ -1,20 +1,5 @@
 import { checkArguments, rules } from './checks.ts'
-import type { ZooKeeperError } from './errors.ts'
-import type { Random } from './runtime/runtime.ts'
-
-/** Decides whether a failed operation is tried again, and when. */
-export interface RetryPolicy {
-  /**
-   * The pause before the next attempt, in milliseconds, or null to give up.
-   * `attempt` is the number of attempts made so far (1 after the first), `elapsedMs` the time since the first began.
-   */
-  nextDelayMs(attempt: number, elapsedMs: number, error: ZooKeeperError, random: Random): number | null
-  /**
-   * Whether to also retry writes that may already have taken effect. If false, the client retries only reads and writes that
-   * certainly had no effect. A protected create can usually determine the outcome itself.
-   */
-  readonly repeatsAmbiguousWrites: boolean
-}
+import type { RetryPolicy } from './options.ts'
 
 /** Options of `retries.bounded`. */
 export interface BoundedRetryOptions {

@@ -7,11 +7,14 @@ import { CREATE_FLAGS } from './operations/arguments.ts'
 import type * as Options from './options.ts'
 import { SESSION_TIMEOUT_MS } from './session/session-settings.ts'
 import type { ConnectOptions } from './session/until-connected.ts'
-import type { ReadOperation, TransactionBuilder, TransactionCreateOptions, TransactionOperation } from './transaction.ts'
 import type { TlsOptions } from './transport/tls-options.ts'
-import type { ZooKeeper } from './zookeeper.ts'
 
 type Instead = NonNullable<rules.Advice['instead']>
+
+// The classes import their tables from here, so the tables' types list the methods by name. The compiler still reports a missing
+// method, where a class passes its table to `checkMethods`.
+type Rejecting<Name extends string> = Readonly<Record<Name, { readonly rejects: rules.Signature }>>
+type Throwing<Name extends string, More = unknown> = Readonly<Record<Name, { readonly throws: rules.Signature } & More>>
 
 const {
   byDefault,
@@ -239,7 +242,7 @@ const versioned = operation<Options.VersionOptions>({ version }, VERSION_ADVICE)
 
 const MODES = Object.keys(CREATE_FLAGS)
 
-const creating: rules.Table<TransactionCreateOptions> = {
+const creating: rules.Table<Options.TransactionCreateOptions> = {
   // Other clients take the mode as a word, as flags, or as `true` for ephemeral.
   mode: vital(
     byDefault('persistent', oneOf(...MODES)),
@@ -294,7 +297,7 @@ const PART_ADVICE: rules.Advice = {
   },
 }
 
-type Part<Type> = Extract<TransactionOperation, { readonly type: Type }>
+type Part<Type> = Extract<Options.TransactionOperation, { readonly type: Type }>
 
 /** The rule for an array of objects in which the `type` field selects each object's rule. */
 function byType(kinds: Readonly<Record<string, rules.Rule>>, example: string): rules.Rule {
@@ -324,16 +327,16 @@ const transactionParts = byType(
   "{ type: 'set', path, data, version }",
 )
 
-const readPart = options<ReadOperation>(part, { instead: NO_WATCH })
+const readPart = options<Options.ReadOperation>(part, { instead: NO_WATCH })
 // `getChildren` is an alias of `children` that earlier releases accepted.
 const readParts = byType({ get: readPart, children: readPart, getChildren: readPart }, "{ type: 'get', path }")
 
 const partVersion = options<{ readonly version?: number }>({ version }, VERSION_ADVICE)
 
 /** `keep` stores the validation error of a step. `commit` later rejects with it. */
-export function builderMethods(
-  keep: (builder: TransactionBuilder, error: unknown) => unknown,
-): rules.Methods<TransactionBuilder> {
+export function builderMethods<Builder>(
+  keep: (builder: Builder, error: unknown) => unknown,
+): Rejecting<'commit'> & Throwing<'create' | 'set' | 'delete' | 'check', { readonly to: typeof keep }> {
   return {
     create: { throws: { path, data: optional(data), options: options(creating, PART_ADVICE) }, to: keep },
     set: { throws: { path, data, options: partVersion }, to: keep },
@@ -388,7 +391,45 @@ const eventName: rules.Rule = {
   },
 }
 
-export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
+type AsyncMethod =
+  | 'connect'
+  | 'create'
+  | 'createWithStat'
+  | 'get'
+  | 'getOrNull'
+  | 'exists'
+  | 'set'
+  | 'put'
+  | 'delete'
+  | 'children'
+  | 'childrenWithStat'
+  | 'sync'
+  | 'getAcl'
+  | 'isContainer'
+  | 'setAcl'
+  | 'multi'
+  | 'multiRead'
+  | 'addWatch'
+  | 'removeWatches'
+  | 'getEphemerals'
+  | 'getAllChildrenNumber'
+  | 'whoAmI'
+  | 'getConfig'
+  | 'reconfig'
+  | 'addAuth'
+  | 'close'
+type SyncMethod =
+  | 'at'
+  | 'states'
+  | 'on'
+  | 'transaction'
+  | 'watch'
+  | 'observe'
+  | 'observeChildren'
+  | 'observeTree'
+  | 'updateServers'
+
+export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
   at: { throws: { path } },
   connect: {
     rejects: {
@@ -469,7 +510,7 @@ export const CLIENT_METHODS: rules.Methods<ZooKeeper> = {
   watch: {
     throws: {
       path,
-      options: options<Parameters<ZooKeeper['watch']>[1]>(
+      options: options<Options.IterationOptions & { readonly recursive?: boolean }>(
         { recursive: lenient('recursive', flag), signal },
         { instead: { ...ITERATION_ADVICE, mode: ({ mode }) => (mode === 'persistent' ? null : 'recursive') } },
       ),

@@ -1,22 +1,8 @@
-import type { Acl } from '@tskeeper/protocol'
 import { checkMethods, type Warned } from './checks.ts'
 import type { DataInput } from './data.ts'
-import type { CreateKind, OperationOptions } from './options.ts'
+import type { OperationOptions, TransactionCreateOptions, TransactionOperation } from './options.ts'
 import type { TransactionResult } from './results.ts'
 import { builderMethods } from './signatures.ts'
-
-/** The mode and ACL of a node that a transaction creates. */
-export type TransactionCreateOptions = CreateKind & { readonly acl?: readonly Acl[] }
-
-/** One operation of a transaction. */
-export type TransactionOperation =
-  | ({ readonly type: 'create'; readonly path: string; readonly data?: DataInput } & TransactionCreateOptions)
-  | { readonly type: 'set'; readonly path: string; readonly data: DataInput; readonly version?: number }
-  | { readonly type: 'delete'; readonly path: string; readonly version?: number }
-  | { readonly type: 'check'; readonly path: string; readonly version: number }
-
-/** One read of a `multiRead`. */
-export type ReadOperation = { readonly type: 'get' | 'children'; readonly path: string }
 
 /** Applies a list of operations as one transaction. */
 export type CommitFn = (

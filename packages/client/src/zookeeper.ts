@@ -42,19 +42,21 @@ import type {
   IterationOptions,
   ObserveOptions,
   OperationOptions,
+  ReadOperation,
   ReadOptions,
   ReconfigOptions,
   RemoveWatchesOptions,
+  TransactionOperation,
   VersionOptions,
   WatchOptions,
 } from './options.ts'
-import type { ReadableValue } from './readable-value.ts'
 import type {
   AclValue,
   ChildrenValue,
   CreatedNode,
   Identity,
   Observation,
+  ReadableValue,
   ReadResult,
   TransactionResult,
   TreeObservation,
@@ -67,7 +69,7 @@ import { type ConnectOptions, untilConnected } from './session/until-connected.t
 import { CLIENT_METHODS, CLIENT_OPTIONS, clientSignature } from './signatures.ts'
 import type { Stat } from './stat.ts'
 import { type ClientState, isFinalState, type StateChange } from './state.ts'
-import { type ReadOperation, TransactionBuilder, type TransactionOperation } from './transaction.ts'
+import { TransactionBuilder } from './transaction.ts'
 import { pathMapperFor } from './watch/event-paths.ts'
 import { PersistentWatches, removeAllWatches } from './watch/persistent-watches.ts'
 import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind } from './watch/watch-event.ts'

@@ -1,7 +1,7 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import type { OperationOptions, ReadOptions } from '../options.ts'
-import { type RetryPolicy, retries } from '../retry.ts'
+import type { OperationOptions, ReadOptions, RetryPolicy } from '../options.ts'
+import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
 import { deadlineOf } from './arguments.ts'
 

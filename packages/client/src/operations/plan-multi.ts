@@ -1,6 +1,6 @@
 import { Op } from '@tskeeper/protocol'
 import type { Chroot } from '../chroot.ts'
-import type { ReadOperation, TransactionOperation } from '../transaction.ts'
+import type { ReadOperation, TransactionOperation } from '../options.ts'
 import { aclOrOpen, checkCreatePath, checkPath, createKind, dataBytes, isSequentialKind } from './arguments.ts'
 import type { ReadPart, TransactionPart } from './multi-operations.ts'
 

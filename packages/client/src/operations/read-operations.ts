@@ -1,6 +1,6 @@
 import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, PIN_NAME, readAcl } from '@tskeeper/protocol'
-import { type ReadableValue, ReadValue } from '../readable-value.ts'
-import type { AclValue, ChildrenValue, Identity } from '../results.ts'
+import { ReadValue } from '../readable-value.ts'
+import type { AclValue, ChildrenValue, Identity, ReadableValue } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
 

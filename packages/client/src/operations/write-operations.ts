@@ -1,7 +1,6 @@
 import { type Acl, type ByteWriter, Op, writeAcl } from '@tskeeper/protocol'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import type { ReadableValue } from '../readable-value.ts'
-import type { CreatedNode } from '../results.ts'
+import type { CreatedNode, ReadableValue } from '../results.ts'
 import type { Operation } from '../session/request.ts'
 import { readStat, type Stat } from '../stat.ts'
 import { exists, readNodeValue } from './read-operations.ts'

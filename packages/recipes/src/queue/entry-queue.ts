@@ -67,7 +67,7 @@ export type Job<T, Plain> = [T] extends [never] ? Plain : T
 /** A directory of entries, the claims on them, and a line of waiting clients. */
 export class EntryQueue<T = never> {
   readonly path: string
-  readonly #zk: ZooKeeper
+  readonly zk: ZooKeeper
   readonly #isRankTime: boolean
   readonly #attemptsMax: number
   readonly #entries: string
@@ -80,7 +80,7 @@ export class EntryQueue<T = never> {
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = checkDirectory(path)
-    this.#zk = zk
+    this.zk = zk
     this.#isRankTime = isRankTime
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#entries = `${path}/entries`
@@ -92,17 +92,17 @@ export class EntryQueue<T = never> {
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
   get failed(): [zk: ZooKeeper, path: string, options: AccessOptions] {
-    return [this.#zk, `${this.path}/failed`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
+    return [this.zk, `${this.path}/failed`, this.#acl === OPEN_ACL ? {} : { acl: this.#acl }]
   }
 
   /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
   async put(call: string, job: unknown, rank: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
-    const encoded = this.#codec === undefined ? job : encodeFor(this.#zk, this.path, this.#codec, job as T)
+    const encoded = this.#codec === undefined ? job : encodeFor(this.zk, this.path, this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: checks.data }, [encoded as DataInput])
     const entry = { kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
-    return await within(this.#zk, `putting into ${this.path}`, options, (signal) =>
-      EntryWriter.of(this.#zk, this.path).add(entry, signal),
+    return await within(this.zk, `putting into ${this.path}`, options, (signal) =>
+      EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
@@ -115,15 +115,15 @@ export class EntryQueue<T = never> {
       giveBack: (entry: TakenEntry) => this.#giveBack(entry.path, entry),
       decode: (data: Uint8Array) => (codec === undefined ? data : codec.decode(data)) as Job<T, Uint8Array>,
     }
-    await new Consumer(this.#zk, source, handler, options).run()
+    await new Consumer(this.zk, source, handler, options).run()
   }
 
   /** The oldest jobs of the queue `failed`. */
   failures(options: WaitOptions | undefined): Promise<FailedJob[]> {
     const failed = new EntryQueue(...this.failed)
-    return within(this.#zk, `reading ${failed.path}`, options, async (signal) => {
-      await unlessAborted(signal, sweepReasons(this.#zk, failed.path))
-      const names = this.#sorted(await listDirectory(this.#zk, failed.#entries, signal)).slice(0, FAILURES_MAX)
+    return within(this.zk, `reading ${failed.path}`, options, async (signal) => {
+      await unlessAborted(signal, sweepReasons(this.zk, failed.path))
+      const names = this.#sorted(await listDirectory(this.zk, failed.#entries, signal)).slice(0, FAILURES_MAX)
       const jobs = await unlessAborted(signal, Promise.all(names.map((name) => failed.#readFailed(name))))
       return jobs.filter((job) => job !== null)
     })
@@ -131,27 +131,27 @@ export class EntryQueue<T = never> {
 
   async #readFailed(name: EntryName): Promise<FailedJob | null> {
     const path = childPath(this.#entries, name.name)
-    const node = await readNode(this.#zk, path, null)
+    const node = await readNode(this.zk, path, null)
     if (node === null) return null
     const requeue = (options?: WaitOptions): Promise<boolean> =>
-      within(this.#zk, `requeuing ${path}`, options, async (signal) => {
+      within(this.zk, `requeuing ${path}`, options, async (signal) => {
         const entry = await this.#takeFirst([{ ...name, retryAtMs: 0 }], signal)
         if (entry === null) return false
         await using _ = forThisBlock(entry, signal)
         await entry.requeue({ signal })
         return true
       })
-    return { path, data: node.data, ...(await readFailure(this.#zk, reasonPathOf(this.path, name), node.stat)), requeue }
+    return { path, data: node.data, ...(await readFailure(this.zk, reasonPathOf(this.path, name), node.stat)), requeue }
   }
 
   /** The first entry that may be taken; null if there is none. */
   poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
-    return within(this.#zk, `asking ${this.path} for an entry`, options, (signal) => this.#poll(signal))
+    return within(this.zk, `asking ${this.path} for an entry`, options, (signal) => this.#poll(signal))
   }
 
   async #poll(signal: AbortSignal): Promise<TakenEntry | null> {
     for (;;) {
-      await untilConnected(this.#zk, signal)
+      await untilConnected(this.zk, signal)
       try {
         const entry = await this.#takeFirst(await this.#open(signal), signal)
         if (entry === null || (await this.#isStillHeld(entry, signal))) return entry
@@ -163,7 +163,7 @@ export class EntryQueue<T = never> {
 
   /** Waits for an entry. Waiting clients form a line and only the first watches the entries, so a new entry wakes one client. */
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
-    using cancellation = new Cancellation(this.#zk, `waiting for an entry of ${this.path}`, options)
+    using cancellation = new Cancellation(this.zk, `waiting for an entry of ${this.path}`, options)
     const { signal } = cancellation
     for (;;) {
       const entry = (await this.#poll(signal)) ?? (await this.#takeInLine(signal))
@@ -174,10 +174,10 @@ export class EntryQueue<T = never> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     return within(
-      this.#zk,
+      this.zk,
       `counting the entries of ${this.path}`,
       options,
-      async (signal) => this.#sorted(await listDirectory(this.#zk, this.#entries, signal)).length,
+      async (signal) => this.#sorted(await listDirectory(this.zk, this.#entries, signal)).length,
     )
   }
 
@@ -199,18 +199,18 @@ export class EntryQueue<T = never> {
 
   /** Takes an entry, or returns what to wait for before trying again. */
   async #takeOrWatch(signal: AbortSignal): Promise<TakenEntry | NextLook> {
-    const claims = await watchChildren(this.#zk, this.#claims, signal)
-    const entries = await watchChildren(this.#zk, this.#entries, signal)
+    const claims = await watchChildren(this.zk, this.#claims, signal)
+    const entries = await watchChildren(this.zk, this.#entries, signal)
     if (claims === null || entries === null) {
-      await ensureDirectory(this.#zk, this.#claims, this.#acl, signal)
-      await ensureDirectory(this.#zk, this.#entries, this.#acl, signal)
+      await ensureDirectory(this.zk, this.#claims, this.#acl, signal)
+      await ensureDirectory(this.zk, this.#entries, this.#acl, signal)
       return { changes: [Promise.resolve()], delayMs: null }
     }
     const open = this.#openOf(entries.value, claims.value)
     const taken = await this.#takeFirst(open, signal)
     if (taken !== null) return taken
     const soonestMs = open.reduce((soonest, entry) => Math.min(soonest, this.#dueMs(entry)), Number.POSITIVE_INFINITY)
-    const delayMs = open.length === 0 ? null : Math.min(LOOK_AGAIN_MS, Math.max(1, soonestMs - this.#zk.runtime.clock.nowMs()))
+    const delayMs = open.length === 0 ? null : Math.min(LOOK_AGAIN_MS, Math.max(1, soonestMs - this.zk.runtime.clock.nowMs()))
     return { changes: [claims.changed, entries.changed], delayMs }
   }
 
@@ -222,7 +222,7 @@ export class EntryQueue<T = never> {
   async #untilAny(look: NextLook, turnSignal: AbortSignal, signal: AbortSignal): Promise<void> {
     const timer = new AbortController()
     const changes = [...look.changes]
-    if (look.delayMs !== null) changes.push(pause(this.#zk, look.delayMs, timer.signal).catch(() => undefined))
+    if (look.delayMs !== null) changes.push(pause(this.zk, look.delayMs, timer.signal).catch(() => undefined))
     try {
       await unlessAborted(signal, unlessAborted(turnSignal, Promise.race(changes)))
     } finally {
@@ -233,8 +233,8 @@ export class EntryQueue<T = never> {
   async #open(signal: AbortSignal | null): Promise<EntryName[]> {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
     const [claims, entries] = await Promise.all([
-      listDirectory(this.#zk, this.#claims, signal),
-      listDirectory(this.#zk, this.#entries, signal),
+      listDirectory(this.zk, this.#claims, signal),
+      listDirectory(this.zk, this.#entries, signal),
     ])
     return this.#openOf(entries, claims)
   }
@@ -251,14 +251,14 @@ export class EntryQueue<T = never> {
   /** Claims the first entry that is due and still exists. */
   async #takeFirst(open: readonly EntryName[], signal: AbortSignal | null): Promise<TakenEntry | null> {
     for (const entry of open) {
-      if (this.#dueMs(entry) > this.#zk.runtime.clock.nowMs()) continue
+      if (this.#dueMs(entry) > this.zk.runtime.clock.nowMs()) continue
       const taking = this.#claim(entry).then((taken) => this.#unlessExhausted(taken))
       const taken = await unlessAborted(signal, taking).catch(async (error: unknown) => {
         const givingBack = this.#giveBack(childPath(this.#entries, entry.name), taking)
         // Wait briefly until the claim is released. If the caller closed the client before that, this undelivered claim would
         // count toward the entry's `attemptsMax`.
-        using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
-        if (this.#zk.state === 'connected') await untilGivenBack(timeout.signal, givingBack)
+        using timeout = new Cancellation(this.zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
+        if (this.zk.state === 'connected') await untilGivenBack(timeout.signal, givingBack)
         throw error
       })
       if (taken !== null) return taken
@@ -272,7 +272,7 @@ export class EntryQueue<T = never> {
    */
   async #isStillHeld(entry: TakenEntry, signal: AbortSignal): Promise<boolean> {
     if (!entry.signal.aborted) return true
-    await untilGivenBack(signal, withinSession(this.#zk, this.#zk.sessionId, this.#giveBack(entry.path, entry)))
+    await untilGivenBack(signal, withinSession(this.zk, this.zk.sessionId, this.#giveBack(entry.path, entry)))
     return false
   }
 
@@ -285,7 +285,7 @@ export class EntryQueue<T = never> {
     } catch (error) {
       if (!Number.isFinite(this.#attemptsMax) || (entry === null && !isZooKeeperError(error, 'CLOSED'))) return
       const advice = 'before close(), cancel take() and await it'
-      this.#zk.logger.warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, { path, error })
+      this.zk.logger.warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, { path, error })
     }
   }
 
@@ -302,7 +302,7 @@ export class EntryQueue<T = never> {
     } catch (error) {
       if (entry.signal.aborted) await entry.release()
       // The claim stays until the session ends, so that the entry does not block the others.
-      else this.#zk.logger.error('an entry that keeps failing could not be moved, and is skipped', { path: entry.path, error })
+      else this.zk.logger.error('an entry that keeps failing could not be moved, and is skipped', { path: entry.path, error })
     }
     return null
   }
@@ -316,7 +316,7 @@ export class EntryQueue<T = never> {
       isCounted: true,
       path: childPath(this.#entries, name.name),
       claimPath: childPath(this.#claims, name.name),
-      mark: makeUuid(this.#zk.runtime.random),
+      mark: makeUuid(this.zk.runtime.random),
     }
     for (let failures = 1, isAmbiguous = false; ; failures += 1) {
       try {
@@ -324,7 +324,7 @@ export class EntryQueue<T = never> {
       } catch (error) {
         if (!isTransient(error)) throw error
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
-        await recover(this.#zk, null, failures)
+        await recover(this.zk, null, failures)
       }
     }
   }
@@ -333,7 +333,7 @@ export class EntryQueue<T = never> {
     const { path, claimPath, mark } = claim
     for (;;) {
       try {
-        const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#acl })
+        const transaction = this.zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#acl })
         if (claim.isCounted) transaction.create(childPath(path, ATTEMPT)).delete(childPath(path, ATTEMPT))
         else transaction.check(path, -1)
         await transaction.commit({ retry: retries.none })
@@ -348,8 +348,8 @@ export class EntryQueue<T = never> {
         const isTaken = isZooKeeperError(error, 'NODE_EXISTS')
         if (!isTaken && !isZooKeeperError(error, 'NO_NODE')) throw error
         if (isAmbiguous) return await this.#hold(claim)
-        if (isTaken || (await this.#zk.exists(this.#claims)) !== null) return null
-        await ensureDirectory(this.#zk, this.#claims, this.#acl, null)
+        if (isTaken || (await this.zk.exists(this.#claims)) !== null) return null
+        await ensureDirectory(this.zk, this.#claims, this.#acl, null)
       }
     }
   }
@@ -357,7 +357,7 @@ export class EntryQueue<T = never> {
   #warnUncounted(path: string, error: TransactionError): void {
     if (this.#hasWarned || !Number.isFinite(this.#attemptsMax)) return
     this.#hasWarned = true
-    this.#zk.logger.warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
+    this.zk.logger.warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
       path,
       error,
     })
@@ -365,24 +365,24 @@ export class EntryQueue<T = never> {
 
   /** Returns the claimed entry, or null if the claim is not this attempt's or the entry is gone. */
   async #hold({ name, isCounted, path, claimPath, mark }: Claim): Promise<TakenEntry | null> {
-    const claim = await readNode(this.#zk, claimPath, null)
-    if (claim === null || decodeText(claim.data) !== mark || claim.stat.ephemeralOwner !== this.#zk.sessionId) return null
+    const claim = await readNode(this.zk, claimPath, null)
+    if (claim === null || decodeText(claim.data) !== mark || claim.stat.ephemeralOwner !== this.zk.sessionId) return null
     const lease = NodeLease.hold({
-      zk: this.#zk,
+      zk: this.zk,
       path: claimPath,
       name: nameOf(claimPath),
       options: { ...KINDLESS, directory: this.#claims, acl: this.#acl },
       sessionId: claim.stat.ephemeralOwner,
       czxid: claim.stat.czxid,
     })
-    const entry = await readNode(this.#zk, path, null)
+    const entry = await readNode(this.zk, path, null)
     if (entry !== null) {
-      const { count, undo } = countAttempt(this.#zk, path, entry.stat, isCounted)
+      const { count, undo } = countAttempt(this.zk, path, entry.stat, isCounted)
       const queue = { path: this.path, acl: this.#acl, attemptsMax: this.#attemptsMax }
       const reasonPath = reasonPathOf(this.path, name)
-      const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
+      const failure = reasonPath === null ? null : await readFailure(this.zk, reasonPath, entry.stat)
       const attempt = name.attempts + count
-      return new TakenEntry(this.#zk, queue, { name, path, data: entry.data, attempt, failure, undo }, lease)
+      return new TakenEntry(this.zk, queue, { name, path, data: entry.data, attempt, failure, undo }, lease)
     }
     await lease.release()
     return null

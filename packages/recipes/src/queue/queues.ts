@@ -1,8 +1,7 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACCESS_TABLE, ASKS, BLOCKING, checkRecipe, checks, count, type Rule, rules, waitingWith } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
-import type { JobHandler, ProcessOptions } from './consumer.ts'
-import { PROCESS_OPTIONS } from './consumer.ts'
+import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
 import type { FailedJob } from './failures.ts'
@@ -76,55 +75,24 @@ const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count), ...KEY 
 const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 const PUT_AT = waitingWith({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 
-/**
- * A first-in, first-out work queue.
- *
- * **Guarantees.** `put` adds an entry exactly once, also when its answer was lost and another client has taken and finished the
- * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
- * old place if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
- * the entries in the order in which the servers received them. Waiting consumers form a line, and a new entry wakes the first
- * one, although a newly arriving consumer may take the entry first.
- *
- * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
- * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
- * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
- * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
- * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
- * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits thousands of entries, not millions, because each `take`
- * lists all of them.
- *
- * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
- *
- * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
- * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
- *
- * ```ts
- * const queue = new FifoQueue(zk, '/mails')
- * await queue.put('to the printer')
- * await queue.process((data) => print(data), { concurrency: 4, signal: shutdown })
- * ```
- */
-export class FifoQueue<T = never> implements TakeSide {
+/** Returns the entries of a queue. A protected member would collide with the names in programs' subclasses. */
+let entriesOf: <T>(queue: Queue<T>) => EntryQueue<T>
+
+/** The members that `FifoQueue`, `PriorityQueue` and `DelayQueue` share. The package does not export this class. */
+abstract class Queue<T> implements TakeSide {
   readonly path: string
-  readonly #zk: ZooKeeper
   readonly #entries: EntryQueue<T>
 
   static {
-    checks.checkMethods(
-      FifoQueue.prototype,
-      'FifoQueue.',
-      { put: { rejects: { data: rules.anything, options: PUT } }, ...TAKE_METHODS },
-      (self) => self.#zk,
-    )
+    entriesOf = (queue) => queue.#entries
   }
 
-  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    ;[options = {}] = checkRecipe('FifoQueue', { options: OPTIONS }, [zk, path, options])
-    this.#entries = new EntryQueue(zk, path, options)
+  /** @internal */
+  constructor(name: string, given: readonly [zk: ZooKeeper, path: string, options: QueueOptions<T>], isRankTime = false) {
+    const [zk, path] = given
+    const [options = {}] = checkRecipe(name, { options: OPTIONS }, given)
+    this.#entries = new EntryQueue(zk, path, options, isRankTime)
     this.path = path
-    this.#zk = zk
   }
 
   /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
@@ -134,17 +102,8 @@ export class FifoQueue<T = never> implements TakeSide {
 
   /** @internal */
   set failed(value: unknown) {
-    shadowFailed(this, value)
-  }
-
-  /**
-   * Appends an entry and returns its path, or null if the reply was lost and the entry was already consumed. Waits for a
-   * connection if necessary, and rejects if the client has no more sessions. One client's entries are added in call order, even
-   * if the calls are not awaited. A cancelled call (signal, deadline) may still add the entry if its error has
-   * `mayHaveBeenApplied`.
-   */
-  put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
-    return this.#entries.put('FifoQueue.put', data, 0, options)
+    // A subclass written for an earlier release may assign a property of this name.
+    Object.defineProperty(this, 'failed', { value, writable: true, enumerable: true, configurable: true })
   }
 
   /**
@@ -180,6 +139,65 @@ export class FifoQueue<T = never> implements TakeSide {
   }
 }
 
+function clientOf<T>(queue: Queue<T>): ZooKeeper {
+  return entriesOf(queue).zk
+}
+
+/**
+ * A first-in, first-out work queue.
+ *
+ * **Guarantees.** `put` adds an entry exactly once, also when its answer was lost and another client has taken and finished the
+ * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
+ * old place if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
+ * the entries in the order in which the servers received them. Waiting consumers form a line, and a new entry wakes the first
+ * one, although a newly arriving consumer may take the entry first.
+ *
+ * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
+ * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
+ * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
+ * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
+ * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
+ * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits thousands of entries, not millions, because each `take`
+ * lists all of them.
+ *
+ * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
+ *
+ * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
+ * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
+ * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
+ * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
+ *
+ * ```ts
+ * const queue = new FifoQueue(zk, '/mails')
+ * await queue.put('to the printer')
+ * await queue.process((data) => print(data), { concurrency: 4, signal: shutdown })
+ * ```
+ */
+export class FifoQueue<T = never> extends Queue<T> {
+  static {
+    checks.checkMethods(
+      FifoQueue.prototype,
+      'FifoQueue.',
+      { put: { rejects: { data: rules.anything, options: PUT } }, ...TAKE_METHODS },
+      clientOf,
+    )
+  }
+
+  constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
+    super('FifoQueue', [zk, path, options])
+  }
+
+  /**
+   * Appends an entry and returns its path, or null if the reply was lost and the entry was already consumed. Waits for a
+   * connection if necessary, and rejects if the client has no more sessions. One client's entries are added in call order, even
+   * if the calls are not awaited. A cancelled call (signal, deadline) may still add the entry if its error has
+   * `mayHaveBeenApplied`.
+   */
+  put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
+    return entriesOf(this).put('FifoQueue.put', data, 0, options)
+  }
+}
+
 /**
  * A queue that delivers entries by priority, and first in, first out within a priority.
  *
@@ -190,62 +208,23 @@ export class FifoQueue<T = never> implements TakeSide {
  * await new PriorityQueue(zk, '/jobs').put('restart', { priority: 1 })
  * ```
  */
-export class PriorityQueue<T = never> implements TakeSide {
-  readonly path: string
-  readonly #zk: ZooKeeper
-  readonly #entries: EntryQueue<T>
-
+export class PriorityQueue<T = never> extends Queue<T> {
   static {
     checks.checkMethods(
       PriorityQueue.prototype,
       'PriorityQueue.',
       { put: { rejects: { data: rules.anything, options: PUT_WITH_PRIORITY } }, ...TAKE_METHODS },
-      (self) => self.#zk,
+      clientOf,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    ;[options = {}] = checkRecipe('PriorityQueue', { options: OPTIONS }, [zk, path, options])
-    this.#entries = new EntryQueue(zk, path, options)
-    this.path = path
-    this.#zk = zk
-  }
-
-  /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
-  get failed(): FifoQueue {
-    return new FifoQueue(...this.#entries.failed)
-  }
-
-  /** @internal */
-  set failed(value: unknown) {
-    shadowFailed(this, value)
+    super('PriorityQueue', [zk, path, options])
   }
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
-    return this.#entries.put('PriorityQueue.put', data, checkRank(options.priority, 'priority'), options)
-  }
-
-  /** As `FifoQueue.process`. */
-  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
-    return this.#entries.process(handler, options)
-  }
-
-  /** As `FifoQueue.failures`. */
-  failures(options?: PollOptions): Promise<FailedJob[]> {
-    return this.#entries.failures(options)
-  }
-
-  take(options?: WaitOptions): Promise<TakenEntry> {
-    return this.#entries.take(options)
-  }
-
-  poll(options?: PollOptions): Promise<TakenEntry | null> {
-    return this.#entries.poll(options)
-  }
-
-  size(options?: PollOptions): Promise<number> {
-    return this.#entries.size(options)
+    return entriesOf(this).put('PriorityQueue.put', data, checkRank(options.priority, 'priority'), options)
   }
 }
 
@@ -260,11 +239,7 @@ export class PriorityQueue<T = never> implements TakeSide {
  * await new DelayQueue(zk, '/reminders').put('call back', { delayMs: 60_000 })
  * ```
  */
-export class DelayQueue<T = never> implements TakeSide {
-  readonly path: string
-  readonly #zk: ZooKeeper
-  readonly #entries: EntryQueue<T>
-
+export class DelayQueue<T = never> extends Queue<T> {
   static {
     checks.checkMethods(
       DelayQueue.prototype,
@@ -274,66 +249,24 @@ export class DelayQueue<T = never> implements TakeSide {
         putAt: { rejects: { data: rules.anything, options: PUT_AT } },
         ...TAKE_METHODS,
       },
-      (self) => self.#zk,
+      clientOf,
     )
   }
 
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T> = {}) {
-    ;[options = {}] = checkRecipe('DelayQueue', { options: OPTIONS }, [zk, path, options])
-    this.#entries = new EntryQueue(zk, path, options, true)
-    this.path = path
-    this.#zk = zk
-  }
-
-  /** The dead-letter queue at `<path>/failed`. It holds the entries that exceeded `attemptsMax` or on which `fail` was called. */
-  get failed(): FifoQueue {
-    return new FifoQueue(...this.#entries.failed)
-  }
-
-  /** @internal */
-  set failed(value: unknown) {
-    shadowFailed(this, value)
+    super('DelayQueue', [zk, path, options], true)
   }
 
   /** Adds an entry that is due after `delayMs` milliseconds. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly delayMs: number }): Promise<string | null> {
     const { delayMs, ...wait } = options
-    return this.putAt(data, { ...wait, dueMs: this.#zk.runtime.clock.nowMs() + delayMs })
+    return this.putAt(data, { ...wait, dueMs: clientOf(this).runtime.clock.nowMs() + delayMs })
   }
 
   /** Adds an entry that is due at `dueMs`, in milliseconds since 1970. */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
-    return this.#entries.put('DelayQueue.put', data, checkRank(Math.ceil(options.dueMs), 'dueMs'), options)
+    return entriesOf(this).put('DelayQueue.put', data, checkRank(Math.ceil(options.dueMs), 'dueMs'), options)
   }
-
-  /** As `FifoQueue.process`. */
-  process(handler: JobHandler<Job<T, Uint8Array>>, options?: ProcessOptions): Promise<void> {
-    return this.#entries.process(handler, options)
-  }
-
-  /** As `FifoQueue.failures`. */
-  failures(options?: PollOptions): Promise<FailedJob[]> {
-    return this.#entries.failures(options)
-  }
-
-  take(options?: WaitOptions): Promise<TakenEntry> {
-    return this.#entries.take(options)
-  }
-
-  poll(options?: PollOptions): Promise<TakenEntry | null> {
-    return this.#entries.poll(options)
-  }
-
-  size(options?: PollOptions): Promise<number> {
-    return this.#entries.size(options)
-  }
-}
-
-/**
- * Defines `failed` as an own property of the queue. A subclass written for an earlier release may assign a property of that name.
- */
-function shadowFailed(queue: TakeSide, value: unknown): void {
-  Object.defineProperty(queue, 'failed', { value, writable: true, enumerable: true, configurable: true })
 }
 
 function checkRank(rank: number, what: string): number {
