@@ -35,6 +35,7 @@ interface Declaration {
   readonly kind: Kind
   readonly comment: string
   readonly code: string
+  readonly isExported: boolean
 }
 
 /** Returns the pages by their paths under docs/api/. */
@@ -107,7 +108,7 @@ function entryOf(directory: string, file: string, name: string): Entry {
 /** Matches `export { a, type b as c } from './x.ts'` and `export * from './x.ts'`, in one line or several. */
 const REEXPORT = /^export (?:type )?(?:\*|\{([^}]*)\}) from '([^']+)';$/gm
 /** Matches the first line of a declaration. */
-const DECLARATION = /^export (?:declare )?(?:abstract )?(class|function|const|interface|type) (\w+)/
+const DECLARATION = /^(?:export )?(?:declare )?(?:abstract )?(class|function|const|interface|type) (\w+)/
 
 const KIND_OF: Readonly<Record<string, Kind>> = {
   class: 'Classes',
@@ -172,7 +173,8 @@ function declarationsOf(file: string): Declaration[] {
   const finish = (): void => {
     const [, word = '', name = ''] = DECLARATION.exec(code[0] ?? '') ?? []
     const kind = KIND_OF[word]
-    if (kind !== undefined) found.push({ name, kind, comment: withoutStars(comment), code: tidy(code) })
+    const isExported = code[0]?.startsWith('export ') === true
+    if (kind !== undefined) found.push({ name, kind, comment: withoutStars(comment), code: tidy(code), isExported })
     if (code.length > 0) comment = []
     code = []
   }
@@ -190,7 +192,19 @@ function declarationsOf(file: string): Declaration[] {
     }
   }
   finish()
-  return found
+  const hidden = found.filter(({ isExported }) => !isExported)
+  return found.filter(({ isExported }) => isExported).map((declaration) => withInherited(declaration, hidden))
+}
+
+/** Lists the members of a base class that programs cannot import as members of its subclass. */
+function withInherited(declaration: Declaration, hidden: readonly Declaration[]): Declaration {
+  const [head = '', ...members] = declaration.code.split('\n')
+  const [, start, baseName] = /^(class .+) extends (\w+)\S* \{$/.exec(head) ?? []
+  const base = hidden.find(({ name }) => name === baseName)
+  if (base === undefined) return declaration
+  const [baseHead = '', ...inherited] = base.code.split('\n')
+  const heritage = / implements .+(?= \{$)/.exec(baseHead)?.[0] ?? ''
+  return { ...declaration, code: [`${start}${heritage} {`, ...members.slice(0, -1), ...inherited].join('\n') }
 }
 
 function withoutStars(lines: readonly string[]): string {

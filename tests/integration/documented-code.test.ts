@@ -1,16 +1,16 @@
-// Compiles the code in the documentation as part of a strict project.
+// Compiles the code in the documentation as part of a strict project, and runs the examples for programmers.
 
 import { execFile } from 'node:child_process'
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, posix, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
+import { format, promisify } from 'node:util'
 import { runInThisContext } from 'node:vm'
 import * as client from '@tskeeper/client'
 import * as recipes from '@tskeeper/recipes'
 import { startServer } from '@tskeeper/testing'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { codeBlocks } from '../support/documented-file.ts'
 
 const run = promisify(execFile)
@@ -121,6 +121,85 @@ test('every TypeScript block of the manual compiles in a strict project', async 
     rmSync(directory, { recursive: true, force: true })
   }
 }, 120_000)
+
+/** Runs an example as a module, with the server in place of `localhost:2181`. Returns the lines that it prints. */
+async function printedBy(code: string, connectString: string, onLine?: () => unknown): Promise<string[]> {
+  const directory = mkdtempSync(fileURLToPath(new URL('.documented-', import.meta.url)))
+  const lines: string[] = []
+  const log = vi.spyOn(console, 'log').mockImplementation((...values) => {
+    lines.push(format(...values).trim())
+    onLine?.()
+  })
+  try {
+    const file = join(directory, 'example.ts')
+    writeFileSync(file, code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString))
+    await import(file)
+    return lines
+  } finally {
+    log.mockRestore()
+    rmSync(directory, { recursive: true, force: true })
+  }
+}
+
+test("the guide's program prints the same when it runs a second time", async () => {
+  await using server = await startServer()
+  const [, program = ''] = modulesOf('docs/using/guide.md')
+  const lines = ['connected: connected', 'the last value: 30', 'locked: true', 'somebody was faster', 'still alive: false']
+  expect(await printedBy(program, server.connectString)).toEqual(lines)
+  expect(await printedBy(program, server.connectString)).toEqual(lines)
+})
+
+/** Examples that need a KDC, a package that the repository lacks, or a test runner of their own. The release suite runs the last kind. */
+const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
+
+test.for<[string, unknown[]]>([
+  ['client.md', ['hello', '{"workers":6}']],
+  [
+    'recipes.md',
+    [
+      expect.stringMatching(/^I hold the lock, with token \d+$/),
+      'report',
+      'job',
+      'shard',
+      'shard',
+      'shard',
+      'mail to ann@example.com',
+      '8',
+      'call 10.0.0.7:8080',
+    ],
+  ],
+  ['testing.md', ['paid']],
+])('the examples of %s run in their order', { timeout: 60_000 }, async ([page, expected]) => {
+  await using server = await startServer()
+  await using zk = await client.connect(server.connectString)
+  let stop = new AbortController()
+  let shards = 0
+  // An example that runs until its shutdown is stopped when it has done some work.
+  const did = (work: string): void => {
+    console.log(work)
+    stop.abort()
+  }
+  const given = {
+    ...client,
+    ...recipes,
+    zk,
+    writeReport: () => did('report'),
+    runNextJob: () => did('job'),
+    consume: () => (++shards < 3 ? console.log('shard') : did('shard')),
+    sendMail: (to: string) => did(`mail to ${to}`),
+    call: (address: string, port: number) => did(`call ${address}:${port}`),
+  }
+  for (const [name, value] of Object.entries(given)) vi.stubGlobal(name, value)
+  onTestFinished(() => void vi.unstubAllGlobals())
+
+  const lines: string[] = []
+  for (const code of modulesOf(`docs/using/${page}`).filter((each) => !ONLY_COMPILED.test(each))) {
+    stop = new AbortController()
+    vi.stubGlobal('shutdown', stop.signal)
+    lines.push(...(await printedBy(code, server.connectString, () => code.includes('for await') && stop.abort())))
+  }
+  expect(lines).toEqual(expected)
+})
 
 test('the example of the option auth logs in', async () => {
   const [, example] = /^\| `auth` \|.*?`(.+)` \|$/m.exec(readFileSync(join(root, 'docs/using/client.md'), 'utf8')) ?? []

@@ -32,7 +32,11 @@ export interface ClientOptions {
   readonly retry?: RetryPolicy
   /** Maximum request size in bytes. Set it to the servers' `jute.maxbuffer`. 1,048,575 by default. */
   readonly maxPacketBytes?: number
-  /** Maximum reply size in bytes. Listing very many children needs a large reply. 64 MiB by default. */
+  /**
+   * Maximum reply size in bytes. Listing very many children needs a large reply. 64 MiB by default.
+   *
+   * With `retryWrites` it must be at least 256 KiB.
+   */
   readonly maxReplyBytes?: number
   /** Deadline in milliseconds of operations that do not set their own. None by default. */
   readonly requestTimeoutMs?: number
@@ -45,6 +49,15 @@ export interface ClientOptions {
    * Whether calls that are in flight when the connection breaks continue once the session has resumed. A write then settles with
    * its real result, and is sent again only if it was not applied. A read is sent again. A write whose outcome the server cannot
    * know still rejects with `CONNECTION_LOSS`, as it always does with Apache's servers. False by default.
+   *
+   * Unanswered requests wait for about one session timeout at most, and the client sends them again in their order, before any
+   * newer request. Newer requests also wait for up to a session timeout, even if `isSuspect` is true. To notice a lost connection
+   * at once, listen for the state `suspended`. A `retry` policy handles the calls that still reject.
+   *
+   * A request is sent again at most five times while it is the oldest unanswered one, because it may be what ends the
+   * connections. From the second time on, the other requests wait for its reply. After the fifth time it rejects with
+   * `CONNECTION_LOSS`, and so do the other unanswered requests. If a member's records of results have a gap, the client
+   * reconnects once to ask the next member.
    */
   readonly retryWrites?: boolean
   /**
@@ -81,6 +94,9 @@ export interface RetryPolicy {
   /**
    * Whether to also retry writes that may already have taken effect. If false, the client retries only reads and writes that
    * certainly had no effect. A protected create can usually determine the outcome itself.
+   *
+   * A repeated write may see the effect of the first attempt: a `create` finds its own node (`NODE_EXISTS`), a `delete` finds
+   * nothing (`NO_NODE`), and a `set` with a version finds its own change (`BAD_VERSION`). Such an error has `mayHaveBeenApplied`.
    */
   readonly repeatsAmbiguousWrites: boolean
 }
@@ -103,6 +119,11 @@ export interface ReadOptions extends OperationOptions {
    * Whether the read must see every write that any client completed before the call. This costs a round trip to a quorum, plus a
    * no-op write if the leader runs Apache ZooKeeper or an earlier release. Without a quorum the call waits or rejects. False by
    * default: the server answers from its own copy, which may be stale.
+   *
+   * The client sends a second request, the fence, just before the read. Reads that start together share one fence, and each retry
+   * has a new one. The first such read of a connection takes one more round trip to learn which fence the server needs, and later
+   * requests, except `addAuth`, wait behind it. If the fence fails, the read rejects with the same code and sets no watch. A
+   * read-only server refuses it with `NOT_READ_ONLY`.
    */
   readonly linearizable?: boolean
 }
@@ -115,7 +136,12 @@ export interface WatchOptions extends ReadOptions {
 
 /** Options of `children` and `childrenWithStat`. */
 export interface ChildrenOptions extends WatchOptions {
-  /** Also lists `_tskeeper_pin`, the child with which recipes keep a container that holds a value. For tools that copy trees. */
+  /**
+   * Also lists `_tskeeper_pin`, the child with which recipes keep a container that holds a value. For tools that copy trees.
+   *
+   * Recursive watches leave the pin out, too. Exports and other libraries show it, and `numChildren` and `getAllChildrenNumber`
+   * count it.
+   */
   readonly withPin?: boolean
 }
 
@@ -173,6 +199,12 @@ export type CreateOptions = OperationOptions &
      * arrives. The call then keeps trying until the session ends or the deadline passes, and creates at most one node. With
      * `renewSession`, the search for a non-ephemeral node continues in the next session. Rejects with `CONNECTION_LOSS` if the
      * node is missing but another client may have deleted it.
+     *
+     * That happens in directories where other clients create and delete all the time. The error has `mayHaveBeenApplied`, but the
+     * node does not exist. If a second node does no harm, call again. Otherwise put the create into a transaction that also sets
+     * a node of your own with its current `version`, so that the server refuses a repetition.
+     *
+     * If the call is aborted or its deadline passes, the client deletes the node if the server created it.
      */
     readonly protected?: boolean
   }

@@ -88,6 +88,15 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
  * lost, the requests already sent reject with `CONNECTION_LOSS`, whose `mayHaveBeenApplied` says whether a write may have taken
  * effect. Requests made without a connection wait for the next one. Every promise rejects with a `ZooKeeperError` and nothing
  * else. Invalid arguments are `BAD_ARGUMENTS`, or cause a warning if they can safely be ignored.
+ *
+ * Waiting requests reject at their deadline, when they are aborted, or when the session may have expired and another attempt to
+ * connect has failed.
+ *
+ * A call gives at most one warning about its arguments, to `logger.warn` or else as a process warning. An option that is
+ * `undefined` or `null` has its default. Boolean options also accept strings such as `'yes'` and `'off'`, except `linearizable`.
+ * Convert numbers from environment variables with `Number`. Methods that return no promise throw their errors.
+ *
+ * Results and events can be passed to `JSON.stringify`. A `bigint` becomes a decimal string, and a map an object.
  */
 export class ZooKeeper implements AsyncDisposable {
   /** The client's runtime (clock, timers, random numbers, connections), for libraries that build on the client. */
@@ -322,6 +331,9 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Deletes a node, and a recipe's pin with it. Rejects with `NO_NODE` (unless `missingOk`), `BAD_VERSION`, `NOT_EMPTY` (unless
    * `recursive`), `NO_AUTH`.
+   *
+   * Removing the pin needs the delete permission on the node itself, and a second request. So await the call: if you write to the
+   * same node meanwhile, it rejects with `NOT_EMPTY`.
    */
   async delete(path: string, options: DeleteOptions = {}): Promise<void> {
     const version = options.version ?? -1
@@ -401,6 +413,17 @@ export class ZooKeeper implements AsyncDisposable {
   /**
    * Sets a watch that stays until you remove it. After a reconnect, the listener gets the missed events if the server is a
    * tskeeper server that still has them, and otherwise a `gap` event.
+   *
+   * A tskeeper server sends the missed events of the nodes that the client could read at the time of the change. The listener
+   * gets a `gap` instead, and continues from there, if:
+   * - the server has no quorum, is behind the client, no longer has the changes, or has loaded a newer snapshot or a backup;
+   * - the events take more than 1 MB, or `maxReplyBytes` is below that;
+   * - the session is new or local;
+   * - the client has lost its right to read a node since a missed change of that node;
+   * - the watch is not recursive, and its node got its present value while the client could not read it, and is readable again;
+   * - a session with more than 5,000 ephemeral nodes has ended meanwhile;
+   * - the watch covers `/zookeeper/config`, and the members have changed;
+   * - so many clients resume at once that searching for the changes would stall the server.
    */
   async addWatch(path: string, mode: PersistentWatchMode, listener: WatchFn, options?: OperationOptions): Promise<WatchHandle> {
     checkPath(path)
@@ -432,6 +455,9 @@ export class ZooKeeper implements AsyncDisposable {
    * Yields a node's current value, and then its latest value after each change. `gap` says whether values were skipped. The
    * iteration survives reconnects and the node's deletion, and runs until the consumer stops it or the session ends. After a
    * reconnect it first yields the missed values, if the server still has them.
+   *
+   * The limits of `addWatch` apply to missed values. Values over 16 KiB, and those after the first 500 kB, are skipped, and `gap`
+   * is true. The client gets no values of a deleted node whose nearest ancestor it may not read.
    */
   observe(path: string, options: ObserveOptions = {}): AsyncIterable<Observation<ReadableValue>> {
     checkPath(path)
@@ -535,6 +561,16 @@ const START_MS = 30_000
  * Creates a client and resolves when it is connected. Rejects with `TIMEOUT`, `ABORTED`, `AUTH_FAILED` or `SESSION_EXPIRED` (of a
  * resumed session); then the client is closed. Without `deadlineMs` and `signal` the deadline is 30 seconds, or one session
  * timeout if that is longer, so that a starting program does not wait forever for a missing server.
+ *
+ * The message of `TIMEOUT` contains the last error of each server. After 5 seconds without a session the client logs what is
+ * wrong.
+ *
+ * A connect string lists hosts and ports, and ends with an optional chroot: `zk1,[::1]:2182/apps/one`. The default port is 2181.
+ * Spaces, semicolons, `zk://` and the same chroot after each host also work, but a string whose chroot is not clear is refused.
+ * The client tries the hosts in random order, and resolves their names again at each attempt.
+ *
+ * `dns-srv://_zookeeper._tcp.example.com/apps/one` takes the hosts and ports from DNS SRV records. The client asks for the
+ * records again after a lost connection, and when no server has answered.
  */
 export function connect(connectString: string, options?: ClientOptions & ConnectOptions): Promise<ZooKeeper>
 export async function connect(...given: [string, (ClientOptions & ConnectOptions)?]): Promise<ZooKeeper> {

@@ -5,6 +5,10 @@ export interface AccessOptions {
   /**
    * The access control list of every node that the recipe creates, including its directory and missing parents. Existing nodes
    * are not changed. Open to everyone by default.
+   *
+   * Each member of a recipe needs the permissions `read`, `write`, `create` and `delete`; observers and caches need only `read`.
+   * `CREATOR_ALL_ACL` allows one identity, so all clients must log in with the same one. A client without an identity gets
+   * `INVALID_ACL`.
    */
   readonly acl?: readonly Acl[]
 }

@@ -11,6 +11,8 @@ export interface LayoutOptions {
   /**
    * `curator` by default. Recipes recognize and wait for the nodes of both layouts. kazoo recognizes only its own, so use `kazoo`
    * if kazoo clients take part.
+   *
+   * Alternatively, change the Python program: `Lock(path, extra_lock_patterns=["lock-"])`.
    */
   readonly layout?: Layout
 }

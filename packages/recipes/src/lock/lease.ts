@@ -28,6 +28,9 @@ export interface Lease extends AsyncDisposable {
    *
    * `aborted`, `reason` and `throwIfAborted` check the clock, so they are correct immediately after a process pause, before any
    * timer or event has run.
+   *
+   * Event listeners, and signals from `AbortSignal.any`, follow a moment later. The reason's code is `CONNECTION_LOSS` if the
+   * session may be gone, `SESSION_EXPIRED` or `CLOSED` if it is over, and `NO_NODE` if the node was deleted.
    */
   readonly signal: AbortSignal
   /**

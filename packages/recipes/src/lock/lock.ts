@@ -35,7 +35,8 @@ export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: checks.data
  * requests. A release, or the death of the holder, wakes one waiter. Each lease has a fencing token that is larger than those of
  * all leases before it. Nodes are ephemeral: none outlives its session, and a cancelled or failed acquisition (signal, deadline,
  * error) deletes its node, also when the answer to its creation was lost. All locks and elections on one path wait in the same
- * line. If a single-permit `Semaphore` is held on the same path, `acquire` rejects with `BAD_ARGUMENTS`.
+ * line. A `Semaphore` on the same path does not exclude the lock; `acquire` logs a warning if it finds one with a
+ * single permit.
  *
  * **Failure modes.** A lost connection changes nothing while the session lives: waiters keep waiting, and a lease stays valid
  * until the client's clock says that the session may be gone; then `lease.signal` is aborted. When the session expires, the lease

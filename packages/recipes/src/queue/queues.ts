@@ -13,11 +13,15 @@ export type PollOptions = WaitOptions
 /** The consumer methods that the three queues share. */
 export interface TakeSide {
   readonly path: string
-  /** Waits for an entry and takes it: `acknowledge` it when the work is done. */
+  /**
+   * Waits for an entry and takes it: `acknowledge` it when the work is done.
+   *
+   * Cancel the call and await it before you close the client, or its claim may count as an attempt.
+   */
   take(options?: WaitOptions): Promise<TakenEntry>
   /** Takes the first entry, or gives null if none is available now. */
   poll(options?: PollOptions): Promise<TakenEntry | null>
-  /** Returns the number of entries, including those being worked on. */
+  /** Returns the number of entries, including those being worked on and those that wait for a retry. */
   size(options?: PollOptions): Promise<number>
 }
 

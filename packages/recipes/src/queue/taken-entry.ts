@@ -51,7 +51,17 @@ const NO_DELAY: Rule = rules.lenient(
   ),
 )
 
-/** A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted. */
+/**
+ * A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted.
+ *
+ * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject at a hard
+ * quota, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then holds the claim
+ * for the delay. An exhausted entry that cannot be moved stays claimed until the session ends.
+ *
+ * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
+ * ACL has password hashes. At a hard count quota, or without the permissions `create` and `delete` on an entry, each client
+ * counts its own attempts in memory.
+ */
 export class TakenEntry implements AsyncDisposable {
   readonly data: Uint8Array
   /** The entry's node: the same for every client that takes this entry, until a `retry` or a queue with `attemptsMax` renames it. */
@@ -134,6 +144,8 @@ export class TakenEntry implements AsyncDisposable {
   /**
    * Puts the entry back, to be taken again after `delayMs`. Consumers take the entries behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the entry is never lost or doubled.
+   *
+   * The delay depends on the consumers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */
   async retry(options: WaitOptions & { readonly delayMs: number; readonly reason?: unknown }): Promise<void> {
     const isLast = this.attempt >= this.#queue.attemptsMax
@@ -179,6 +191,8 @@ export class TakenEntry implements AsyncDisposable {
   /**
    * Puts the entry back for others, at its old place. Does nothing after `acknowledge`, `retry` or `fail` has succeeded. Settles at the latest when
    * the client must assume that the session is lost, as `Lease.release` does.
+   *
+   * The attempt counts.
    */
   release(): Promise<void> {
     return withinSession(this.#zk, this.#claim.sessionId, this.#release())

@@ -2,7 +2,13 @@
 
 import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 
-/** Options of every call that waits. */
+/**
+ * Options of every call that waits.
+ *
+ * The `cause` of `ABORTED` is the signal's reason. If a write of a value was already under way, the error has
+ * `mayHaveBeenApplied`. Before a lock or an election rejects, the client asks the server to delete its nodes. A disconnected
+ * client does so after it reconnects, and at the latest the nodes are deleted with the session.
+ */
 export interface WaitOptions {
   /** Cancels the call: the promise rejects with `ABORTED`, and the client deletes the nodes that the call created. */
   readonly signal?: AbortSignal
