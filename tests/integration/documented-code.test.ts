@@ -90,6 +90,14 @@ function modulesOf(page: string): string[] {
   return page === 'docs/using/guide.md' ? [pieces[0] ?? '', pieces.slice(1).join('\n')] : pieces
 }
 
+/** Makes a directory within the repository, where imports find the packages. */
+function makeDirectory(): string {
+  const directory = mkdtempSync(fileURLToPath(new URL('.documented-', import.meta.url)))
+  // Other tests read all files that Git does not ignore, and would stumble over files that disappear.
+  writeFileSync(join(directory, '.gitignore'), '*')
+  return directory
+}
+
 /** Returns the compiler's messages about the files of a directory. */
 async function complaintsAbout(directory: string): Promise<string> {
   try {
@@ -101,8 +109,7 @@ async function complaintsAbout(directory: string): Promise<string> {
 }
 
 test('every TypeScript block of the manual compiles in a strict project', async () => {
-  // Within the repository, so that the compiler finds the packages.
-  const directory = mkdtempSync(fileURLToPath(new URL('.documented-', import.meta.url)))
+  const directory = makeDirectory()
   try {
     writeFileSync(join(directory, 'tsconfig.json'), JSON.stringify(CONFIGURATION))
     const imports = [imported('@tskeeper/client', Object.keys(client)), imported('@tskeeper/recipes', Object.keys(recipes))]
@@ -124,7 +131,7 @@ test('every TypeScript block of the manual compiles in a strict project', async 
 
 /** Runs an example as a module, with the server in place of `localhost:2181`. Returns the lines that it prints. */
 async function printedBy(code: string, connectString: string, onLine?: () => unknown): Promise<string[]> {
-  const directory = mkdtempSync(fileURLToPath(new URL('.documented-', import.meta.url)))
+  const directory = makeDirectory()
   const lines: string[] = []
   const log = vi.spyOn(console, 'log').mockImplementation((...values) => {
     lines.push(format(...values).trim())
@@ -132,7 +139,8 @@ async function printedBy(code: string, connectString: string, onLine?: () => unk
   })
   try {
     const file = join(directory, 'example.ts')
-    writeFileSync(file, code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString))
+    const adapted = code.replaceAll("from 'tskeeper/", "from '@tskeeper/").replaceAll('localhost:2181', connectString)
+    writeFileSync(file, `${adapted}\nexport {}\n`)
     await import(file)
     return lines
   } finally {
@@ -149,7 +157,7 @@ test("the guide's program prints the same when it runs a second time", async () 
   expect(await printedBy(program, server.connectString)).toEqual(lines)
 })
 
-/** Examples that need a KDC, a package that the repository lacks, or a test runner of their own. The release suite runs the last kind. */
+/** Examples that need a KDC or a package that the repository lacks, and test files, which the release suite runs. */
 const ONLY_COMPILED = /from '(?:@tskeeper\/kerberos|croner|vitest)'/
 
 test.for<[string, unknown[]]>([
