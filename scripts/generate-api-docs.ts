@@ -173,7 +173,7 @@ function declarationsOf(file: string): Declaration[] {
   const finish = (): void => {
     const [, word = '', name = ''] = DECLARATION.exec(code[0] ?? '') ?? []
     const kind = KIND_OF[word]
-    const isExported = code[0]?.startsWith('export ') === true
+    const isExported = code[0]?.startsWith('export ') ?? false
     if (kind !== undefined) found.push({ name, kind, comment: withoutStars(comment), code: tidy(code), isExported })
     if (code.length > 0) comment = []
     code = []

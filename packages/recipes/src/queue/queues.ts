@@ -92,7 +92,7 @@ abstract class Queue<T> implements TakeSide {
   }
 
   /** @internal */
-  constructor(name: string, given: readonly [zk: ZooKeeper, path: string, options: QueueOptions<T>], isRankTime = false) {
+  constructor(name: string, given: readonly [zk: ZooKeeper, path: string, options?: QueueOptions<T>], isRankTime = false) {
     const [zk, path] = given
     const [options = {}] = checkRecipe(name, { options: OPTIONS }, given)
     this.#entries = new EntryQueue(zk, path, options, isRankTime)
