@@ -47,11 +47,16 @@ const MAIN: Settings = {
   include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts'],
   exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
   setupFiles: ['tests/support/before-each-file.ts'],
-  execArgv: isSeeded ? ['--import', fileURLToPath(new URL('tests/support/fixed-draws.mjs', import.meta.url))] : [],
+  execArgv: [
+    // The simulations make much short-lived garbage.
+    '--min-semi-space-size=32',
+    '--max-semi-space-size=32',
+    ...(isSeeded ? ['--import', fileURLToPath(new URL('tests/support/fixed-draws.mjs', import.meta.url))] : []),
+  ],
   // Modules are loaded once for all files of a worker, which takes half of the processor time away: nothing in them outlives a test.
   isolate: false,
   // Many of the tests wait for processes of their own: with no more workers than cores these would be idle for a third of the time.
-  maxWorkers: availableParallelism() + 1,
+  maxWorkers: availableParallelism() + 2,
   ...timeouts(1),
 }
 

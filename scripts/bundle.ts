@@ -29,7 +29,7 @@ import { specifierOf, writeTypes } from './library-types.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
-/** The input of the bundle: the compiler's output, or the TypeScript sources when tests build it. */
+/** The input of the bundle: the compiler's output, or the TypeScript sources when the tests of earlier releases build it. */
 export type BundleSource = 'dist' | 'src'
 
 /**

@@ -12,7 +12,7 @@ import { freePort } from '../support/server-process.ts'
 import { untilServing } from '../support/waiting.ts'
 import { makeInstallation } from './installation.ts'
 
-const INSTALLATION = await makeInstallation()
+const INSTALLATION = makeInstallation()
 const ENTRYPOINT = join(INSTALLATION, 'docker', 'entrypoint.sh')
 cpSync(fileURLToPath(new URL('../../docker/entrypoint.sh', import.meta.url)), ENTRYPOINT)
 /** The shell of the image, if this machine has it: it supports only POSIX. */

@@ -5,26 +5,19 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
-import { bundleProgram } from '../../scripts/bundle.ts'
+import { afterAll, expect, test, vi } from 'vitest'
 import { EnsembleCommand } from '../support/ensemble-command.ts'
 import { isPosix } from '../support/system.ts'
 import { until } from '../support/waiting.ts'
+import { PROGRAM } from './installation.ts'
 
-const INSTALLATION = mkdtempSync(join(tmpdir(), 'tskeeper-ensemble-command-'))
+const DIRECTORY = mkdtempSync(join(tmpdir(), 'tskeeper-ensemble-command-'))
 /** On a busy machine processes start slowly. */
 const PATIENCE_MS = 180_000
 
 vi.setConfig({ testTimeout: PATIENCE_MS, hookTimeout: PATIENCE_MS })
 
-beforeAll(async () => {
-  writeFileSync(join(INSTALLATION, 'package.json'), '{ "type": "module" }')
-  await bundleProgram('src', join(INSTALLATION, 'packages/cli/dist/bundle'))
-})
-
-afterAll(() => rmSync(INSTALLATION, { recursive: true, force: true }))
-
-const PROGRAM = join(INSTALLATION, 'packages/cli/dist/bundle/main.js')
+afterAll(() => rmSync(DIRECTORY, { recursive: true, force: true }))
 
 function isAlive(pid: number): boolean {
   try {
@@ -36,7 +29,7 @@ function isAlive(pid: number): boolean {
 }
 
 function makeDirectory(): Disposable & { readonly path: string } {
-  const path = mkdtempSync(join(INSTALLATION, 'test-'))
+  const path = mkdtempSync(join(DIRECTORY, 'test-'))
   return { path, [Symbol.dispose]: () => rmSync(path, { recursive: true, force: true }) }
 }
 

@@ -9,7 +9,7 @@ import { freePort } from '../support/server-process.ts'
 import { makeInstallation } from './installation.ts'
 import { LauncherStage, PATIENCE_MS } from './launcher-stage.ts'
 
-const INSTALLATION = await makeInstallation()
+const INSTALLATION = makeInstallation()
 
 afterAll(() => rmSync(INSTALLATION, { recursive: true, force: true }))
 

@@ -1,4 +1,4 @@
-// A directory with a configuration, and the scripts of `bin` in an installation of their own, bundled from the current sources.
+// A directory with a configuration, and the scripts of `bin` in an installation of their own.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

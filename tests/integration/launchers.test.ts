@@ -1,5 +1,5 @@
 // Tests the launchers like users and service managers: real scripts and processes, their output and their exit codes. They run in
-// an installation of their own, bundled from the current sources.
+// an installation of their own.
 
 import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process'
 import {
@@ -25,7 +25,7 @@ import { fourLetterWord, freePort, isFree } from '../support/server-process.ts'
 import { until, untilServing } from '../support/waiting.ts'
 import { makeInstallation } from './installation.ts'
 
-const INSTALLATION = await makeInstallation()
+const INSTALLATION = makeInstallation()
 const BIN = join(INSTALLATION, 'bin')
 const FIRST_LINES = (config: string): string => `ZooKeeper JMX enabled by default\nUsing config: ${config}\n`
 /** On a busy machine processes start slowly. */

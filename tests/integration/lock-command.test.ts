@@ -2,35 +2,32 @@
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
 import { startServer, type TestServer } from '@tskeeper/testing'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
-import { bundleProgram } from '../../scripts/bundle.ts'
 import { freePort } from '../support/server-process.ts'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { until } from '../support/waiting.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
+import { PROGRAM } from './installation.ts'
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
-const INSTALLATION = mkdtempSync(join(tmpdir(), 'tskeeper-lock-'))
-const PROGRAM = join(INSTALLATION, 'packages/cli/dist/bundle/main.js')
-/** Prints its process id and its parent's, and ends only with SIGKILL, or by itself after two minutes. */
-const STUBBORN = 'trap "echo TERM" TERM; echo $$ $PPID; for i in $(seq 120); do sleep 1 & wait; done'
+/**
+ * Prints its process id and its parent's, and ends only with SIGKILL, or by itself after two minutes. `seq` runs first, because a
+ * signal to the group would end it.
+ */
+const STUBBORN = 'seconds=$(seq 120); trap "echo TERM" TERM; echo $$ $PPID; for i in $seconds; do sleep 1 & wait; done'
 
 let server: TestServer
 let zk: ZooKeeper
 
 beforeAll(async () => {
-  writeFileSync(join(INSTALLATION, 'package.json'), '{ "type": "module" }')
-  await bundleProgram('src', join(PROGRAM, '..'))
   server = await startServer()
   zk = await connect(server.connectString)
 })
@@ -38,7 +35,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await zk.close()
   await server[Symbol.asyncDispose]()
-  rmSync(INSTALLATION, { recursive: true, force: true })
 })
 
 function start(words: readonly string[], variables: Readonly<Record<string, string>> = {}) {

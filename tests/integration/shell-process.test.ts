@@ -1,29 +1,20 @@
 // Tests bin/zkCli.sh as a real process: its output, its error output and its exit code.
 
 import { execFile, spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { startServer, type TestServer } from '@tskeeper/testing'
-import { afterAll, beforeAll, expect, test } from 'vitest'
-import { bundleProgram } from '../../scripts/bundle.ts'
+import { afterAll, expect, test } from 'vitest'
 import { freePort } from '../support/server-process.ts'
+import { makeInstallation } from './installation.ts'
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const INSTALLATION = mkdtempSync(join(tmpdir(), 'tskeeper-shell-installation-'))
+const INSTALLATION = makeInstallation('packages/cli/dist/bundle')
 /** On a busy machine processes start slowly. */
 const PATIENCE_MS = 60_000
 
 const CONNECTED = '\nWATCHER::\n\nWatchedEvent state:SyncConnected type:None path:null zxid: -1\n'
 const CLOSED = '\nWATCHER::\n\nWatchedEvent state:Closed type:None path:null zxid: -1\n'
-
-beforeAll(async () => {
-  for (const name of ['bin', 'conf']) cpSync(join(ROOT, name), join(INSTALLATION, name), { recursive: true })
-  writeFileSync(join(INSTALLATION, 'package.json'), '{ "type": "module" }')
-  await bundleProgram('src', join(INSTALLATION, 'packages/cli/dist/bundle'))
-}, PATIENCE_MS)
 
 afterAll(() => rmSync(INSTALLATION, { recursive: true, force: true }))
 

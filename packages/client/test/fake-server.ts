@@ -186,10 +186,10 @@ export class FakeConnection implements TransportConnection {
   #cutFrames(): void {
     for (;;) {
       if (this.isClosed || this.#input.length < 4) return
-      const end = 4 + new DataView(this.#input.buffer).getInt32(0)
+      const end = 4 + new DataView(this.#input.buffer, this.#input.byteOffset).getInt32(0)
       if (this.#input.length < end) return
       const frame = this.#input.slice(4, end)
-      this.#input = this.#input.slice(end)
+      this.#input = this.#input.subarray(end)
       this.#receive(new ByteReader(frame))
     }
   }

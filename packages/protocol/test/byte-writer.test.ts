@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { ByteReader, ByteWriter } from '../src/server.ts'
+import { anyCharacter } from './any-character.ts'
 
 test('a writer grows and keeps the written bytes', () => {
   const out = new ByteWriter(0)
@@ -42,17 +43,20 @@ test('null and empty are different strings and buffers', () => {
 
 test('a sequence of values of any types is read back unchanged', () => {
   fc.assert(
-    fc.property(fc.array(fc.tuple(fc.boolean(), fc.maxSafeInteger(), fc.string({ unit: 'binary' }), fc.uint8Array())), (rows) => {
-      const out = new ByteWriter(1)
-      for (const [truth, number, text, bytes] of rows) {
-        out.writeBoolean(truth)
-        out.writeNumber(number)
-        out.writeString(text)
-        out.writeBuffer(bytes)
-      }
-      const input = new ByteReader(out.toBytes())
-      const read = rows.map(() => [input.readBoolean(), input.readNumber(), input.readString(), input.readBuffer()])
-      expect(read).toEqual(rows)
-    }),
+    fc.property(
+      fc.array(fc.tuple(fc.boolean(), fc.maxSafeInteger(), fc.string({ unit: anyCharacter }), fc.uint8Array())),
+      (rows) => {
+        const out = new ByteWriter(1)
+        for (const [truth, number, text, bytes] of rows) {
+          out.writeBoolean(truth)
+          out.writeNumber(number)
+          out.writeString(text)
+          out.writeBuffer(bytes)
+        }
+        const input = new ByteReader(out.toBytes())
+        const read = rows.map(() => [input.readBoolean(), input.readNumber(), input.readString(), input.readBuffer()])
+        expect(read).toEqual(rows)
+      },
+    ),
   )
 })

@@ -18,6 +18,7 @@ import {
   writeElectionHandshake,
   writeElectionNotification,
 } from '../src/server.ts'
+import { anyCharacter } from './any-character.ts'
 
 interface Link {
   readonly bytes: Uint8Array
@@ -187,7 +188,7 @@ test('any notification survives being written and read', () => {
     zxid: number,
     electionEpoch: number,
     peerEpoch: number,
-    config: fc.string({ unit: 'binary' }),
+    config: fc.string({ unit: anyCharacter }),
     isLeaderMissed: fc.boolean(),
   })
   fc.assert(

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { recordSchemas } from '../src/generated/record-schemas.ts'
 import * as protocol from '../src/server.ts'
 import { ByteReader, ByteWriter } from '../src/server.ts'
+import { anyCharacter } from './any-character.ts'
 
 export interface RecordCodec {
   readonly name: string
@@ -99,5 +100,5 @@ function arbitrary(type: string): fc.Arbitrary<unknown> {
 
 /** Generates short ASCII for the fast path, arbitrary characters for the slow path, and lengths around the threshold. */
 function text(): fc.Arbitrary<string> {
-  return fc.oneof(fc.string(), fc.string({ unit: 'binary' }), fc.string({ minLength: 60, maxLength: 70 }))
+  return fc.oneof(fc.string(), fc.string({ unit: anyCharacter }), fc.string({ minLength: 60, maxLength: 70 }))
 }

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { utf8Bytes, utf8Length, utf8Read, utf8Write } from '../src/server.ts'
+import { anyCharacter } from './any-character.ts'
 
 const REPLACEMENT = '\ufffd'
 
@@ -10,7 +11,7 @@ function read(bytes: Uint8Array): string {
 
 test('any text is encoded as the platform does it, and read back', () => {
   fc.assert(
-    fc.property(fc.string({ unit: 'binary', maxLength: 100 }), (text) => {
+    fc.property(fc.string({ unit: anyCharacter, maxLength: 100 }), (text) => {
       const bytes = utf8Bytes(text)
       expect(Buffer.from(bytes).toString('hex')).toBe(Buffer.from(text, 'utf8').toString('hex'))
       expect(utf8Length(text)).toBe(bytes.length)

@@ -1,5 +1,7 @@
 // Describes a database and the naive model in the same form, so that one `toEqual` compares them and shows a readable diff.
+// The checks of single nodes use `assert`, because `expect` would take most of the time of the property tests.
 
+import assert from 'node:assert/strict'
 import { type Acl, ByteReader, ByteWriter, readStat, type Stat } from '@tskeeper/protocol/server'
 import { expect } from 'vitest'
 import { aclListKey } from '../../src/acl/acl-table.ts'
@@ -97,7 +99,7 @@ function readData(tree: DataTree, node: number): Uint8Array | null {
   const out = new ByteWriter()
   tree.nodes.writeData(node, out)
   const data = new ByteReader(out.toBytes()).readBuffer()
-  expect(tree.data(node)).toEqual(data)
+  assert.deepEqual(tree.data(node), data)
   return data
 }
 
@@ -175,16 +177,16 @@ export function expectSound(database: Database): void {
   let digest = 0n
   for (let node = tree.root; node !== 0; node = nextInPreorder(tree.nodes, node, tree.root)) {
     const path = tree.path(node)
-    expect(database.find(path)).toBe(node)
+    assert.equal(database.find(path), node)
     const { data, acl, stat, storedCversion, storedOwner } = describeNode(tree, node)
     let previous = 0
     for (let child = nodes.getInt(node, FIRST_CHILD); child !== 0; child = nodes.getInt(child, NEXT_SIBLING)) {
-      expect(nodes.getInt(child, PARENT)).toBe(node)
-      expect(nodes.getInt(child, PREVIOUS_SIBLING)).toBe(previous)
+      assert.equal(nodes.getInt(child, PARENT), node)
+      assert.equal(nodes.getInt(child, PREVIOUS_SIBLING), previous)
       previous = child
     }
     if (nodes.getInt(node, ACL_ID) >= 0) lists.add(aclListKey(acl))
-    expect(stat.czxid).toBe(nodes.getNumber(node, CZXID))
+    assert.equal(stat.czxid, nodes.getNumber(node, CZXID))
     if (path.startsWith('/zookeeper/')) continue
     const bytes = data === null ? null : new Uint8Array(Buffer.from(data, 'hex'))
     digest += BigInt(nodeDigest(path, { ...stat, acl, data: bytes, cversion: storedCversion, owner: storedOwner }))

@@ -1,7 +1,7 @@
 // A watcher that records its events.
 
+import assert from 'node:assert/strict'
 import { ByteReader, EventType, readReplyHeader, readWatcherEvent } from '@tskeeper/protocol/server'
-import { expect } from 'vitest'
 import type { WatchTable } from '../../src/watch/watch-table.ts'
 import type { Watcher } from '../../src/watch/watcher.ts'
 import { areaOf } from '../txn/workbench.ts'
@@ -29,10 +29,11 @@ export class RecordingWatcher implements Watcher {
   notify(frame: Uint8Array, length: number): void {
     // The bytes are only valid during the call.
     const input = new ByteReader(frame.slice(0, length))
-    expect(input.readInt()).toBe(length - 4)
+    assert.equal(input.readInt(), length - 4)
     const { xid, zxid, err } = readReplyHeader(input)
     const { type, state, path } = readWatcherEvent(input)
-    expect([xid, err, state, input.remaining()]).toEqual([-1, 0, 3, 0])
+    // Not `expect`, which is slow for the many events of the randomized tests.
+    assert.deepEqual([xid, err, state, input.remaining()], [-1, 0, 3, 0])
     this.told.push({ type, path: path ?? '', zxid })
     this.journal.push([this.name, nameOf(type, path ?? '')])
   }

@@ -88,11 +88,16 @@ function writeZero(out: ByteWriter, type: string): void {
   else out.writeInt(-1)
 }
 
+/** The errors get no stack trace, which would take most of the time. */
 function thrownBy(action: () => unknown): unknown {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 0
   try {
     action()
   } catch (error) {
     return error
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit
   }
   return null
 }

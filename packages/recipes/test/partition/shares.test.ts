@@ -10,9 +10,10 @@ function ownersOf(members: readonly string[]): Map<string, string> {
 test('each shard has one owner, and all members have the same number of shards, or one more', () => {
   for (let count = 1; count <= 40; count++) {
     const members = Array.from({ length: count }, (_, index) => `host-${index}`)
-    const sizes = members.map((member) => shareOf(member, members.toReversed(), SHARDS).size)
-    expect(sizes.reduce((sum, size) => sum + size, 0)).toBe(SHARDS.length)
-    expect(ownersOf(members).size).toBe(SHARDS.length)
+    // The members may know each other in different orders.
+    const shares = members.map((member, index) => [...shareOf(member, index % 2 === 0 ? members.toReversed() : members, SHARDS)])
+    expect(shares.flat().toSorted()).toEqual(SHARDS.toSorted())
+    const sizes = shares.map((share) => share.length)
     expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1)
   }
 })

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { anyCharacter } from '../../../protocol/test/any-character.ts'
 import { formatProperty, parseProperties } from '../../src/config/properties-file.ts'
 
 test.each([
@@ -20,7 +21,7 @@ test.each(['__proto__', 'constructor', '7'])('the key %s needs no special treatm
 })
 
 test('any key and value read back unchanged', () => {
-  const text = fc.oneof(fc.string(), fc.string({ unit: 'binary' })).map((one) => one.trim())
+  const text = fc.oneof(fc.string(), fc.string({ unit: anyCharacter })).map((one) => one.trim())
   fc.assert(
     fc.property(
       text.filter((key) => key !== ''),

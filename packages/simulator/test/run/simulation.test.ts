@@ -20,24 +20,14 @@ test(
 )
 
 test(
-  'different seeds give different runs, and earlier runs have no effect',
-  async () => {
-    const alone = await simulate(makeScenario(11))
-    const other = await simulate(makeScenario(12))
-    const after = await simulate(makeScenario(11))
-    expect(after.hash).toBe(alone.hash)
-    expect(other.hash).not.toBe(alone.hash)
-  },
-  RUN_LIMIT_MS,
-)
-
-test(
-  'keeping the transcript does not change a run',
+  'different seeds give different runs, and neither earlier runs nor keeping the transcript have an effect',
   async () => {
     const kept = await simulate(makeScenario(11), { isTranscriptKept: true })
+    const other = await simulate(makeScenario(12))
     const dropped = await simulate(makeScenario(11))
     expect(dropped.hash).toBe(kept.hash)
     expect(dropped.transcript).toEqual([])
+    expect(other.hash).not.toBe(kept.hash)
   },
   RUN_LIMIT_MS,
 )
