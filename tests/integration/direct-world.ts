@@ -1,6 +1,12 @@
 import { nodeRuntime, type Runtime } from '@tskeeper/server'
+import { nodeThreads } from '../../packages/server/src/runtime/node/node-threads.ts'
+import type { Threads } from '../../packages/server/src/runtime/threads.ts'
 import type { ServerWorld } from '../../packages/testing/src/server-world.ts'
 import { withBundledThreads } from '../support/io-threads.ts'
+
+/** Each history query starts a thread, and the bundle loads much faster than the separate modules. */
+const HISTORY_THREAD = new URL('../../packages/cli/dist/bundle/serve-history-thread.js', import.meta.url).href
+const bundledHistory: Threads = { start: (_module, ...rest) => nodeThreads.start(HISTORY_THREAD, ...rest) }
 
 /** Gives the server Node's real sockets, files and timers, as in production. As a result, a test cannot pause or kill it. */
 export class DirectWorld implements ServerWorld {
@@ -10,7 +16,7 @@ export class DirectWorld implements ServerWorld {
 
   /** `replaced` has the parts that a test replaces, such as a disk that it can hold. */
   constructor(workingDirectory: string, replaced: Partial<Runtime>) {
-    this.#runtime = { ...withBundledThreads(nodeRuntime()), ...replaced }
+    this.#runtime = { ...withBundledThreads(nodeRuntime()), threads: bundledHistory, ...replaced }
     this.disk = this.#runtime.disk
     this.workingDirectory = workingDirectory
   }
