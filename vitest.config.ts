@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { posix } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { defaultExclude, defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
+import { defaultExclude, defineConfig, type TestProjectInlineConfiguration, type TestUserConfig } from 'vitest/config'
 
 /** Without a seed, properties draw anew in each run. */
 const isSeeded = process.env['TSKEEPER_SEED'] !== undefined
@@ -91,23 +91,23 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   upgrade: { globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], fileParallelism: false, ...timeouts(30) },
 }
 
-export default defineConfig({
-  test: {
-    project: 'main',
-    projects: Object.entries(PROJECTS).map(([name, settings], index) => ({
-      plugins: [compiledPackages],
-      test: {
-        name,
-        include: [`tests/${name}/**/*.test.ts`],
-        globalSetup: [COMPILE],
-        server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
-        // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
-        // server that a test starts again finds its own port taken.
-        pool: 'forks',
-        // The projects of one run take turns.
-        sequence: { groupOrder: index },
-        ...settings,
-      },
-    })),
-  },
-})
+const test: TestUserConfig = {
+  project: 'main',
+  projects: Object.entries(PROJECTS).map(([name, settings], index) => ({
+    plugins: [compiledPackages],
+    test: {
+      name,
+      include: [`tests/${name}/**/*.test.ts`],
+      globalSetup: [COMPILE],
+      server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
+      // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
+      // server that a test starts again finds its own port taken.
+      pool: 'forks',
+      // The projects of one run take turns.
+      sequence: { groupOrder: index },
+      ...settings,
+    },
+  })),
+}
+
+export default defineConfig({ test })

@@ -6,7 +6,10 @@ import { withBundledThreads } from '../support/io-threads.ts'
 
 /** Each history query starts a thread, and the bundle loads much faster than the separate modules. */
 const HISTORY_THREAD = new URL('../../packages/cli/dist/bundle/serve-history-thread.js', import.meta.url).href
-const bundledHistory: Threads = { start: (_module, ...rest) => nodeThreads.start(HISTORY_THREAD, ...rest) }
+const bundledHistory: Threads = {
+  start: (module, command, ...rest) =>
+    nodeThreads.start(command === 'history-thread' ? HISTORY_THREAD : module, command, ...rest),
+}
 
 /** Gives the server Node's real sockets, files and timers, as in production. As a result, a test cannot pause or kill it. */
 export class DirectWorld implements ServerWorld {

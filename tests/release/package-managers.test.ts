@@ -46,8 +46,9 @@ let tarball = ''
 // The lines share one build.
 beforeAll(async () => {
   const { stdout } = await builder.must('sh', '-c', `npm_config_prefer_offline=true ${PACK}`)
-  expect(stdout).toMatch(/^tskeeper-[\d.]+\.tgz\n$/)
-  tarball = stdout.trim()
+  // npm announces the script `prepare` before it prints the file's name.
+  tarball = stdout.trim().split('\n').at(-1) ?? ''
+  expect(tarball).toMatch(/^tskeeper-[\d.]+\.tgz$/)
 }, BUILD_TIMEOUT_MS)
 
 afterAll(() => builder[Symbol.dispose]())
