@@ -167,6 +167,7 @@ export class DatabaseRestorer implements SnapshotTarget {
 
   finishRestore(zxid: number, digest: SnapshotDigest | null): void {
     const { database } = this
+    database.tree.finishRestoring()
     database.lastZxid = zxid
     database.lastTransactionZxid = digest !== null && digest.zxid > 0 ? Math.min(digest.zxid, zxid) : zxid
     // A fuzzy snapshot may contain changes up to the zxid of its digest. Without a digest, that limit is unknown.

@@ -227,6 +227,7 @@ export class Database implements DatabaseState {
     node.pathLength = node.source.bytes.length
     node.aclId = aclId
     this.tree.refreshDigest(this.tree.restore(node))
+    this.tree.finishRestoring()
   }
 
   /** Records the digest of a freshly restored tree, so that members can be compared before the next regular digest. */

@@ -17,6 +17,9 @@ const SEGMENT_COUNT_MAX = 768
 /** Four million segments hold two billion nodes. A greater depth is needed only if too many hashes are equal. */
 const DEPTH_MAX = 22
 
+/** So many entries can be held back. */
+const HELD_COUNT_MAX = 64
+
 interface Segment {
   /** Pairs: hash, node. */
   readonly slots: Int32Array
@@ -30,6 +33,9 @@ export class PathIndex {
   private directory: Segment[]
   private depth = 0
   size = 0
+  /** Pairs of hash and node that `addLater` has held back. */
+  private readonly held = new Int32Array(2 * HELD_COUNT_MAX)
+  private heldCount = 0
 
   constructor(memory: PageMemory = new PageMemory()) {
     this.memory = memory
@@ -89,6 +95,30 @@ export class PathIndex {
     }
     insert(segment, hash, node)
     this.size++
+  }
+
+  /**
+   * Like `add`, for loading a tree. Call `addHeld` before any other method. In a large index each entry costs several cache misses,
+   * and the processor can wait for those of many entries at once.
+   */
+  addLater(hash: number, node: number): void {
+    this.held[2 * this.heldCount] = hash
+    this.held[2 * this.heldCount + 1] = node
+    if (++this.heldCount === HELD_COUNT_MAX) this.addHeld()
+  }
+
+  addHeld(): void {
+    const { held, heldCount } = this
+    // This loop only brings the slots into the cache. It has no branch that depends on them, so its reads overlap.
+    let sum = 0
+    for (let at = 0; at < heldCount; at++) {
+      const hash = held[2 * at] as number
+      sum |= this.segmentOf(hash).slots[(hash & SLOT_MASK) * 2 + 1] as number
+    }
+    // Using the result keeps the compiler from dropping the loop.
+    assert(sum >= 0, 'a record number must not be negative')
+    for (let at = 0; at < heldCount; at++) this.add(held[2 * at] as number, held[2 * at + 1] as number)
+    this.heldCount = 0
   }
 
   /** Removes the entry of `node`, which must exist. */

@@ -87,6 +87,8 @@ export class DataTree implements TreeAccess {
   readonly root: number
   /** The number of nodes whose parent is ephemeral. Only log replay over a fuzzy snapshot creates such nodes. */
   belowEphemeralCount = 0
+  /** The parent of the node that `restore` has inserted last. */
+  private restoredParent = 0
   private pathArea: ByteArea = newByteArea(0)
   private readonly cursors: Set<TreeCursor> = new Set()
   readonly readers: PathReaders = new PathReaders(this)
@@ -238,17 +240,30 @@ export class DataTree implements TreeAccess {
 
   /**
    * Inserts a node from a snapshot, without changing versions or firing watches. The caller sets its Stat and then refreshes its
-   * digest. Returns the node, or 0 if its parent is missing.
+   * digest. Returns the node, or 0 if its parent is missing. Call `finishRestoring` before any other use of the tree.
    */
   restore(node: NewNode): number {
     const path = node.source.view
     this.locate(path, node.pathStart, node.pathLength)
-    const parent = this.findParent(path, node.pathStart)
-    if (parent === 0) return 0
-    const full = this.expand(parent)
-    const restored = this.insert(full, node, this.hash)
-    this.nodes.setChildren(full, this.nodes.getInt(full, PERSISTED_CVERSION), this.nodes.getInt(full, CHILD_COUNT) + 1)
+    const { nodes } = this
+    // Most nodes follow a sibling, and need no lookup.
+    let parent = this.restoredParent
+    if (parent === 0 || this.parentLength === 0 || !nodes.hasPath(parent, path, node.pathStart, this.parentLength)) {
+      this.finishRestoring()
+      parent = this.findParent(path, node.pathStart)
+      if (parent === 0) return 0
+      parent = this.expand(parent)
+      this.restoredParent = parent
+    }
+    const restored = this.insertUnindexed(parent, node, this.hash)
+    this.index.addLater(this.hash, restored)
+    nodes.setChildren(parent, nodes.getInt(parent, PERSISTED_CVERSION), nodes.getInt(parent, CHILD_COUNT) + 1)
     return restored
+  }
+
+  finishRestoring(): void {
+    this.index.addHeld()
+    this.restoredParent = 0
   }
 
   /** Sets the root's data and ACL from a snapshot. The caller sets its Stat. */
@@ -308,12 +323,17 @@ export class DataTree implements TreeAccess {
 
   /** Inserts a node. Its path must be the last one passed to `locate` or `locateNew`, and its parent must have a full record. */
   insert(parent: number, node: NewNode, hash: number): number {
+    const created = this.insertUnindexed(parent, node, hash)
+    this.index.add(hash, created)
+    return created
+  }
+
+  private insertUnindexed(parent: number, node: NewNode, hash: number): number {
     const created = this.isCompactible(node) ? this.insertCompact(node) : this.insertFull(node)
     this.nodes.setInt(created, PATH_HASH, hash)
     this.nodes.setInt(created, ACL_ID, node.aclId)
     if (this.nodes.kind(parent) === KIND_EPHEMERAL) this.belowEphemeralCount++
     linkChild(this.nodes, created, parent)
-    this.index.add(hash, created)
     if (node.kind === KIND_EPHEMERAL) this.ephemerals.add(node.owner, created)
     if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeAdded?.(created)
     this.nodeCount++

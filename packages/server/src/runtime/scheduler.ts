@@ -34,6 +34,8 @@ export interface Limits {
   readonly sliceNodes: number
   /** Overrides the snapshot writer's own slice length. */
   readonly snapshotSliceBytes?: number
+  /** A snapshot that nobody waits for sleeps this long after each slice. That leaves the processor and the disk to requests. */
+  readonly snapshotPauseMs: number
   /** The most node changes that may be prepared and not yet applied, because a single turn may have to apply them all. */
   readonly loadMax: number
   /** Replaces `loadMax` if each change also writes a line to the audit log. */
@@ -50,6 +52,7 @@ export const DEFAULT_LIMITS: Limits = {
   sliceDelaysMs: [0, 0, 0],
   requestsPerClockRead: 64,
   sliceNodes: SLICE_NODES,
+  snapshotPauseMs: 1,
   loadMax: 4096,
   auditedLoadMax: 1024,
   threadBatchBytes: 256 * 1024,

@@ -62,8 +62,8 @@ interface SnapshotRequest {
 }
 
 /** Writes a snapshot, one slice per step, as long as `mayContinue` returns true. */
-export function* snapshotSteps(writer: SnapshotWriter, mayContinue: () => boolean = () => true): TaskSteps {
-  while (mayContinue() && writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : undefined
+export function* snapshotSteps(writer: SnapshotWriter, mayContinue: () => boolean = () => true, pauseMs: () => number = () => 0): TaskSteps {
+  while (mayContinue() && writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
 }
 
 export class SnapshotService {
@@ -173,15 +173,17 @@ export class SnapshotService {
           for (const { resolve } of this.takeWaiting()) resolve({ zxid: options.source.zxid, path: writer.path })
         }
       })
-      this.start(writer)
+      this.start(writer, () => this.waiting.length + this.waitingForNext.length > 0)
     } catch (error) {
       this.fail(error)
     }
   }
 
-  private start(writer: SnapshotWriter): void {
+  private start(writer: SnapshotWriter, isAwaited: () => boolean): void {
+    const scheduler = Scheduler.of(this.parts.runtime)
+    const pauseMs = (): number => (isAwaited() ? 0 : scheduler.limits.snapshotPauseMs)
     this.writer = writer
-    this.task = Scheduler.of(this.parts.runtime).run(snapshotSteps(writer), Priority.LOW)
+    this.task = scheduler.run(snapshotSteps(writer, undefined, pauseMs), Priority.LOW)
   }
 
   private backupOf(database: Database): SnapshotSource {
@@ -229,7 +231,7 @@ export class SnapshotService {
         if (error === null) done()
         else this.fail(error)
       })
-      this.start(writer)
+      this.start(writer, () => true)
     } catch (error) {
       this.fail(error)
     }

@@ -29,6 +29,7 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
     sliceDelaysMs: [sliceIntervalMs, replyIntervalMs, sliceIntervalMs],
     requestsPerClockRead: 1,
     sliceNodes: 1,
+    snapshotPauseMs: 0,
     snapshotSliceBytes: SNAPSHOT_SLICE_BYTES,
     loadMax: 3,
     auditedLoadMax: 3,
