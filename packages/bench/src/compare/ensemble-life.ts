@@ -121,14 +121,20 @@ async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan)
 
 async function killIdleLeader(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan): Promise<number> {
   const victim = await ensemble.leader()
-  const elapsedMs = await firstWriteAfterKill(ensemble, victim)
+  const { writtenMs: elapsedMs } = await firstWriteAfterKill(ensemble, victim)
   plan.log(`  leader killed: ${ensemble.name}, first write after ${elapsedMs.toFixed(0)} ms`)
   await ensemble.revive(victim)
   return elapsedMs
 }
 
-/** Kills a member. Returns the milliseconds until a survivor acknowledges a write of a new session. */
-export async function firstWriteAfterKill(ensemble: MeasuredEnsemble, victim: MeasuredServer): Promise<number> {
+/**
+ * Kills a member. Returns the milliseconds until a survivor acknowledges a write of a new session, and until the process is gone.
+ * The system closes its sockets only after it has freed its memory.
+ */
+export async function firstWriteAfterKill(
+  ensemble: MeasuredEnsemble,
+  victim: MeasuredServer,
+): Promise<Record<'writtenMs' | 'goneMs', number>> {
   const survivors = ensemble.members.filter((member) => member !== victim)
   await withControl(survivors[0] as MeasuredServer, async (control) => {
     const names = await control.children('/')
@@ -137,10 +143,11 @@ export async function firstWriteAfterKill(ensemble: MeasuredEnsemble, victim: Me
   await sleep(QUIET_MS)
   const killedMs = performance.now()
   await victim.kill()
+  const goneMs = performance.now() - killedMs
   const race = { isOver: false }
   const writtenMs = await Promise.race(survivors.map((member) => firstWriteMs(member, killedMs + PROBE_LIMIT_MS, race)))
   race.isOver = true
-  return writtenMs - killedMs
+  return { writtenMs: writtenMs - killedMs, goneMs }
 }
 
 /** Retries opening a session and writing until it succeeds. Returns the time of the acknowledgement. */

@@ -12,8 +12,8 @@ const PATIENCE_MS = 15_000
  * Waits until the machine is idle. A server stays busy for seconds after a load, for example because Java compiles. That must not
  * disturb the measurement of the other server.
  */
-export async function untilMachineRests(): Promise<void> {
-  for (let waitedMs = 0; waitedMs < PATIENCE_MS; waitedMs += INTERVAL_MS) {
+export async function untilMachineRests(patienceMs: number = PATIENCE_MS): Promise<void> {
+  for (let waitedMs = 0; waitedMs < patienceMs; waitedMs += INTERVAL_MS) {
     const before = machineCpuS()
     await sleep(INTERVAL_MS)
     if ((machineCpuS() - before) * 1000 < RESTING_CORES_MAX * INTERVAL_MS) return

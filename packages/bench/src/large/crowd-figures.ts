@@ -18,9 +18,14 @@ export async function measureCrowd(ensemble: MeasuredEnsemble, clients: number):
   const follower = await followerOf(ensemble)
   const { members } = ensemble
   await withControl(leader, (control) => control.create(PATH, Buffer.alloc(0)))
-  const crowds = members.map((own) => {
+  const crowds = members.map((own, index) => {
     const servers = [own, ...members.filter((member) => member !== own)].map(({ port }) => ({ host: HOST, port }))
-    const plan: CrowdPlan = { servers, count: Math.ceil(clients / members.length), path: PATH }
+    const plan: CrowdPlan = {
+      servers,
+      count: Math.ceil(clients / members.length),
+      path: PATH,
+      localAddress: `127.0.0.${2 + index}`,
+    }
     return fork(programPath('large/crowd'), [JSON.stringify(plan)])
   })
   const eventMs = async (): Promise<number> => {

@@ -11,6 +11,8 @@ export interface CrowdPlan {
   readonly servers: readonly ServerAddress[]
   readonly count: number
   readonly path: string
+  /** An address that only these clients use. */
+  readonly localAddress: string
 }
 
 /** `open` and `watch` send requests. `event` and `reconnect` only wait, and are answered twice: when they begin, and when they end. */
@@ -22,6 +24,9 @@ const PING_TICK_MS = 50
 /** Apache's Java client waits a random time of up to this before each attempt. */
 const RECONNECT_MS_MAX = 1000
 const OPENING_MAX = 16
+/** The clients choose their own ports. With so many in use, the system's search for a free one would dominate the measurement. */
+const PORT_MIN = 32_768
+const PORT_COUNT = 32_768
 
 class Crowd implements SessionHandler {
   private readonly plan: CrowdPlan
@@ -35,7 +40,9 @@ class Crowd implements SessionHandler {
 
   constructor(plan: CrowdPlan) {
     this.plan = plan
-    this.transport = new SocketTransport(plan.servers)
+    const { localAddress } = plan
+    let count = 0
+    this.transport = new SocketTransport(plan.servers, () => ({ localAddress, localPort: PORT_MIN + (count++ % PORT_COUNT) }))
     setInterval(() => this.pingSome(), PING_TICK_MS)
   }
 

@@ -32,6 +32,8 @@ const MEMBERS = 3
 /** Apache's server needs about 450 bytes of heap for each node. */
 const HEAP_MB_PER_NODE = 512 / 1_000_000
 const HEAP_MB_MIN = 1024
+/** Under load it gets more, so that it rarely has to collect garbage. */
+const LOADED_HEAP_FACTOR = 2
 /** Apache's ensemble cannot load or transfer a large tree within the default limits. Ours keeps the defaults. */
 const APACHE_LIMITS = { initLimit: 150, syncLimit: 30 }
 
@@ -74,7 +76,8 @@ function parsePart(name: string): Part {
 async function measure(target: Target, part: Part): Promise<Figures> {
   const nodes = { latency: plan.nodes, small: plan.nodes, large: 10 * plan.nodes, crowd: 0 }[part]
   const files = nodes === 0 ? [] : await seedFiles(plan.seeds ?? directory, nodes)
-  const sized = withHeap(target, Math.max(HEAP_MB_MIN, Math.ceil(nodes * HEAP_MB_PER_NODE)))
+  const heapMb = Math.max(HEAP_MB_MIN, Math.ceil(nodes * HEAP_MB_PER_NODE))
+  const sized = withHeap(target, part === 'latency' || part === 'crowd' ? LOADED_HEAP_FACTOR * heapMb : heapMb)
   const ensemble = await MeasuredEnsemble.create(sized, join(directory, 'ensemble'), MEMBERS)
   const config: ExtraConfig = {
     ...(part === 'latency' && { snapCount: plan.snapCount }),

@@ -13,6 +13,7 @@ export type Figures = Record<string, number>
 /** 5,000 reads and 500 writes a second. The window is so large that no request is diverted from a member that stalls. */
 const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 128'
 const CATCH_UP_S = 15
+const SNAPSHOT_PATIENCE_MS = 120_000
 const WARMUP_S = 4
 const WARMUP_ROUNDS_MAX = 10
 /** The rate counts as steady once a round is less than this much faster than the best before it. */
@@ -80,11 +81,13 @@ export async function measureSize(ensemble: MeasuredEnsemble, title: string): Pr
   const memoryMb = follower.residentMb()
   const catchUpS = await returnS(true)
   await settle()
+  const { writtenMs, goneMs } = await firstWriteAfterKill(ensemble, await ensemble.leader())
   return {
     [`${title}: memory of a member, MB`]: memoryMb,
     [`${title}: a member restarts, s`]: restartS,
     [`${title}: an empty member catches up, s`]: catchUpS,
-    [`${title}: first write after the leader is killed, ms`]: await firstWriteAfterKill(ensemble, await ensemble.leader()),
+    [`${title}: first write after the leader is killed, ms`]: writtenMs,
+    [`${title}: of that, the system ends the leader's process, ms`]: goneMs,
   }
 }
 
@@ -93,7 +96,8 @@ export async function followerOf(ensemble: MeasuredEnsemble): Promise<MeasuredSe
   return ensemble.members.find((member) => member !== leader) as MeasuredServer
 }
 
+/** Waits for the snapshots that members write after they have started. */
 async function settle(): Promise<void> {
+  await untilMachineRests(SNAPSHOT_PATIENCE_MS)
   await writeCachesBack()
-  await untilMachineRests()
 }

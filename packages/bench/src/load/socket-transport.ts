@@ -10,15 +10,23 @@ export interface ServerAddress {
   readonly port: number
 }
 
+/** A client's own end of a connection. What is missing is chosen by the system. */
+export interface Source {
+  readonly localAddress?: string
+  readonly localPort?: number
+}
+
 /**
  * Connections over TCP. All of them read into one buffer. A read and its callback happen in one step, so no other read can
  * overwrite the data, and no chunk needs new memory.
  */
 export class SocketTransport implements Transport {
   private readonly addresses: readonly ServerAddress[]
+  private readonly nextSource: () => Source
   private readonly input = new ViewedBuffer(INPUT_BYTES)
 
-  constructor(addresses: readonly ServerAddress[]) {
+  constructor(addresses: readonly ServerAddress[], nextSource: () => Source = () => ({})) {
+    this.nextSource = nextSource
     this.addresses = addresses
   }
 
@@ -27,18 +35,18 @@ export class SocketTransport implements Transport {
   }
 
   connect(receiver: ChannelReceiver, server: number): Channel {
-    return new SocketChannel(this.addresses[server % this.addresses.length] as ServerAddress, this.input, receiver)
+    const address = this.addresses[server % this.addresses.length] as ServerAddress
+    return new SocketChannel({ ...address, ...this.nextSource() }, this.input, receiver)
   }
 }
 
 class SocketChannel implements Channel {
   private readonly socket: Socket
 
-  constructor(address: ServerAddress, input: ViewedBuffer, receiver: ChannelReceiver) {
+  constructor(address: ServerAddress & Source, input: ViewedBuffer, receiver: ChannelReceiver) {
     let failure: Error | null = null
     this.socket = connect({
-      host: address.host,
-      port: address.port,
+      ...address,
       noDelay: true,
       onread: {
         buffer: input.bytes,

@@ -62,7 +62,11 @@ interface SnapshotRequest {
 }
 
 /** Writes a snapshot, one slice per step, as long as `mayContinue` returns true. */
-export function* snapshotSteps(writer: SnapshotWriter, mayContinue: () => boolean = () => true, pauseMs: () => number = () => 0): TaskSteps {
+export function* snapshotSteps(
+  writer: SnapshotWriter,
+  mayContinue: () => boolean = () => true,
+  pauseMs: () => number = () => 0,
+): TaskSteps {
   while (mayContinue() && writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
 }
 
@@ -224,7 +228,7 @@ export class SnapshotService {
   /** Writes a snapshot of the current state, and calls `done` when it is durable. Cancels a snapshot in progress. */
   writeNow(done: () => void): void {
     this.abandon()
-    const options = { ...this.writerOptions(), publish: this.parts.publish }
+    const options = { ...this.writerOptions(), publish: this.parts.publish, isUrgent: true }
     try {
       const writer = new SnapshotWriter(options, (error) => {
         this.writer = null

@@ -26,8 +26,10 @@ import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
 const SLICE_BYTES = 64 * 1024
 /** A sync starts after this many bytes. Larger syncs delay concurrent log syncs, by 5 ms for 8 MiB. */
 const SYNC_EVERY_BYTES = 1 << 20
-/** The writer pauses when it is this far ahead of the sync in progress. */
-const UNSYNCED_MAX_BYTES = 2 << 20
+/** Replaces `SYNC_EVERY_BYTES` while the server serves no writes. */
+const URGENT_SYNC_EVERY_BYTES = 16 << 20
+/** The writer pauses when it is this many syncs ahead of the one in progress. */
+const SYNCS_AHEAD_MAX = 2
 
 export interface SnapshotWriterOptions {
   readonly disk: Disk
@@ -36,6 +38,8 @@ export interface SnapshotWriterOptions {
   readonly source: SnapshotSource
   /** The bytes that each step takes from `source`; 64 KiB by default. */
   readonly sliceBytes?: number | undefined
+  /** The server cannot serve until the snapshot is written, so its syncs need not spare those of the log. */
+  readonly isUrgent?: boolean
   readonly format: SnapshotFormat
   /** `zookeeper.digest.enabled`: write the section with the tree digest. */
   readonly isDigestWritten: boolean
@@ -63,6 +67,20 @@ export function writeSnapshotNow(options: SnapshotWriterOptions): string {
   return writer.path
 }
 
+/** Appends what precedes the nodes, in a file and in a leader's stream. */
+export function writeSessionsAndAcls(out: ByteWriter, source: SnapshotSource): void {
+  out.writeInt(source.sessions.length)
+  for (const session of source.sessions) {
+    out.writeLong(session.id)
+    out.writeInt(session.timeoutMs)
+  }
+  out.writeInt(source.aclLists.length)
+  for (const list of source.aclLists) {
+    out.writeNumber(list.id)
+    writeVector(out, list.acl, writeAcl)
+  }
+}
+
 export class SnapshotWriter {
   /** The final path of the snapshot. */
   readonly path: string
@@ -74,6 +92,7 @@ export class SnapshotWriter {
   private readonly encoder: SnapshotEncoder
   private readonly startMs: number
   private readonly file: DiskFile
+  private readonly syncEveryBytes: number
   private position = 0
   /** Adler-32 of the content before `out`. */
   private sum = 1
@@ -92,6 +111,7 @@ export class SnapshotWriter {
   constructor(options: SnapshotWriterOptions, done: (error: Error | null) => void) {
     this.options = options
     this.done = done
+    this.syncEveryBytes = options.isUrgent === true ? URGENT_SYNC_EVERY_BYTES : SYNC_EVERY_BYTES
     this.name = snapshotName(options.source.zxid, options.format)
     this.path = `${options.directory}/${this.name}`
     this.unfinishedPath = `${options.directory}/${unfinishedName(this.name)}`
@@ -104,7 +124,10 @@ export class SnapshotWriter {
   /** True while the writer must wait for the disk or the tree. `step` does nothing then; retry in a few milliseconds. */
   get isWaiting(): boolean {
     if (this.state !== 'writing') return false
-    return this.options.source.isHalted === true || (this.isSyncing && this.position - this.syncedTo >= UNSYNCED_MAX_BYTES)
+    return (
+      this.options.source.isHalted === true ||
+      (this.isSyncing && this.position - this.syncedTo >= SYNCS_AHEAD_MAX * this.syncEveryBytes)
+    )
   }
 
   /** Writes the next slice. False when there is none left; `done` follows when the file is durable. */
@@ -113,7 +136,7 @@ export class SnapshotWriter {
     if (this.isWaiting) return true
     try {
       if (this.writeSlice()) this.state = 'finishing'
-      else if (this.position - this.syncedTo >= SYNC_EVERY_BYTES && !this.isSyncing) this.beginSync()
+      else if (this.position - this.syncedTo >= this.syncEveryBytes && !this.isSyncing) this.beginSync()
     } catch (error) {
       this.fail(error)
       return false
@@ -167,16 +190,7 @@ export class SnapshotWriter {
     const out = this.out
     this.write(this.encoder.begin())
     writeFileHeader(out, { magic: SNAPSHOT_MAGIC, version: FILE_FORMAT_VERSION, dbid: SNAPSHOT_DBID })
-    out.writeInt(source.sessions.length)
-    for (const session of source.sessions) {
-      out.writeLong(session.id)
-      out.writeInt(session.timeoutMs)
-    }
-    out.writeInt(source.aclLists.length)
-    for (const list of source.aclLists) {
-      out.writeNumber(list.id)
-      writeVector(out, list.acl, writeAcl)
-    }
+    writeSessionsAndAcls(out, source)
     this.isBegun = true
   }
 

@@ -3,8 +3,9 @@
 // follow as transactions.
 
 import type { Database, SnapshotSource, SnapshotTarget } from '@tskeeper/core'
-import { type ByteWriter, DecodeError, SNAPSHOT_SIGNATURE, utf8Bytes, writeAcl, writeVector } from '@tskeeper/protocol/server'
+import { DecodeError, SNAPSHOT_SIGNATURE, utf8Bytes } from '@tskeeper/protocol/server'
 import { SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { writeSessionsAndAcls } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { StreamPump } from '../link/quorum-link.ts'
 
 /** Bytes of the tree in one piece. */
@@ -15,7 +16,7 @@ const SIGNATURE_SIZE = 4 + SNAPSHOT_SIGNATURE.length
 export function snapshotPump(source: SnapshotSource, onPiece: () => void, onEnd: () => void): StreamPump {
   let isBegun = false
   return (out) => {
-    if (!isBegun) writeStart(out, source)
+    if (!isBegun) writeSessionsAndAcls(out, source)
     isBegun = true
     const isLast = source.isHalted !== true && source.writeNodes(out, PIECE_BYTES)
     onPiece()
@@ -24,19 +25,6 @@ export function snapshotPump(source: SnapshotSource, onPiece: () => void, onEnd:
     out.writeString(SNAPSHOT_SIGNATURE)
     onEnd()
     return true
-  }
-}
-
-function writeStart(out: ByteWriter, source: SnapshotSource): void {
-  out.writeInt(source.sessions.length)
-  for (const session of source.sessions) {
-    out.writeLong(session.id)
-    out.writeInt(session.timeoutMs)
-  }
-  out.writeInt(source.aclLists.length)
-  for (const list of source.aclLists) {
-    out.writeNumber(list.id)
-    writeVector(out, list.acl, writeAcl)
   }
 }
 

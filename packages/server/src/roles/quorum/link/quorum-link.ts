@@ -318,7 +318,7 @@ export class QuorumLink implements ConnectionHandler {
       this.pump = null
       this.onStreamAbort = null
       this.streamed = null
-    } else if (streamed.position > 0) this.streamed = new ByteWriter(streamed.bytes.length)
+    }
     const isEmpty = streamed.position === 0
     if (!isEmpty) this.give(streamed)
     if (isEmpty && !isLast) this.awaitPiece()
@@ -337,7 +337,8 @@ export class QuorumLink implements ConnectionHandler {
 
   private recycle(out: ByteWriter): void {
     out.reset()
-    if (out.bytes.length <= KEPT_BYTES_MAX) this.spare = out
+    // A stream keeps its buffer. A new one for each piece would cause a full garbage collection every few hundred pieces.
+    if (out !== this.streamed && out.bytes.length <= KEPT_BYTES_MAX) this.spare = out
   }
 
   onDrain(): void {
