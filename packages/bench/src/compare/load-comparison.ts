@@ -41,6 +41,10 @@ const ECHO_SEED = 1
 const FOREIGN_CORES_MAX = 0.3
 const ATTEMPTS_MAX = 3
 
+const WARMUP_ROUNDS_MAX = 10
+/** A rate counts as steady once a round is less than this much faster than the best before it. */
+const STEADY_GAIN = 1.05
+
 /**
  * Measures all rows once per round, so that minutes lie between the measurements of one row. Within a row the loads follow each
  * other directly, in alternating order: A B, B A, A B, ...
@@ -141,8 +145,29 @@ export async function prime(server: LoadedServer, plan: Pick<ComparisonPlan, 'pr
   const third = intervalArguments(plan.primeS / 3, 0)
   await measureLoad(server, ['--workload', 'mix', '--read-share', '0.5', '--connections', '16', '--window', '4', ...third])
   await measureLoad(server, ['--workload', 'get', '--connections', '64', '--window', '8', ...third])
+  await untilSteady(server, plan.primeS / 3)
   // Also warm up the code for single writes, which differs from the code for batches.
   await measureLoad(server, ['--workload', 'set', '--connections', '1', ...third])
+}
+
+/** Repeats a mix of reads and writes until its rate stops growing. Three JVMs on two cores compile for a long time. */
+export async function untilSteady(server: LoadedServer, roundS: number): Promise<void> {
+  const mix = [
+    '--workload',
+    'mix',
+    '--read-share',
+    '0.5',
+    '--connections',
+    '64',
+    '--window',
+    '4',
+    ...intervalArguments(roundS, 0),
+  ]
+  for (let round = 0, bestPerS = 0; round < WARMUP_ROUNDS_MAX; round++) {
+    const perS = figure(await measureLoad(server, mix), ({ report }) => report.throughputPerS) ?? 0
+    if (round >= 2 && perS < bestPerS * STEADY_GAIN) return
+    bestPerS = Math.max(bestPerS, perS)
+  }
 }
 
 function intervalArguments(durationS: number, warmupS: number): string[] {

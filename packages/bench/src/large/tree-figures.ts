@@ -1,6 +1,7 @@
 // The measurements on an ensemble that holds a large tree.
 
 import { firstWriteAfterKill } from '../compare/ensemble-life.ts'
+import { untilSteady } from '../compare/load-comparison.ts'
 import { sleep } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { LoadedServer, MeasuredServer } from '../compare/measured-server.ts'
@@ -15,13 +16,10 @@ const STEADY = 'mix --read-share 0.909 --rate 5500 --connections 500 --window 12
 const CATCH_UP_S = 15
 const SNAPSHOT_PATIENCE_MS = 120_000
 const WARMUP_S = 4
-const WARMUP_ROUNDS_MAX = 10
-/** The rate counts as steady once a round is less than this much faster than the best before it. */
-const STEADY_GAIN = 1.05
 
 /** Measures the latencies under the steady load, and again while an empty member catches up. */
 export async function measureLatency(ensemble: MeasuredEnsemble, durationS: number): Promise<Figures> {
-  await warmUp(ensemble)
+  await untilSteady(ensemble, WARMUP_S)
   await load(ensemble, `${STEADY} --warmup 0 --duration ${2 * WARMUP_S}`)
   await settle()
   const leader = await ensemble.leader()
@@ -43,15 +41,6 @@ export async function measureLatency(ensemble: MeasuredEnsemble, durationS: numb
     sleep(3000).then(() => ensemble.revive(follower)),
   ])
   return { ...steady, "steady load: the leader's snapshots": snapshotCount, ...catchingUp }
-}
-
-async function warmUp(ensemble: MeasuredEnsemble): Promise<void> {
-  const busy = `mix --connections 64 --window 4 --warmup 0 --duration ${WARMUP_S}`
-  for (let round = 0, bestPerS = 0; round < WARMUP_ROUNDS_MAX; round++) {
-    const { throughputPerS } = await load(ensemble, busy)
-    if (round >= 2 && throughputPerS < bestPerS * STEADY_GAIN) return
-    bestPerS = Math.max(bestPerS, throughputPerS)
-  }
 }
 
 async function percentiles(server: LoadedServer, interval: string, title: string): Promise<Figures> {

@@ -37,12 +37,6 @@ export class ProcessorShare {
     writeFileSync(join(this.directory, 'cgroup.procs'), String(processId))
   }
 
-  /** Adds one thread of a process. */
-  addThread(threadId: number): void {
-    if (this.version === 2) writeFileSync(join(this.directory, 'cgroup.type'), 'threaded')
-    writeFileSync(join(this.directory, this.version === 2 ? 'cgroup.threads' : 'tasks'), String(threadId))
-  }
-
   /** `cores` may be less than one. */
   limit(cores: number): void {
     const quotaUs = Math.round(cores * PERIOD_US)

@@ -1,4 +1,6 @@
+import { unfinishedName } from '@tskeeper/storage/disk/file-names'
 import { expect, test } from 'vitest'
+import { DEFAULT_LIMITS } from '../../src/runtime/scheduler.ts'
 import { createRequest, setDataRequest, VirtualServer } from '../requests/virtual-server.ts'
 
 const SNAP_COUNT = 10
@@ -64,5 +66,22 @@ test('a pause in the writes starts no snapshot unless one is due', async () => {
   const after = snapshotCount()
   server.advance(20_000)
   expect(snapshotCount()).toBe(after)
+  await server.stop()
+})
+
+test('a snapshot that nobody waits for sleeps between its slices', async () => {
+  const limits = { ...DEFAULT_LIMITS, snapshotSliceBytes: 1 }
+  const server = await VirtualServer.start({ snapCount: SNAP_COUNT, forceSync: 'no' }, 0, undefined, undefined, limits)
+  const unfinished = (): string[] =>
+    server.disk.list('/data/version-2').filter((name) => name.startsWith(unfinishedName('snapshot')))
+  const client = server.connect()
+  for (let xid = 1; xid <= SNAP_COUNT; xid++) client.send(createRequest(xid, `/n${xid}`))
+  server.settle()
+  server.advance(SNAP_COUNT / 2)
+  server.settle()
+  expect(unfinished()).toHaveLength(1)
+  server.advance(100)
+  server.settle()
+  expect(unfinished()).toEqual([])
   await server.stop()
 })
