@@ -12,7 +12,10 @@ import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type Zo
 export interface WaitOptions {
   /** Cancels the call: the promise rejects with `ABORTED`, and the client deletes the nodes that the call created. */
   readonly signal?: AbortSignal
-  /** Milliseconds, counted from the call, after which the waiting ends with `TIMEOUT`. None by default. */
+  /**
+   * Milliseconds, counted from the call, after which the waiting ends with `TIMEOUT`. None by default. For a lock or a permit,
+   * `timeoutMs` counts as `deadlineMs`, with a warning.
+   */
   readonly deadlineMs?: number
 }
 

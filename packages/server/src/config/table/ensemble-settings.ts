@@ -20,12 +20,17 @@ export const ensembleSettings: ConfigSection = {
       'Votes of a member in its group: `weight.<id>=<number>`. Without a line a member has 1.',
       ensemble,
     ),
-    setting('initLimit', 'integer', 'Time that a follower may take to connect to the leader and to catch up.', {
-      ...ensemble,
-      defaultNote: 'none; required in an ensemble',
-      unit: 'ticks',
-      importance: 'must',
-    }),
+    setting(
+      'initLimit',
+      'integer',
+      'Time that a follower may take to connect to the leader, and to catch up without progress. A transfer may last longer as long as it makes progress.',
+      {
+        ...ensemble,
+        defaultNote: 'none; required in an ensemble',
+        unit: 'ticks',
+        importance: 'must',
+      },
+    ),
     setting(
       'syncLimit',
       'integer',
