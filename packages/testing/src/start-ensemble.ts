@@ -1,8 +1,9 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
+import { rules } from '@tskeeper/server/config'
 import { ClientPort, HOST } from './client-port.ts'
 import { HeldWorld } from './held-world.ts'
 import { MemberNetwork } from './member-network.ts'
-import { checkArguments, START_ENSEMBLE } from './signatures.ts'
+import { COMMON_ADVICE, checkArguments, common, propertyAdvice } from './signatures.ts'
 import { COMMON_PROPERTIES } from './start-server.ts'
 import { openStorage, type ServerStorage, type Storage, type StorageOptions } from './storage.ts'
 import { TestEnsemble } from './test-ensemble.ts'
@@ -35,6 +36,27 @@ const MEMBER_PROPERTIES: Properties = {
   'fastleader.maxNotificationInterval': 500,
   leaderConnectDelayDuringRetryMs: 20,
   'observer.election.DelayMs': 0,
+}
+
+const { each, integer, numeric, options, rule } = rules
+
+const START_ENSEMBLE: rules.Signature = {
+  voters: numeric(rules.number('a number such as 3')),
+  options: options<TestEnsembleOptions>(
+    {
+      observers: rules.byDefault(0, numeric(integer(0))),
+      ...common,
+      logger: rule('a function from the id of a member to its logger', (value) => typeof value === 'function'),
+    },
+    {
+      instead: {
+        ...propertyAdvice(),
+        ...COMMON_ADVICE,
+        ...each('port clientPort', 'members use free ports: read ensemble.connectString'),
+        time: 'only startServer takes it',
+      },
+    },
+  ),
 }
 
 /** Starts an ensemble with this number of voters. Resolves when it has a leader and all servers serve clients. */

@@ -1,9 +1,10 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
+import { rules } from '@tskeeper/server/config'
 import { ClientPort, HOST } from './client-port.ts'
 import type { TestTime } from './held-runtime.ts'
 import { HeldWorld } from './held-world.ts'
 import { MemberNetwork } from './member-network.ts'
-import { checkArguments, START_SERVER } from './signatures.ts'
+import { COMMON_ADVICE, checkArguments, common, propertyAdvice } from './signatures.ts'
 import { openStorage, type StorageOptions } from './storage.ts'
 import { type Properties, TestServer } from './test-server.ts'
 
@@ -32,6 +33,22 @@ export const COMMON_PROPERTIES: Properties = {
   clientPortAddress: HOST,
   preAllocSize: 64,
   '4lw.commands.whitelist': '*',
+}
+
+const { each, integer, numeric, options, rule } = rules
+
+const START_SERVER: rules.Signature = {
+  options: options<TestServerOptions>(
+    {
+      port: rules.byDefault(0, numeric(integer(0, 65_535))),
+      ...common,
+      logger: rules.logger,
+      time: rule('an object { clock, timers }', (value) => 'clock' in Object(value) && 'timers' in Object(value)),
+    },
+    {
+      instead: { ...propertyAdvice(), ...COMMON_ADVICE, clientPort: 'port', ...each('clock timers', 'time') },
+    },
+  ),
 }
 
 /** Starts a standalone server. Resolves when it serves clients. */

@@ -1,9 +1,39 @@
 import { rules } from '@tskeeper/server/config'
 import type { MemberNetwork } from './member-network.ts'
-import { checkArguments, ENSEMBLE_METHODS, PARTITION, REPORTER } from './signatures.ts'
+import { checkArguments, isNumber, REPORTER, sessionId, without } from './signatures.ts'
 import type { Storage } from './storage.ts'
 import type { TestServer } from './test-server.ts'
 import { eventually } from './waiting.ts'
+
+const { implementing, list, numeric, optional } = rules
+
+const member = implementing('a server such as ensemble.server(1)', 'whenReady', 'kill')
+const members = list('an array of servers such as [ensemble.server(1)]', member)
+const isMember = (value: unknown): boolean => 'connectString' in Object(value) && 'kill' in Object(value)
+const namesMembers = (value: unknown): boolean => [value].flat().some((one) => isMember(one) || (isNumber(one) && one !== 0))
+
+const PARTITION: rules.Signature = {
+  groups: {
+    check(value, warn) {
+      const groups = list('groups', members).check(value, warn) as unknown[]
+      if (groups.length < 2) warn('a partition needs at least two groups: partition([one], others)')
+      return groups
+    },
+  },
+}
+
+const ENSEMBLE_METHODS: rules.Methods<TestEnsemble> = {
+  server: { throws: { id: numeric(rules.number('a number from 1')) } },
+  leader: { throws: { among: optional(members) } },
+  followers: { throws: {} },
+  observers: { throws: {} },
+  whenReady: { rejects: { servers: optional(members) } },
+  // `partition` is variadic and checks its own arguments.
+  partition: null,
+  heal: { throws: without('heal() restores all links; to keep some cut, call partition(...) afterwards', namesMembers) },
+  expireSession: { rejects: { sessionId } },
+  stop: { rejects: without('server(id).stop() stops one member', namesMembers) },
+}
 
 /** An ensemble inside the test's process. */
 export class TestEnsemble implements AsyncDisposable {

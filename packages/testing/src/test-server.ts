@@ -11,7 +11,7 @@ import { rules } from '@tskeeper/server/config'
 import { HOST } from './client-port.ts'
 import { ServerLife } from './server-life.ts'
 import type { ServerWorld } from './server-world.ts'
-import { REPORTER, SERVER_METHODS } from './signatures.ts'
+import { isNumber, properties, REPORTER, sessionId, without } from './signatures.ts'
 import { eventually } from './waiting.ts'
 
 /** Keys and values of zoo.cfg. */
@@ -30,6 +30,22 @@ export interface TestServerParts {
   readonly logger?: Logger | undefined
   /** Applies settings that zoo.cfg cannot express, such as "any free port". */
   readonly adjust?: ((config: ServerConfig) => ServerConfig) | undefined
+}
+
+const { optional } = rules
+
+const isJobControl = (value: unknown): boolean => typeof value === 'string' && /^(?:SIG)?(?:STOP|TSTP|CONT)$/.test(value)
+
+const SERVER_METHODS: rules.Methods<TestServer> = {
+  start: { rejects: { properties: optional(properties) } },
+  stop: { rejects: {} },
+  kill: { throws: without('use pause() and resume()', isJobControl) },
+  restart: { rejects: { properties: optional(properties) } },
+  pause: { throws: without('the pause lasts until resume()', isNumber) },
+  resume: { throws: {} },
+  whenReady: { rejects: {} },
+  expireSession: { rejects: { sessionId } },
+  describe: { throws: {} },
 }
 
 /** A server inside the test's process. It keeps its data and its address until you dispose of it. */

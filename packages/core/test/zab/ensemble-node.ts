@@ -1,4 +1,4 @@
-import { assert, type SeededRandom } from '@tskeeper/protocol/basics'
+import { assert } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, type TransactionMark } from '@tskeeper/protocol/server'
 import { verifiersInForce } from '../../src/membership/quorum-tracker.ts'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
@@ -8,8 +8,7 @@ import { Learner } from '../../src/zab/learner.ts'
 import { fingerprintOf, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
 import { processReconfig } from '../../src/zab/process-reconfig.ts'
 import { EnsembleDisk } from './ensemble-disk.ts'
-import { END_OF_STREAM, EnsembleLink, type Packet, packetOf } from './ensemble-link.ts'
-import type { Invariants } from './invariants.ts'
+import { END_OF_STREAM, EnsembleLink, type Environment, type LinkedNode, type Packet, packetOf } from './ensemble-link.ts'
 import { leaderEffectsOf } from './node-leader.ts'
 import { learnerEffectsOf } from './node-learner.ts'
 import { type Transaction, TYPE_RECONFIG, TYPE_SET_DATA, transactionBytes } from './transactions.ts'
@@ -23,21 +22,8 @@ interface Task {
   readonly action: () => void
 }
 
-/** The state that all servers of a run share. */
-export interface Environment {
-  readonly random: SeededRandom
-  readonly invariants: Invariants
-  readonly config: QuorumVerifier
-  readonly isReconfigEnabled: boolean
-  /** Proposed configurations by the zxid of their transaction. */
-  readonly configs: Map<number, QuorumVerifier>
-  /** Committed transactions that a server keeps in memory. */
-  readonly windowEntries: number
-  readonly links: Set<EnsembleLink>
-}
-
 /** One server: the Zab state machines, and a shell that keeps disk, tree and links in memory. */
-export class EnsembleNode {
+export class EnsembleNode implements LinkedNode {
   readonly sid: number
   readonly environment: Environment
   readonly disk: EnsembleDisk

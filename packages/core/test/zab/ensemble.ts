@@ -1,7 +1,7 @@
 import { assert, SeededRandom } from '@tskeeper/protocol/basics'
 import { makeConfig, withQuorumOf } from './configs.ts'
-import type { EnsembleLink } from './ensemble-link.ts'
-import { EnsembleNode, type Environment } from './ensemble-node.ts'
+import type { EnsembleLink, Environment, LinkedNode } from './ensemble-link.ts'
+import { EnsembleNode } from './ensemble-node.ts'
 import { Invariants } from './invariants.ts'
 
 /** If delivering all packets takes more steps than this, the run is assumed to loop. */
@@ -226,7 +226,7 @@ function isVoter(node: EnsembleNode): boolean {
   return node.disk.committed.voters.has(node.sid)
 }
 
-function pairOf(one: EnsembleNode, other: EnsembleNode): number {
+function pairOf(one: LinkedNode, other: LinkedNode): number {
   return Math.min(one.sid, other.sid) * 100 + Math.max(one.sid, other.sid)
 }
 

@@ -4,15 +4,14 @@ import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
 import { LearnerSync, type SyncSink } from '../../src/zab/learner-sync.ts'
 import type { LearnerLineage } from '../../src/zab/lineage-marks.ts'
-import { type EnsembleLink, type Packet, packetOf } from './ensemble-link.ts'
-import type { EnsembleNode } from './ensemble-node.ts'
+import { type EnsembleLink, type LinkedNode, type Packet, packetOf } from './ensemble-link.ts'
 import { sidBytes } from './transactions.ts'
 
 /** How many entries of the log a leader reads at a time. */
 const LOG_SLICE = 2
 
 /** The shell of a leader. */
-export function leaderEffectsOf(node: EnsembleNode): LeaderEffects<EnsembleLink> {
+export function leaderEffectsOf(node: LinkedNode): LeaderEffects<EnsembleLink> {
   const { invariants, random } = node.environment
   const send = (link: EnsembleLink, packet: Packet): void => link.send('toLearner', packet)
   return {
@@ -69,7 +68,7 @@ function configText(config: QuorumVerifier): Uint8Array {
 }
 
 /** `designatedLeader` is not null for a reconfiguration. */
-function commit(node: EnsembleNode, zxid: number, designatedLeader: number | null): void {
+function commit(node: LinkedNode, zxid: number, designatedLeader: number | null): void {
   const { window, leader } = node
   assert(leader !== null, 'a server must lead to commit')
   for (let index = window.indexAfter(node.treeZxid); index < window.size && window.zxidAt(index) <= zxid; ) {
@@ -95,7 +94,7 @@ function informPacket(zxid: number, bytes: Uint8Array, designatedLeader: number 
   return packetOf(QuorumPacketType.informAndActivate, zxid, data)
 }
 
-function synchronise(node: EnsembleNode, link: EnsembleLink, { zxid: learnerZxid, relation }: LearnerLineage): void {
+function synchronise(node: LinkedNode, link: EnsembleLink, { zxid: learnerZxid, relation }: LearnerLineage): void {
   assert(relation !== 'other', 'all histories must belong to one ensemble')
   const { random } = node.environment
   const packets: Packet[] = []
@@ -109,13 +108,13 @@ function synchronise(node: EnsembleNode, link: EnsembleLink, { zxid: learnerZxid
 }
 
 /** The index of the last log entry at or before the zxid, which stands for the start of a log file. */
-function firstEntry(node: EnsembleNode, zxid: number): number {
+function firstEntry(node: LinkedNode, zxid: number): number {
   let first = 0
   for (const [index, entry] of node.disk.log.entries()) if (entry.zxid <= zxid) first = index
   return first
 }
 
-function readLog(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[], from: number): void {
+function readLog(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[], from: number): void {
   for (let index = from; index < from + LOG_SLICE; index++) {
     const entry = node.disk.log[index]
     if (entry === undefined || !sync.offerLogEntry(entry.zxid, entry.bytes, 0, entry.bytes.length)) {
@@ -127,7 +126,7 @@ function readLog(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, pack
   node.later(() => readLog(node, link, sync, packets, from + LOG_SLICE))
 }
 
-function finish(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
+function finish(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
   const { leader } = node
   assert(leader !== null && sync.kind !== null, 'a server must lead, and have planned the synchronisation')
   if (!leader.beginSync(link, sync.kind)) return
@@ -137,13 +136,13 @@ function finish(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packe
 }
 
 /** The snapshot is fuzzy: it holds what was applied while it was sent. */
-function endSnapshot(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
+function endSnapshot(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
   for (const packet of packets) if (packet.type === QuorumPacketType.snap) packet.history = [...node.tree]
   follow(node, link, sync, packets)
 }
 
 /** Transactions that were committed since, and have left the window, are read from the log a few at a time. */
-function follow(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
+function follow(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
   const following = node.disk.log.filter(({ zxid }) => zxid > sync.lastQueued).slice(0, LOG_SLICE)
   for (const { zxid, bytes } of following) {
     if (!sync.isBehindWindow) break
@@ -155,7 +154,7 @@ function follow(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packe
   } else handOver(node, link, sync, packets)
 }
 
-function handOver(node: EnsembleNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
+function handOver(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[]): void {
   sync.handOver()
   for (const packet of packets.splice(0)) link.send('toLearner', packet)
   node.leader?.handedOver(link)

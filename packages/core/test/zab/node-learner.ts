@@ -8,12 +8,11 @@ import {
 } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LearnerEffects } from '../../src/zab/learner-effects.ts'
-import { type EnsembleLink, packetOf } from './ensemble-link.ts'
-import type { EnsembleNode } from './ensemble-node.ts'
+import { type EnsembleLink, type LinkedNode, packetOf } from './ensemble-link.ts'
 import type { Transaction } from './transactions.ts'
 
 /** The shell of a follower or observer. */
-export function learnerEffectsOf(node: EnsembleNode, link: EnsembleLink): LearnerEffects {
+export function learnerEffectsOf(node: LinkedNode, link: EnsembleLink): LearnerEffects {
   const { invariants } = node.environment
   const received = new Map<number, Transaction>()
   const send = (type: number, zxid: number, bytes?: Uint8Array): void => link.send('toLeader', packetOf(type, zxid, bytes))
@@ -142,14 +141,14 @@ export function intBytes(value: number): Uint8Array {
   return bytes
 }
 
-function loadSnapshot(node: EnsembleNode, zxid: number): void {
+function loadSnapshot(node: LinkedNode, zxid: number): void {
   node.tree = [...node.incomingHistory]
   node.treeZxid = zxid
   node.window.clear()
   node.learner?.snapshotLoaded()
 }
 
-function truncateLog(node: EnsembleNode, zxid: number): void {
+function truncateLog(node: LinkedNode, zxid: number): void {
   node.disk.truncate(zxid)
   node.tree = node.disk.recover()
   node.treeZxid = zxid
@@ -157,7 +156,7 @@ function truncateLog(node: EnsembleNode, zxid: number): void {
   node.learner?.truncated()
 }
 
-function writeSnapshot(node: EnsembleNode): void {
+function writeSnapshot(node: LinkedNode): void {
   assert((node.tree.at(-1)?.zxid ?? 0) <= node.treeZxid, 'a snapshot written at NEWLEADER must not be ahead of its zxid')
   node.disk.snapshot = { zxid: node.treeZxid, history: [...node.tree] }
   node.disk.log = []

@@ -17,15 +17,7 @@ import { type Clock, type Logger } from '@tskeeper/protocol/basics'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
-import {
-  LOG_PREFIX,
-  listStoredFiles,
-  parseFileZxid,
-  removeStagedFiles,
-  SNAPSHOT_PREFIX,
-  type StoredFile,
-  stagedName,
-} from '../disk/file-names.ts'
+import { LOG_PREFIX, listStoredFiles, parseFileZxid, removeStagedFiles, SNAPSHOT_PREFIX, stagedName } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import type { DataDirectories } from './data-directories.ts'
 import { type Continuation, type EarlierLineage, readEarlierParts, writeEarlierLineage } from './earlier-lineage.ts'
@@ -42,7 +34,7 @@ import {
   type SetAsideFolder,
   snapshotsIn,
 } from './set-aside-folder.ts'
-import { noteOf, type SetAsideReason, warningOf } from './set-aside-text.ts'
+import { noteOf, type SetAsideFiles, warningOf } from './set-aside-text.ts'
 
 /** The plan. It exists in the snapshot directory while a change is in progress. */
 const PLAN_FILE = 'history-change'
@@ -60,15 +52,7 @@ export interface HistoryStore {
   readonly logger: Logger
 }
 
-export interface LineageChange {
-  readonly reason: SetAsideReason
-  /** The last zxid in the files that are set aside. */
-  readonly lastZxid: number
-  /** The files to set aside. */
-  readonly snapshots: readonly StoredFile[]
-  readonly logs: readonly StoredFile[]
-  /** A log to truncate to `length`. The caller has already copied the removed entries to the staged file for the name `rest`. */
-  readonly cut?: { readonly log: StoredFile; readonly length: number; readonly rest: string }
+export interface LineageChange extends SetAsideFiles {
   /** The name of the replacement snapshot. The caller has already written it under its staged name. */
   readonly successor?: string
   /** True if there is no replacement: the server has no data until a leader sends them. */

@@ -1,7 +1,7 @@
 // The texts that explain a set-aside folder to operators: a warning in the server's log, and the folder's README.txt.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { LineageChange } from './lineage-change.ts'
+import type { StoredFile } from '../disk/file-names.ts'
 
 export interface SetAsideReason {
   /** The suffix of the folder's name: letters and hyphens. */
@@ -10,8 +10,20 @@ export interface SetAsideReason {
   readonly text: string
 }
 
+/** What is set aside, and why. */
+export interface SetAsideFiles {
+  readonly reason: SetAsideReason
+  /** The last zxid in the files that are set aside. */
+  readonly lastZxid: number
+  /** The files to set aside. */
+  readonly snapshots: readonly StoredFile[]
+  readonly logs: readonly StoredFile[]
+  /** A log to truncate to `length`. The caller has already copied the removed entries to the staged file for the name `rest`. */
+  readonly cut?: { readonly log: StoredFile; readonly length: number; readonly rest: string }
+}
+
 export interface NoteParts {
-  readonly change: LineageChange
+  readonly change: SetAsideFiles
   readonly atMs: number
   /** The snapshot folder and the log folder. They differ only with a separate `dataLogDir`. */
   readonly snapshots: string
@@ -37,7 +49,7 @@ export function noteOf({ change, atMs, snapshots, logs }: NoteParts): string {
 
 /** The log line: which files were set aside, why and where, and how to inspect and restore them. */
 export function warningOf(
-  change: LineageChange,
+  change: SetAsideFiles,
   { snapshots, logs }: { readonly snapshots: string; readonly logs: string },
 ): string {
   const where = snapshots === logs ? snapshots : `${snapshots} and ${logs}`
@@ -47,7 +59,7 @@ export function warningOf(
   return `Set aside ${contentOf(change)}, because ${change.reason.text}. It is in ${where}. ${how}`
 }
 
-function contentOf({ snapshots, logs, cut, lastZxid }: LineageChange): string {
+function contentOf({ snapshots, logs, cut, lastZxid }: SetAsideFiles): string {
   const logCount = logs.length + (cut === undefined ? 0 : 1)
   const parts = [countOf(snapshots.length, 'snapshot'), countOf(logCount, 'transaction log')].filter((part) => part !== '')
   return `${parts.join(' and ')} up to zxid ${hexText(lastZxid)}`
@@ -59,7 +71,7 @@ function countOf(count: number, what: string): string {
 }
 
 /** Whether a server can start from the set-aside files alone. The truncated end of a log is not enough. */
-function isWhole({ snapshots, cut }: LineageChange): boolean {
+function isWhole({ snapshots, cut }: SetAsideFiles): boolean {
   return cut === undefined && snapshots.length > 0
 }
 

@@ -1,17 +1,32 @@
 import { DiskError, type DiskFile } from './disk.ts'
-import { simulatedError } from './disk-faults.ts'
-import type { MemoryDisk } from './memory-disk.ts'
-import { type Inode, writeOf } from './memory-inode.ts'
+import { type DiskFaults, simulatedError } from './disk-faults.ts'
+import type { FullDisk } from './full-disk.ts'
+import { type DiskChange, type Inode, writeOf } from './memory-inode.ts'
+
+/** The parts of a `MemoryDisk` that its open files use. */
+interface DiskOfFile {
+  readonly faults: DiskFaults
+  readonly full: FullDisk
+  readonly generation: number
+  writeCount: number
+  syncCount: number
+  onChange(operation: string, path: string): void
+  rename(from: string, to: string): void
+  change(inode: Inode, change: DiskChange): void
+  freeBytes(): number
+  lastSequence(): number
+  beginSync(done: () => void): void
+}
 
 /** An open file of a `MemoryDisk`. */
 export class MemoryFile implements DiskFile {
   path: string
-  private readonly disk: MemoryDisk
+  private readonly disk: DiskOfFile
   private readonly inode: Inode
   private readonly generation: number
   private isClosed = false
 
-  constructor(disk: MemoryDisk, path: string, inode: Inode) {
+  constructor(disk: DiskOfFile, path: string, inode: Inode) {
     this.disk = disk
     this.path = path
     this.inode = inode

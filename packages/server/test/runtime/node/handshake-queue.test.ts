@@ -8,8 +8,8 @@ test('one handshake starts per turn with its input intact, and silent or disconn
   const queue = new HandshakeQueue()
   const begun: string[] = []
   const sockets = ['', 'first', 'gone', 'second', 'third'].map((hello) => {
-    const socket = new PassThrough()
-    queue.add(socket as unknown as Socket, 60_000, () => begun.push(String(socket.read())))
+    const socket = new PassThrough() as unknown as Socket
+    queue.add(socket, 60_000, () => begun.push(String(socket.read())))
     socket.write(hello)
     return socket
   })
