@@ -25,7 +25,7 @@ async function keeperOf(connecting: ReturnType<ServerFixture['connect']>): Promi
   return keeper
 }
 
-async function start(more: Record<string, number | boolean> = {}): Promise<[ServerFixture, RawKeeper]> {
+async function start(more: Record<string, number | boolean | string> = {}): Promise<[ServerFixture, RawKeeper]> {
   const server = await ServerFixture.start({ ...ON, ...more })
   return [server, await keeperOf(server.connect())]
 }
@@ -269,6 +269,22 @@ test('many lists in one multiRead succeed while their children are written', asy
   })
   for (let count = 0; !isRead; count++) await writer.multi(op.create(`/a/c0/${count}`))
   expect(codesOf(await reading)).toEqual(Array(5000).fill(0))
+})
+
+test('a multiRead fails instead of delaying a write for long', async () => {
+  // Without syncs a write takes a few turns of the event loop, and the read takes hundreds.
+  const [server, keeper] = await start({ forceSync: 'no' })
+  await using _ = server
+  const writer = await keeperOf(server.connect())
+  await keeper.multi(op.create('/a'), ...Array.from({ length: 300 }, (_, index) => op.create(`/a/${index}`)))
+  const reading = keeper.multiRead(Array(25_000).fill(op.list('/a')))
+  let isRead = false
+  void reading.finally(() => {
+    isRead = true
+  })
+  for (let count = 0; !isRead; count++) await writer.multi(op.create(`/a/0/${count}`))
+  expect(await reading).toBe(MARSHALLING)
+  expect((await keeper.ask(op.list('/a'))).names).toHaveLength(300)
 })
 
 test('children that a filter leaves out count towards the limit of a request', async () => {

@@ -13,9 +13,9 @@ export type AnswerPart = (part: MultiReadPart, out: ByteWriter, isEarly: boolean
 
 export interface MultiReadBounds {
   /** Reading stops once the answers exceed this. */
-  readonly bytesMax: number
-  /** Early answers are written during a write, which delays all clients. The reply fails if they exceed this. */
-  readonly earlyBytesMax: number
+  readonly replyBytesMax: number
+  /** Whether an error is going to replace the reply for another reason. */
+  readonly hasFailed: () => boolean
 }
 
 /**
@@ -124,7 +124,7 @@ export class LongMultiRead implements LongPart, PathReader {
 
   beforeChange(hash: number): void {
     this.index ??= new PartIndex(this.tree, this.input)
-    for (let at = this.index.take(hash); at >= 0; at = this.index.take(hash)) this.answerEarly(at)
+    for (let at = this.index.take(hash); at >= 0 && !this.hasFailed; at = this.index.take(hash)) this.answerEarly(at)
   }
 
   beforeAnyChange(): void {
@@ -133,14 +133,18 @@ export class LongMultiRead implements LongPart, PathReader {
     this.tree.readers.delete(this)
   }
 
+  private get hasFailed(): boolean {
+    return this.isOutOfMemory || this.byteCount > this.bounds.replyBytesMax || this.bounds.hasFailed()
+  }
+
   private answerEarly(at: number): void {
     const { input, part, out } = this
     const next = input.position
-    if (at < next || this.isOutOfMemory || this.byteCount > this.bounds.bytesMax) return
+    if (at < next) return
     input.position = at
     part.read(input)
     input.position = next
-    this.isOutOfMemory = this.earlyBytes > this.bounds.earlyBytesMax || !this.hasRoomEarly(part)
+    this.isOutOfMemory = !this.hasRoomEarly(part)
     if (this.isOutOfMemory) return
     const begin = out.position
     const late = this.answer(part, out, true)

@@ -41,7 +41,7 @@ import type { LateList, LongReplies } from '../connections/long-replies.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
-import { type AnswerPart, LongMultiRead } from './long-multi-read.ts'
+import { type AnswerPart, LongMultiRead, type MultiReadBounds } from './long-multi-read.ts'
 import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, STAT_BYTES, writeMultiHeader } from './multi-read-part.ts'
 import { countWatchedPaths, WatchRenewal } from './watch-renewal.ts'
 
@@ -53,12 +53,11 @@ const ANY_MODE = WATCH_STANDARD | WATCH_PERSISTENT | WATCH_RECURSIVE
 type ReadLimits = Pick<ServerConfig, 'juteMaxBuffer' | 'multiReadMaxOps' | 'multiReadMaxResponseBytes'>
 
 /** The operations that a multiRead may contain, and their answers. */
-export interface MultiReadDialect {
+export interface MultiReadDialect extends MultiReadBounds {
   readonly ops: readonly number[]
   /** See `PathReader`. */
   readonly readsChildren: boolean
   readonly partsMax: number
-  readonly replyBytesMax: number
   readonly answer: (
     part: MultiReadPart,
     identities: readonly Identity[],
@@ -102,6 +101,7 @@ export class ReadAnswers {
       readsChildren: false,
       partsMax: Number.POSITIVE_INFINITY,
       replyBytesMax: this.multiReadBytesMax,
+      hasFailed: () => false,
       answer: (part, identities, limit, out) => this.readPart(part, identities, limit, out),
     }
   }
@@ -330,8 +330,7 @@ export class ReadAnswers {
     dialect: MultiReadDialect,
   ): LongMultiRead {
     const answer: AnswerPart = (part, out, isEarly) => dialect.answer(part, identities, limit, out, isEarly)
-    const bounds = { bytesMax: dialect.replyBytesMax, earlyBytesMax: this.multiReadBytesMax }
-    const rest = new LongMultiRead(this.database.tree, input, answer, bounds, memory)
+    const rest = new LongMultiRead(this.database.tree, input, answer, dialect, memory)
     rest.readsChildren = dialect.readsChildren
     return rest
   }

@@ -42,12 +42,21 @@ const LISTS_PER_SLICE = 256
 const PARTS_MAX = 100_000
 /** The values of a block, at 16 KB each. The memory guard can refuse less. */
 const REPLY_BYTES_MAX = 1024 * 1024 * 1024
+/**
+ * Parts that are answered early delay a write, and all clients with it. This much work, for all connections together, takes about a
+ * third of a second; the requests that need more fail. The unit is one child of a list.
+ */
+const EARLY_WORK_MAX = 1_500_000
+const WORK_PER_PART = 50
+const BYTES_PER_WORK = 64
 /** `PayloadLimit` expects the header of each part, and one that ends the reply. */
 const TWO_HEADERS_BYTES = 18
 
 export class KeeperAnswers extends ReadAnswers {
   /** False while the leader lacks the extensions. */
   private readonly isOffered: () => boolean
+  /** The work on early answers since a long reply last took a step, which happens in every turn of the event loop. */
+  private earlyWork = 0
 
   constructor(isOffered: () => boolean, ...parts: ConstructorParameters<typeof ReadAnswers>) {
     super(...parts)
@@ -104,10 +113,22 @@ export class KeeperAnswers extends ReadAnswers {
       readsChildren: true,
       partsMax: Math.max(PARTS_MAX, this.limits.juteMaxBuffer / MultiReadPart.BYTES_MIN),
       replyBytesMax: Math.max(REPLY_BYTES_MAX, this.multiReadBytesMax),
-      answer: (part, identities, limit, to, isEarly) => this.answerPart(part, identities, { budget, limit }, to, isEarly),
+      hasFailed: () => budget.code !== ErrorCode.OK,
+      answer: (part, identities, limit, to, isEarly) => {
+        if (isEarly && this.earlyWork > EARLY_WORK_MAX) budget.code = ErrorCode.MARSHALLING_ERROR
+        if (budget.code !== ErrorCode.OK) return null
+        const { position } = to
+        const late = this.answerPart(part, identities, { budget, limit }, to, isEarly)
+        if (isEarly) this.earlyWork += WORK_PER_PART + (to.position - position) / BYTES_PER_WORK
+        return late
+      },
     })
     const { checkSize } = long
-    if (long.isDue) long.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
+    if (long.isDue)
+      long.checkSize = (bodyBytes) => {
+        this.earlyWork = 0
+        return budget.code || checkSize(bodyBytes)
+      }
     else if (budget.code !== ErrorCode.OK) {
       out.position = begin
       return budget.code
@@ -128,8 +149,6 @@ export class KeeperAnswers extends ReadAnswers {
     const code = this.refusalOf(part, node, identities)
     // Keeper answers a filtered list with the type of the list whose reply it shares.
     const partType = op === KeeperOp.filteredList ? Op.getChildren2 : op
-    // The whole reply is already lost.
-    if (budget.code !== ErrorCode.OK) return null
     if (code === ErrorCode.OK && op !== Op.exists && op !== Op.getData)
       return this.writeList(this.beginList(node, part, identities, { budget, limit, partType }, isEarly), part, out)
     const begin = out.position
@@ -168,8 +187,10 @@ export class KeeperAnswers extends ReadAnswers {
     shared.limit?.addPart(part.op !== Op.getChildren)
     const list = new KeeperList(node, part, { ...shared, tree, mayRead: (child) => this.mayRead(child, identities) })
     const countMax = isEarly ? tree.sliceNodes : tree.sliceNodes / LISTS_PER_SLICE
-    if (tree.nodes.getInt(node, NodeField.CHILD_COUNT) <= countMax) list.completeNow(isEarly)
+    const count = tree.nodes.getInt(node, NodeField.CHILD_COUNT)
+    if (count <= countMax) list.completeNow(isEarly)
     else list.open()
+    if (isEarly && list.isComplete) this.earlyWork += count
     return list
   }
 
