@@ -49,7 +49,14 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   { stage: 1, lane: 1, name: 'runtimes', command: 'npm run --silent test:runtimes' },
 
   // `release` and `operations` both write the directory `release`, so they share a lane.
-  { stage: 2, lane: 1, name: 'release', packages: 'iproute2', command: 'npm run --silent test:release' },
+  {
+    stage: 2,
+    lane: 1,
+    name: 'release',
+    packages: 'iproute2',
+    // The other package managers need one more build, so they run at night.
+    command: 'npm run --silent test:release -- --exclude tests/release/package-managers.test.ts',
+  },
   {
     stage: 2,
     lane: 1,
