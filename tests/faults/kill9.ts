@@ -17,8 +17,8 @@ import {
 } from '../support/server-process.ts'
 import { History, RecordedSession } from './history.ts'
 import { LoadWriter, prepareTree } from './load.ts'
-import { type Damage, damageTail, flipByte } from './log-damage.ts'
-import { compareTree, type Judgement, judgeLog, lastShownEntry } from './oracle.ts'
+import { type Damage, damageTail, flipByte, lastShownEntry } from './log-damage.ts'
+import { compareTree, type Judgement, judgeLog } from './oracle.ts'
 import { delay, expect, type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
 import { FailingMount, failDiskUnder } from './temporary-mount.ts'
 import { type LogFile, listSnapshots, readLogFiles } from './transaction-log.ts'
@@ -166,7 +166,8 @@ class Lineage {
     await this.#abandonAll()
     const judged = this.#judge('after the kill')
     const damage = chooseDamage(random)
-    const done = damageTail(damage, this.#folder, judged.files, lastShownEntry(this.#history, judged.files), random)
+    const lastShown = await lastShownEntry(this.#folder, judged.files, this.#history.zxidSeen)
+    const done = damageTail(damage, this.#folder, judged.files, lastShown, random)
     this.#totals.damages.set(damage, (this.#totals.damages.get(damage) ?? 0) + 1)
     const damaged = done === 'none' ? judged : this.#judge(`after the damage (${done})`)
     const last = damaged.files.at(-1)

@@ -1,12 +1,39 @@
 // Damages the files of a killed server like a crash of the machine. It cuts or pads the end of the log, which no client knows of,
-// and shortens the newest snapshot. It changes no byte on which a reply may have depended.
+// and shortens the newest snapshot. It changes no byte on which a reply or a snapshot may have depended.
 
 import { closeSync, ftruncateSync, openSync, readSync, statSync, truncateSync, writeSync } from 'node:fs'
 import { basename } from 'node:path'
+import { Database, DatabaseRestorer } from '@tskeeper/core'
 import type { SeededRandom } from '@tskeeper/protocol/basics'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
+import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
+import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { LOG_HEADER_BYTES, type LogEntry, type LogFile, listSnapshots } from './transaction-log.ts'
 
 export type Damage = 'none' | 'cut' | 'cut and zeros' | 'zeros' | 'torn entry' | 'torn snapshot'
+
+/**
+ * The last log entry that a reply or a snapshot may have shown. A server applies only synced entries, so a crash may damage the
+ * entries after this one, but none before.
+ */
+export async function lastShownEntry(folder: string, files: readonly LogFile[], repliedZxid: number): Promise<LogEntry | null> {
+  const shownZxid = Math.max(repliedZxid, await lastZxidInSnapshots(folder))
+  return files.flatMap((file) => file.entries).findLast((entry) => entry.zxid <= shownZxid) ?? null
+}
+
+/** A snapshot may contain changes after the zxid in its name, up to that of its digest. */
+async function lastZxidInSnapshots(folder: string): Promise<number> {
+  for (const { path, zxid } of listSnapshots(folder)) {
+    const database = new Database({ hashSeed: 0, isDigestEnabled: false, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
+    try {
+      const { digest } = await loadSnapshot(new NodeDisk(), { name: basename(path), path, zxid }, new DatabaseRestorer(database))
+      return Math.max(zxid, digest?.zxid ?? 0)
+    } catch (error) {
+      if (!(error instanceof CorruptSnapshotError)) throw error
+    }
+  }
+  return 0
+}
 
 /** Causes one kind of damage and returns its description. `lastShown` is the last entry that must survive. */
 export function damageTail(

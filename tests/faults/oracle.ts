@@ -50,13 +50,6 @@ export function judgeLog(history: History, files: readonly LogFile[]): Judgement
   return judge.finish()
 }
 
-/** The end of the last log entry that a reply may have shown. A crash may damage the entries after it, but none before. */
-export function lastShownEntry(history: History, files: readonly LogFile[]): LogEntry | null {
-  let last: LogEntry | null = null
-  for (const file of files) for (const entry of file.entries) if (entry.zxid <= history.zxidSeen) last = entry
-  return last
-}
-
 class Judge {
   readonly #history: History
   readonly #model = new TreeModel()

@@ -9,6 +9,9 @@ import type { ServerProfile, WatchStyle } from './profile.ts'
 import { abbreviated, type RequestFrame } from './schedule.ts'
 import * as stock from './stock.ts'
 
+/** Apache's 3.8 formats an unreadable request for its log byte by byte. For a megabyte that takes longer than a reply may. */
+const DAMAGED_BYTES_MAX = 65_536
+
 type BodyWriter = (writer: ByteWriter) => string
 
 /** Restrictions on the requests to generate. */
@@ -69,10 +72,11 @@ export class RequestMaker {
 
   /** Shortens the body, or changes a byte or a length in it. */
   #damage(frame: RequestFrame): RequestFrame {
-    if (frame.payload.length < 12 || this.#profile.undamaged.has(frame.opcode)) return frame
+    const { length: bytes } = frame.payload
+    if (bytes < 12 || bytes > DAMAGED_BYTES_MAX || this.#profile.undamaged.has(frame.opcode)) return frame
     const random = this.#random
     if (random.isLikely(0.5)) {
-      const length = random.between(8, frame.payload.length - 1)
+      const length = random.between(8, bytes - 1)
       return { ...frame, payload: frame.payload.slice(0, length), text: `${frame.text} CUT to ${length}` }
     }
     const payload = new Uint8Array(frame.payload)
