@@ -292,10 +292,7 @@ export async function freePort(): Promise<number> {
   const first = Math.floor(Math.random() * OWN_COUNT)
   for (let i = 0; i < OWN_COUNT; i++) {
     const port = OWN_MIN + ((first + i) % OWN_COUNT)
-    if (!given.has(port) && (await isFree(port))) {
-      given.add(port)
-      return port
-    }
+    if (await take(port)) return port
   }
   throw new Error(`no port from ${OWN_MIN} to ${OWN_MIN + OWN_COUNT - 1} is free`)
 }
@@ -307,13 +304,19 @@ export async function freePort(): Promise<number> {
 export async function freePortPair(): Promise<number> {
   for (let attempt = 0; attempt < OWN_COUNT; attempt++) {
     const port = await freePort()
-    if (port + 1 < OWN_MIN + OWN_COUNT && !given.has(port + 1) && (await isFree(port + 1))) {
-      given.add(port + 1)
-      return port
-    }
+    if (port + 1 < OWN_MIN + OWN_COUNT && (await take(port + 1))) return port
     returnPort(port)
   }
   throw new Error(`no two ports in a row from ${OWN_MIN} to ${OWN_MIN + OWN_COUNT - 1} are free`)
+}
+
+/** Reserves the port before probing it, so that a concurrent caller does not get it too. */
+async function take(port: number): Promise<boolean> {
+  if (given.has(port)) return false
+  given.add(port)
+  if (await isFree(port)) return true
+  given.delete(port)
+  return false
 }
 
 /** The caller of `freePort` no longer needs this port. */

@@ -11,3 +11,18 @@ test('ports are reused when the range is exhausted, but not the most recent ones
   for (let i = 9; i < ports.length; i++) expect(new Set(ports.slice(i - 9, i + 1)).size).toBe(10)
   vi.unstubAllEnvs()
 })
+
+test('concurrent callers get different ports', async () => {
+  vi.resetModules()
+  const { freePort } = await import('../support/server-process.ts')
+  // All callers try the same port first. They start a tick apart, so that one probes it just after another's probe has closed.
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0)
+  const pending: Promise<number>[] = []
+  await new Promise<void>(function next(done) {
+    pending.push(freePort())
+    if (pending.length < 12) process.nextTick(next, done)
+    else done()
+  })
+  random.mockRestore()
+  expect(new Set(await Promise.all(pending)).size).toBe(12)
+})

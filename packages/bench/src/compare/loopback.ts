@@ -18,10 +18,11 @@ const given = new Set<number>()
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = PORT_MIN + Math.floor(Math.random() * (PORT_MAX - PORT_MIN))
-    if (!given.has(port) && (await isFree(port))) {
-      given.add(port)
-      return port
-    }
+    if (given.has(port)) continue
+    // Reserved before the probe, so that a concurrent caller does not get it too.
+    given.add(port)
+    if (await isFree(port)) return port
+    given.delete(port)
   }
 }
 
