@@ -13,7 +13,8 @@ export interface ProxyLink {
 }
 
 export class TcpProxy implements AsyncDisposable {
-  readonly #listener: Server = createServer((client) => this.#accept(client))
+  readonly #listener: Server
+  readonly #allowHalfOpen: boolean
   readonly #serverPort: number
   readonly #links = new Set<ProxyLink>()
   /** If true, the proxy breaks new connections at once. */
@@ -23,7 +24,9 @@ export class TcpProxy implements AsyncDisposable {
   /** The number of connections that the proxy has passed on. */
   count = 0
 
-  constructor(serverPort: number) {
+  constructor(serverPort: number, { allowHalfOpen = false } = {}) {
+    this.#listener = createServer({ allowHalfOpen }, (client) => this.#accept(client))
+    this.#allowHalfOpen = allowHalfOpen
     this.#serverPort = serverPort
   }
 
@@ -66,10 +69,11 @@ export class TcpProxy implements AsyncDisposable {
 
   /** Stops all data on the existing connections in both directions; new connections work. */
   stall(): void {
-    for (const { client, server } of this.#links) {
-      client.pause()
-      server.pause()
-    }
+    for (const socket of this.sockets) socket.pause()
+  }
+
+  protected get sockets(): Socket[] {
+    return [...this.#links].flatMap(({ client, server }) => [client, server])
   }
 
   /** Passes on the data of a new link. A subclass overrides this to inspect, delay or drop them. */
@@ -83,7 +87,7 @@ export class TcpProxy implements AsyncDisposable {
   #accept(client: Socket): void {
     if (this.isClosed) return void client.destroy()
     this.count += 1
-    const server = connect(this.#serverPort, HOST)
+    const server = connect({ host: HOST, port: this.#serverPort, allowHalfOpen: this.#allowHalfOpen })
     const cut = (): void => {
       this.#links.delete(link)
       client.destroy()

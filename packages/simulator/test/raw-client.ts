@@ -1,8 +1,14 @@
 // A client whose requests a test chooses one by one, and whose replies it reads.
 
-import { SESSION_PASSWORD_LENGTH, sessionPassword } from '@tskeeper/core'
 import { ByteReader, ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
+import {
+  bareRequest,
+  connectRequest,
+  createRequest,
+  existsRequest,
+  syncRequest,
+} from '../../server/test/requests/virtual-server.ts'
 import type { Machine } from '../src/world/machine.ts'
 import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
@@ -104,37 +110,9 @@ export interface Request {
 }
 
 function requestBytes({ xid, op, path, data }: Request): Uint8Array {
-  const out = new ByteWriter(64)
-  out.writeInt(xid)
-  out.writeInt(op)
-  if (op === Op.closeSession) return out.toBytes()
-  out.writeString(path)
-  if (op === Op.exists) out.writeBoolean(false)
-  if (op === Op.create) writeCreate(out, data ?? null)
-  return out.toBytes()
-}
-
-/** The end of a create: the data, all permissions for everyone, a persistent node. */
-function writeCreate(out: ByteWriter, data: Uint8Array | null): void {
-  out.writeBuffer(data)
-  out.writeInt(1)
-  out.writeInt(31)
-  out.writeString('world')
-  out.writeString('anyone')
-  out.writeInt(0)
-}
-
-function connectRequest(sessionId: bigint, timeoutMs: number): Uint8Array {
-  const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
-  if (sessionId !== 0n) sessionPassword(sessionId, password)
-  const out = new ByteWriter(64)
-  out.writeInt(0)
-  out.writeNumber(0)
-  out.writeInt(timeoutMs)
-  out.writeLong(sessionId)
-  out.writeBuffer(password)
-  out.writeBoolean(false)
-  return out.toBytes()
+  if (op === Op.create) return createRequest(xid, path, data)
+  if (op === Op.exists) return existsRequest(xid, path)
+  return op === Op.sync ? syncRequest(xid, path) : bareRequest(xid, op)
 }
 
 export const create = (xid: number, path: string): Request => ({ xid, op: Op.create, path })

@@ -129,16 +129,7 @@ export class VirtualClient implements NetworkConnection {
 
   /** Requests a new session, or resumes the given one. `requests` are sent in the same chunk. */
   connect(timeoutMs: number, sessionId = 0n, ...requests: readonly Uint8Array[]): void {
-    const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
-    if (sessionId !== 0n) sessionPassword(sessionId, password)
-    const out = new ByteWriter(64)
-    out.writeInt(0)
-    out.writeNumber(0)
-    out.writeInt(timeoutMs)
-    out.writeLong(sessionId)
-    out.writeBuffer(password)
-    out.writeBoolean(false)
-    this.send(out.toBytes(), ...requests)
+    this.send(connectRequest(sessionId, timeoutMs), ...requests)
   }
 
   /** The id of the session that the server gave or confirmed, 0 if it refused; null if it has not answered. */
@@ -326,11 +317,24 @@ export class VirtualServer {
   }
 }
 
+export function connectRequest(sessionId: bigint, timeoutMs: number): Uint8Array {
+  const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
+  if (sessionId !== 0n) sessionPassword(sessionId, password)
+  const out = new ByteWriter(64)
+  out.writeInt(0)
+  out.writeNumber(0)
+  out.writeInt(timeoutMs)
+  out.writeLong(sessionId)
+  out.writeBuffer(password)
+  out.writeBoolean(false)
+  return out.toBytes()
+}
+
 /** Builds a create request. Like the following builders, it takes the xid first. */
-export function createRequest(xid: number, path: string): Uint8Array {
+export function createRequest(xid: number, path: string, data: Uint8Array | null = null): Uint8Array {
   const out = header(xid, Op.create)
   out.writeString(path)
-  out.writeBuffer(null)
+  out.writeBuffer(data)
   out.writeInt(1)
   out.writeInt(31)
   out.writeString('world')
