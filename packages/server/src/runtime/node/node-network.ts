@@ -17,12 +17,11 @@ import {
 } from '../network.ts'
 import { ActionQueue, Priority } from '../scheduler.ts'
 import { AcceptedConnection, type TcpHandle, takeConnections } from './accepted-connection.ts'
-import { directHandle, writeDirectly } from './direct-write.ts'
 import { nodeLookUp } from './node-names.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { ServerGroup } from './server-group.ts'
 import { connectSharing, receiveEvents } from './shared-input-socket.ts'
-import { type StreamBinding, type StreamHandle, streamBinding } from './stream-binding.ts'
+import { type StreamBinding, streamBinding } from './stream-binding.ts'
 
 /** Implements `Network` with `node:net`. */
 export class NodeNetwork implements Network {
@@ -197,18 +196,14 @@ class NodeConnection implements NetworkConnection {
   handler: ConnectionHandler = idleHandler
   /** Null after closing. */
   private socket: Socket | null
-  /** The native handle for direct writes; null if it is unavailable. */
-  private handle: StreamHandle | null
   private isWaitingForDrain = false
   private error: Error | null = null
   /** Shared by all writes of the connection, to save a closure for each. */
   private readonly written = (): void => this.writeFinished()
-  private readonly completed = (isGood: boolean): void => this.directWriteCompleted(isGood)
 
   /** `socket` must be connected, and must pass its data to `handler.onData`. */
   constructor(socket: Socket) {
     this.socket = socket
-    this.handle = directHandle(socket)
     this.remoteAddress = peerAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
     socket.on('end', () => this.handler.onEnd())
@@ -219,21 +214,8 @@ class NodeConnection implements NetworkConnection {
   }
 
   write(bytes: Uint8Array, length: number): boolean {
-    const { socket, handle } = this
+    const { socket } = this
     if (socket === null || socket.destroyed) return true
-    if (handle === null) return this.writeThroughStream(socket, bytes, length)
-    const isTaken = writeDirectly(handle, bytes.subarray(0, length), this.completed)
-    this.isWaitingForDrain = !isTaken
-    return isTaken
-  }
-
-  private directWriteCompleted(isGood: boolean): void {
-    this.isWaitingForDrain = false
-    if (!isGood) this.socket?.destroy()
-    else if (this.socket?.destroyed === false) this.handler.onDrain()
-  }
-
-  private writeThroughStream(socket: Socket, bytes: Uint8Array, length: number): boolean {
     socket.write(bytes.subarray(0, length), this.written)
     // If the kernel accepted everything synchronously, the stream no longer holds the array.
     if (socket.writableLength === 0) return true
@@ -266,7 +248,6 @@ class NodeConnection implements NetworkConnection {
   private closed(): void {
     const { handler, error } = this
     this.socket = null
-    this.handle = null
     this.handler = idleHandler
     handler.onClose(error)
   }
