@@ -43,10 +43,10 @@ test('the figures on the benchmarks page match the recorded results', () => {
   const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
   // The later chapters have figures of other programs than the comparison.
   const [compared = ''] = read('docs/internals/benchmarks.md').split('\n## At size\n')
-  const [single = '', ensemble = '', failover = '', etcd = ''] = compared
+  const [single = '', ensemble = '', failover = '', etcd = '', large = ''] = compared
     .replaceAll('`', '')
     .replaceAll('| pause of 2 s |', '| pause |')
-    .split(/\n(?:An ensemble of three:|## Changes of leader|## Linearizable reads)\n/)
+    .split(/\n(?:An ensemble of three:|## Changes of leader|## Linearizable reads|## Large ensembles)\n/)
   const rows = (text: string): string[][] =>
     [...text.matchAll(/^\| (.+) \| ([\d.,]+) \| ([\d.,]+) \| ([\d.]+) \|$/gm)].map((row) => row.slice(1))
   for (const [text, results] of [
@@ -54,6 +54,7 @@ test('the figures on the benchmarks page match the recorded results', () => {
     [ensemble, 'ensemble'],
     [failover, 'failover'],
     [etcd, 'etcd'],
+    [large, 'large'],
   ] as const) {
     const lines = read(`packages/bench/results/${results}.md`).split('\n')
     expect(rows(text).length).toBeGreaterThan(2)
