@@ -3,6 +3,7 @@
  * it. Their trees must be equal in all nodes: data, every field of the Stat, ACLs, owners of ephemeral nodes, and sessions.
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync } from 'node:fs'
+import { machine } from 'node:os'
 import { join } from 'node:path'
 import { NodeDisk } from '../../../packages/storage/src/disk/node-disk.ts'
 import { writeSnapshotNow } from '../../../packages/storage/src/snapshot/snapshot-writer.ts'
@@ -35,7 +36,9 @@ const CONFIG: ServerConfig = {
   preAllocSize: 2048,
   'znode.container.checkIntervalMs': 600_000,
 }
-const JAVA_FLAGS = ['-Dznode.container.checkIntervalMs=600000']
+/** Debian keeps snappy's native code in a directory that only Debian's own Java searches. */
+const DEBIAN_JNI_DIRECTORY = `/usr/lib/${machine()}-linux-gnu/jni`
+const JAVA_FLAGS = ['-Dznode.container.checkIntervalMs=600000', `-Djava.library.path=${DEBIAN_JNI_DIRECTORY}`]
 
 export const dataDirectoriesSuite: Suite = {
   name: 'data-directories',
