@@ -16,7 +16,10 @@ import type { RoleParts } from '../role-parts.ts'
 
 /** A successor that needs longer to answer and to sync the current proposals counts as behind. */
 const CHECK_MS = 1000
-/** Apache's learners apply commits in other threads, and need this time to answer their clients. */
+/**
+ * The time for the last replies to reach clients whose connections will be closed, because a reset could discard them. Apache's learners
+ * also need it to apply the commits, which they do in other threads.
+ */
 const LAST_REPLIES_MS = 50
 /** Once the successor is ready, the leader waits this long at most for other learners whose clients can wait for the next leader. */
 const STRAGGLERS_MS = 100
@@ -71,9 +74,11 @@ export class Handover {
     this.stage = 'ending'
     this.pipeline.isClosed = true
     const isDrained = (): boolean => this.pipeline.inProcess === 0
-    const areAllKnown = (): boolean => this.links.every((link) => this.knowsHandover(link))
+    const { keepsConnections, areLocalSessionsEnabled } = this.parts.config.quorum
+    const areAllKept = (): boolean =>
+      keepsConnections && !areLocalSessionsEnabled && this.links.every((link) => this.knowsHandover(link))
     const next = (): void => {
-      if (isDrained()) this.waitFor(areAllKnown, LAST_REPLIES_MS, () => this.ask(reason))
+      if (isDrained()) this.waitFor(areAllKept, LAST_REPLIES_MS, () => this.ask(reason))
       else this.retire(reason, [])
     }
     this.waitFor(() => isDrained() || !this.mayCommit(), null, next)
