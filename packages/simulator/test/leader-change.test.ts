@@ -85,6 +85,43 @@ test("an abandoned connection neither writes nor gets the reply to its successor
   expect(await answersAfterReusedXid()).toEqual(['1 /new'])
 })
 
+test.for(['follower', 'leader'])(
+  'of two resumptions that commit together, only the later connection outlives the leader, on a %s',
+  async (role) => {
+    const ensemble = await Trio.start(USUAL)
+    const { leaderId, followerIds } = ensemble
+    const { sessionId } = await ensemble.openSession(leaderId, LONG_TIMEOUT_MS)
+    ensemble.slowDown()
+    const earlier = ensemble.connect(followerIds[0], sessionId)
+    await ensemble.pass(ARRIVAL_MS)
+    const later = ensemble.connect(role === 'leader' ? leaderId : followerIds[1], sessionId)
+    await ensemble.until(() => earlier.sessionId !== null && later.sessionId !== null)
+
+    await move(ensemble, leaderId, null)
+    later.send(create(1, '/later'))
+    await ensemble.until(() => later.isClosed || later.replies.length > 0)
+
+    expect([earlier.isClosed, later.isClosed, answers(later)]).toEqual([true, false, ['1 /later']])
+  },
+)
+
+test.for([{ localSessionsEnabled: 'true' }, { keepConnections: 'false' }])(
+  'with %o, the last reply of a leader reaches a distant client before its connection is closed',
+  async (settings) => {
+    const ensemble = await Trio.start({ ...USUAL, ...settings })
+    const { leaderId } = ensemble
+    const { old: client } = await ensemble.openSession(leaderId)
+    ensemble.network.delay(serverAddress(leaderId), ensemble.machine.address, 20)
+    client.send(create(1, '/last'))
+    await ensemble.pass(ARRIVAL_MS)
+
+    await move(ensemble, leaderId, null)
+    await ensemble.until(() => client.isClosed)
+
+    expect(answers(client)).toEqual(['1 /last'])
+  },
+)
+
 test("a connection that an observer has kept does not write after its session has moved to the observer's master", async () => {
   const ensemble = await Trio.start({ ...USUAL, observerMasterPort: '2191' }, 1)
   const isObserving = (): boolean => ensemble.node(4).server?.mode === 'observer'

@@ -22,7 +22,8 @@ export class Trio {
   private followerCount = 0
   /** The lines of level info from all servers. */
   readonly log: string[] = []
-  private readonly machine: Machine
+  /** The machine of the clients. */
+  readonly machine: Machine
 
   private constructor(properties: Readonly<Record<string, string>>, observerCount: number) {
     const placed = placeServers(this.world, SERVER_IDS.length + observerCount, {

@@ -1,3 +1,10 @@
+/** The leader's answer about a session that a client wants to resume. */
+export interface Revalidation {
+  readonly isValid: boolean
+  /** The zxid at which the leader has logged this resumption; 0 if the leader does not say. */
+  readonly resumptionZxid: number
+}
+
 /**
  * What a learner asks of its shell, in the order of the calls. During these calls, the shell must not call the learner.
  *
@@ -87,7 +94,7 @@ export interface LearnerEffects {
   /** Release the oldest pending sync. */
   releaseSync(): void
   /** The leader's answer about a session that has moved to this server. */
-  revalidated(sessionId: bigint, isValid: boolean): void
+  revalidated(sessionId: bigint, answer: Revalidation): void
   /** Logs a harmless problem. `text` is a sentence. */
   report(text: string): void
   /**

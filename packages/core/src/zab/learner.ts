@@ -470,8 +470,9 @@ export class Learner {
       this.leave(`the leader's answer about a session has ${end - start} bytes instead of 9`)
       return
     }
-    const view = new DataView(bytes.buffer, bytes.byteOffset + start, 9)
-    this.effects.revalidated(view.getBigInt64(0), view.getUint8(8) !== 0)
+    const view = new DataView(bytes.buffer, bytes.byteOffset + start, end - start)
+    const resumptionZxid = view.byteLength >= 17 ? Number(view.getBigInt64(9)) : 0
+    this.effects.revalidated(view.getBigInt64(0), { isValid: view.getUint8(8) !== 0, resumptionZxid })
   }
 
   /** Receives a proposal. Returns false if it was refused; then the role may be over. */

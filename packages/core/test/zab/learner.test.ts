@@ -501,6 +501,7 @@ test('a follower answers PING with the same zxid, releases syncs and handles REV
   bench.bare(Packet.sync, 0)
   const answer = new Uint8Array([1, 0, 0, 0x0b, 0x40, 0xf4, 0, 0, 1])
   bench.data(Packet.revalidate, -1, answer)
+  bench.data(Packet.revalidate, -1, new Uint8Array([...answer, 0, 0, 0, 2, 0, 0, 0, 7]))
   answer[8] = 0
   bench.data(Packet.revalidate, -1, answer)
 
@@ -508,6 +509,7 @@ test('a follower answers PING with the same zxid, releases syncs and handles REV
     'send ping reply 2.7',
     'release sync',
     'session 100000b40f40000 is valid',
+    'session 100000b40f40000 is valid since 200000007',
     'session 100000b40f40000 is not valid',
   ])
 })

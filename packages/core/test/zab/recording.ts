@@ -2,7 +2,7 @@
 
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
-import type { LearnerEffects } from '../../src/zab/learner-effects.ts'
+import type { LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
 import { type LearnerLineage, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
 
@@ -109,8 +109,9 @@ export class LearnerRecorder implements LearnerEffects {
   releaseSync(): void {
     this.lines.push('release sync')
   }
-  revalidated(sessionId: bigint, isValid: boolean): void {
-    this.lines.push(`session ${sessionId.toString(16)} is ${isValid ? 'valid' : 'not valid'}`)
+  revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
+    const since = resumptionZxid === 0 ? '' : ` since ${resumptionZxid.toString(16)}`
+    this.lines.push(`session ${sessionId.toString(16)} is ${isValid ? 'valid' : 'not valid'}${since}`)
   }
   report(text: string): void {
     this.lines.push(`report: ${text}`)

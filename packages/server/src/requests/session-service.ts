@@ -6,6 +6,7 @@ import {
   localOwner,
   negotiateTimeout,
   passwordMatches,
+  type Revalidation,
   SESSION_PASSWORD_LENGTH,
   type Session,
   SessionIdSource,
@@ -167,11 +168,11 @@ export class SessionService {
    * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left, if
    * it must close now: the transactions of the new connection could otherwise pass for its answers.
    */
-  resumptionApplied(sessionId: bigint): ClientConnection | null {
-    for (const { connection } of this.questions.get(sessionId) ?? []) connection.otherResumptions++
+  resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
+    for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
     const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
-    connection.otherResumptions++
+    connection.lastResumptionZxid = zxid
     // The leader accepts a closeSession from any server, so that request still gets its reply.
     const isWaiting = this.isLeaderless || (connection.queue.writeCount > 0 && !connection.hasAskedToClose)
     return connection.state === ConnectionState.OPEN && isWaiting ? connection : null
@@ -291,7 +292,6 @@ export class SessionService {
       connection.destroy()
       return
     }
-    connection.otherResumptions = -1
     if (authority !== null) {
       this.ask(authority, connection, sessionId, timeoutMs)
       return
@@ -316,7 +316,7 @@ export class SessionService {
   }
 
   /** The leader's answer about a session. */
-  revalidated(sessionId: bigint, isValid: boolean): void {
+  revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
     const asking = this.questions.get(sessionId)
     const question = asking?.shift()
     if (asking?.length === 0) this.questions.delete(sessionId)
@@ -328,6 +328,7 @@ export class SessionService {
       this.refuse(connection)
       return
     }
+    connection.ownResumptionZxid = resumptionZxid
     const { tracker, clock } = this.parts
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)

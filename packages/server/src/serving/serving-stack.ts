@@ -107,8 +107,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       frame: changing,
       onCleanupDue: () => this.cleanup.wake(),
       onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
-      onSessionResumed: (id) => {
-        const left = this.sessions.resumptionApplied(id)
+      onSessionResumed: (id, zxid) => {
+        const left = this.sessions.resumptionApplied(id, zxid)
         if (left !== null) parts.onMoved?.(left)
       },
       onSessionClosed: (id, connection, reply) => {

@@ -55,7 +55,7 @@ export interface CommitStageParts {
   /** Called when a createSession is applied, so that its client can be answered. */
   readonly onSessionCreated: (connection: ClientConnection, arrivedMs: number) => void
   /** Called when the record of a session's resumption is applied, on whichever server the client has resumed it. */
-  readonly onSessionResumed: (sessionId: bigint) => void
+  readonly onSessionResumed: (sessionId: bigint, zxid: number) => void
   /** Called when a closeSession is applied. `connection` and `reply` are null unless a client of this server sent it. */
   readonly onSessionClosed: (sessionId: bigint, connection: ClientConnection | null, reply: (() => void) | null) => void
 }
@@ -155,7 +155,7 @@ export class CommitStage {
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)
-      this.parts.onSessionResumed(database.sessionId)
+      this.parts.onSessionResumed(database.sessionId, database.appliedZxid)
     else if (connection === null) return
     else if (request.op === Op.createSession) this.parts.onSessionCreated(connection, request.arrivedMs)
     else this.replies.reply(connection, request, nowMs)

@@ -73,11 +73,10 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   private readonly clock: Clock
   state: ConnectionState = ConnectionState.FRESH
   session: Session<ClientConnection> | null = null
-  /**
-   * The number of times that the log shows the session as resumed since the connect request, not counting this connection's own
-   * resumption. Above 0, the session may have left this connection.
-   */
-  otherResumptions = 0
+  /** The zxid at which the leader logged that this connection has resumed its session; 0 if there is no such record. */
+  ownResumptionZxid = 0
+  /** The session's last resumption that was applied since the connect request. If it is a later one, the session has moved. */
+  lastResumptionZxid = 0
   /** The client has sent closeSession. */
   hasAskedToClose = false
   /** Whether the connect request had the optional read-only byte. The response must then have it too. */

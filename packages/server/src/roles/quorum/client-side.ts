@@ -144,13 +144,14 @@ export class ClientSide {
     })
   }
 
-  private reasonToClose({ session, state, otherResumptions, hasAskedToClose }: ClientConnection): NotKept | null {
+  private reasonToClose(connection: ClientConnection): NotKept | null {
+    const { session, state, hasAskedToClose } = connection
     if (session === null || state === ConnectionState.CONNECTING) return 'opening'
     if (session.isLocal) return 'local'
     // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
     if (!this.parts.replica.database.sessions.has(session.id)) return 'opening'
     if (session.isClosing && !hasAskedToClose) return 'expiring'
-    return otherResumptions > 0 ? 'moved' : null
+    return connection.lastResumptionZxid > connection.ownResumptionZxid ? 'moved' : null
   }
 
   private moved(connection: ClientConnection): void {

@@ -220,7 +220,11 @@ export class LeaderServing {
       submit: (connection, request) => pipeline.submit(connection, request),
       submitCreateSession: (...call) => pipeline.submitCreateSession(...call),
       submitCloseSession: (...call) => pipeline.submitCloseSession(...call),
-      sessionResumed: (session) => this.logResumption(session),
+      sessionResumed: (session) => {
+        const isLogged = this.logResumption(session)
+        if (session.attachment !== null) session.attachment.ownResumptionZxid = pipeline.lastZxid
+        return isLogged
+      },
       sendSync: () => this.requestSync(null),
       tooLong: () => {},
     }

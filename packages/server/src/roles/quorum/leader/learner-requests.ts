@@ -1,7 +1,14 @@
 // Handles the packets that learners send to the leader for their clients: writes, syncs, session revalidations, and reports of
 // active sessions.
 
-import { type Identity, type Session, SessionCheck, type SessionOwner, type SessionTracker } from '@tskeeper/core'
+import {
+  type Identity,
+  type Revalidation,
+  type Session,
+  SessionCheck,
+  type SessionOwner,
+  type SessionTracker,
+} from '@tskeeper/core'
 import { ByteReader, DecodeError, ErrorCode, Op, type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -9,7 +16,7 @@ import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import { LEASE_QUESTION } from '../link/learner-packets.ts'
-import { answerValidity } from '../link/master-packets.ts'
+import { answerValidity, NOT_VALID } from '../link/master-packets.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
@@ -123,21 +130,23 @@ export class LearnerRequests {
     const { pipeline, tracker, clock, metrics } = this.parts
     const sessionId = this.reader.readLong()
     const timeoutMs = this.reader.readInt()
-    const answer = (isValid: boolean): void => answerValidity(link, zxid, sessionId, isValid)
+    const answer = (revalidation: Revalidation): void => answerValidity(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_QUESTION) {
-      this.parts.confirm(link, () => answer(false))
+      this.parts.confirm(link, () => answer(NOT_VALID))
       return
     }
     metrics.quorum.revalidationsForLearners++
     const session = tracker.get(sessionId)
     // From now on the leader accepts requests of the session only over this link.
     if (session !== null && tracker.resume(session, timeoutMs, link, clock.monotonicMs())) this.parts.onResumed(session)
+    const resumptionZxid = pipeline.lastZxid
     this.parts.onTouched()
     pipeline.whenApplied(() => {
-      if (session?.isClosing !== true) answer(session !== null)
+      if (session === null) answer(NOT_VALID)
+      else if (!session.isClosing) answer({ isValid: true, resumptionZxid })
       // The session's end may be proposed but not committed. The learner must not learn of it before the commit, because another
       // leader could still discard it.
-      else pipeline.whenApplied(() => answer(false))
+      else pipeline.whenApplied(() => answer(NOT_VALID))
     })
   }
 

@@ -7,6 +7,7 @@ import {
   type ObserverMasterEffects,
   type OwnTransaction,
   type QuorumVerifier,
+  type Revalidation,
   type SyncKind,
 } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
@@ -25,6 +26,7 @@ import { LEASE_QUESTION } from '../link/learner-packets.ts'
 import { LinkTraffic } from '../link/link-metrics.ts'
 import {
   answerValidity,
+  NOT_VALID,
   writeInform,
   writeLeaderInfo,
   writeNewLeader,
@@ -57,7 +59,7 @@ export interface ObserverUpstream {
   /** Calls `released` when the leader answers the sync that is being forwarded. */
   awaitSync(released: () => void): void
   /** Calls `answered` when the leader answers the revalidation that is being forwarded. */
-  awaitRevalidation(sessionId: bigint, answered: (isValid: boolean) => void): void
+  awaitRevalidation(sessionId: bigint, answered: (answer: Revalidation) => void): void
   /** Records that a session was active on an observer. */
   touched(sessionId: bigint, timeoutMs: number): void
   /** Closes the follower's own connection for a session that has moved to an observer. */
@@ -213,13 +215,13 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   /** Handles an observer's revalidation of a session. Returns true if the follower must forward it. */
   private awaitAnswer(link: QuorumLink, sessionId: bigint, zxid: number): boolean {
     if (sessionId === LEASE_QUESTION) {
-      this.upstream.askForLeases(() => answerValidity(link, zxid, sessionId, false))
+      this.upstream.askForLeases(() => answerValidity(link, zxid, sessionId, NOT_VALID))
       return false
     }
     this.parts.metrics.quorum.revalidationsForLearners++
     this.sessions.takenUp(sessionId, link)
     this.upstream.movedAway(sessionId)
-    this.upstream.awaitRevalidation(sessionId, (isValid) => answerValidity(link, zxid, sessionId, isValid))
+    this.upstream.awaitRevalidation(sessionId, (answer) => answerValidity(link, zxid, sessionId, answer))
     return true
   }
 

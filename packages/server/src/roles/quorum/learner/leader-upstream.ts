@@ -1,6 +1,6 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { Identity, Session } from '@tskeeper/core'
+import type { Identity, Revalidation, Session } from '@tskeeper/core'
 import { ByteReader, type Extension, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -49,7 +49,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
-  private readonly questions = new Map<bigint, (((isValid: boolean) => void) | null)[]>()
+  private readonly questions = new Map<bigint, (((answer: Revalidation) => void) | null)[]>()
 
   /** `silentBytes` is the limit to assume for a leader that does not announce its own. */
   constructor(learner: UpstreamLearner, silentBytes: number, reports: TooLongReports) {
@@ -143,21 +143,21 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   /** Handles the leader's answer to the oldest revalidation of this session. */
-  revalidated(sessionId: bigint, isValid: boolean): void {
+  revalidated(sessionId: bigint, answer: Revalidation): void {
     const asking = this.questions.get(sessionId)
     const answered = asking?.shift() ?? null
     if (asking?.length === 0) this.questions.delete(sessionId)
     if (answered !== null) {
-      answered(isValid)
+      answered(answer)
       return
     }
     const { serving, observers } = this.learner
-    serving?.stack.sessions.revalidated(sessionId, isValid)
+    serving?.stack.sessions.revalidated(sessionId, answer)
     // The session may have moved to an observer in the meantime.
     if (observers?.holds(sessionId) === true) this.movedAway(sessionId)
   }
 
-  private expectAnswer(sessionId: bigint, answered: ((isValid: boolean) => void) | null): void {
+  private expectAnswer(sessionId: bigint, answered: ((answer: Revalidation) => void) | null): void {
     const asking = this.questions.get(sessionId)
     if (asking === undefined) this.questions.set(sessionId, [answered])
     else asking.push(answered)
@@ -199,7 +199,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.learner.serving?.stack.writes.awaitSync(released)
   }
 
-  awaitRevalidation(sessionId: bigint, answered: (isValid: boolean) => void): void {
+  awaitRevalidation(sessionId: bigint, answered: (answer: Revalidation) => void): void {
     this.expectAnswer(sessionId, answered)
   }
 

@@ -4,7 +4,7 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused.
 
-import { Learner, type LearnerEffects, type QuorumVerifier, type SyncKind } from '@tskeeper/core'
+import { Learner, type LearnerEffects, type QuorumVerifier, type Revalidation, type SyncKind } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
@@ -632,8 +632,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     else if (this.serving?.stack.writes.releaseSync() === false) this.report('the leader answered a sync that nobody waits for')
   }
 
-  revalidated(sessionId: bigint, isValid: boolean): void {
-    this.upstream.revalidated(sessionId, isValid)
+  revalidated(sessionId: bigint, answer: Revalidation): void {
+    this.upstream.revalidated(sessionId, answer)
   }
 
   report(text: string): void {

@@ -1,6 +1,6 @@
 // The packets that a leader sends to learners, or a follower to its observers, except proposals and commits.
 
-import { formatMembership, type OwnTransaction, type QuorumVerifier } from '@tskeeper/core'
+import { formatMembership, type OwnTransaction, type QuorumVerifier, type Revalidation } from '@tskeeper/core'
 import {
   type ByteWriter,
   beginDataPacket,
@@ -84,13 +84,16 @@ export function writeSyncAnswer(out: ByteWriter): void {
   writeBarePacket(out, QuorumPacketType.sync, 0)
 }
 
-/** Answers a REVALIDATE packet, echoing its zxid. */
-export function answerValidity(link: QuorumLink, zxid: number, sessionId: bigint, isValid: boolean): void {
+export const NOT_VALID: Revalidation = { isValid: false, resumptionZxid: 0 }
+
+/** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the zxid of the resumption. */
+export function answerValidity(link: QuorumLink, zxid: number, sessionId: bigint, answer: Revalidation): void {
   if (!link.isOpen) return
   const { out } = link
   const start = beginDataPacket(out, QuorumPacketType.revalidate, zxid)
   out.writeLong(sessionId)
-  out.writeBoolean(isValid)
+  out.writeBoolean(answer.isValid)
+  if (answer.resumptionZxid > 0) out.writeNumber(answer.resumptionZxid)
   endDataPacket(out, start)
   link.flushLater()
 }
