@@ -4,6 +4,7 @@
 import { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import type { DiskChange, DiskOrigin } from '../invariants/disk-ledger.ts'
+import { lastDurable } from '../invariants/durable-log.ts'
 import type { Invariants } from '../invariants/invariants.ts'
 import type { Fault } from '../scenario/scenario.ts'
 import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
@@ -70,13 +71,14 @@ export class DiskSteps {
     const copy = this.copyOf(node)
     if (!this.replace([{ node, ...copy }])) return () => restart(node)
     const { history } = invariants
-    const { lastCommitted } = history
+    // The ensemble may yet commit the proposals that are on the copy.
+    const lastShared = Math.max(history.lastCommitted, lastDurable(copy.disk))
     const stray = new StrayServer(world, network, node.id, copy.disk.clone())
     return () => {
       const disk = stray.end()
-      // Use the standalone server's disk only if the ensemble has committed something in the meantime. Otherwise the two
+      // Use the standalone server's disk only if the ensemble has committed something else in the meantime. Otherwise the two
       // histories have not diverged, and the ensemble could rightly adopt the standalone server's transactions.
-      if (history.lastCommitted > lastCommitted) this.replace([{ node, origin: 'foreign', disk }])
+      if (history.lastCommitted > lastShared) this.replace([{ node, origin: 'foreign', disk }])
       restart(node)
     }
   }
