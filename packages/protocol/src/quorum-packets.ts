@@ -199,7 +199,7 @@ const EXTENSION_MARK = 0x74736b70
 /** Mark and length. */
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
-const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER] = [1, 2, 4, 8]
+const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER, HAS_ADOPTED_EPOCH] = [1, 2, 4, 8, 16]
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -216,6 +216,8 @@ export interface Extension {
   readonly knowsHandover?: boolean
   /** The learner has kept client connections, which a snapshot would close. Its tree holds only committed transactions. */
   readonly hasClients?: boolean
+  /** The learner has not only promised the epoch in its packet, but has adopted that epoch's history. */
+  readonly hasAdoptedEpoch?: boolean
   /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
   readonly hasKeeper?: boolean
   /**
@@ -226,7 +228,8 @@ export interface Extension {
 }
 
 export function writeExtension(out: ByteWriter, extension: Extension): void {
-  const { readableBytes, lastTransaction, hasLeases, knowsHandover, hasClients, hasKeeper, unloggedEpoch } = extension
+  const { readableBytes, lastTransaction, hasLeases, knowsHandover, hasClients, hasKeeper, hasAdoptedEpoch, unloggedEpoch } =
+    extension
   out.writeInt(EXTENSION_MARK)
   out.writeInt((lastTransaction === null ? 12 : 24) + (unloggedEpoch === undefined ? 0 : 4))
   out.writeNumber(readableBytes)
@@ -238,7 +241,8 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
     (hasLeases ? HAS_LEASES : 0) |
       (knowsHandover ? KNOWS_HANDOVER : 0) |
       (hasClients ? HAS_CLIENTS : 0) |
-      (hasKeeper ? HAS_KEEPER : 0),
+      (hasKeeper ? HAS_KEEPER : 0) |
+      (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0),
   )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
 }
@@ -260,6 +264,7 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & KNOWS_HANDOVER) !== 0 && { knowsHandover: true }),
     ...((flags & HAS_CLIENTS) !== 0 && { hasClients: true }),
     ...((flags & HAS_KEEPER) !== 0 && { hasKeeper: true }),
+    ...((flags & HAS_ADOPTED_EPOCH) !== 0 && { hasAdoptedEpoch: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
   }
 }
@@ -269,10 +274,11 @@ export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'> {
   readonly serverId: number | null
   /** The longest packet data and log entry that the learner accepts. Null if it does not say. */
   readonly readableBytes: number | null
-  /** See `Extension` for these three fields. */
+  /** See `Extension` for these four fields. */
   readonly hasLeases: boolean
   readonly knowsHandover?: boolean
   readonly hasClients?: boolean
+  readonly hasAdoptedEpoch?: boolean
 }
 
 /**
@@ -283,7 +289,12 @@ export function readLearnerInfoData(input: ByteReader): LearnerIntroduction {
   const serverId = input.remaining() === 0 ? null : input.readNumber()
   const protocolVersion = input.remaining() >= 4 ? input.readInt() : 1
   const configVersion = input.remaining() >= 8 ? input.readNumber() : 0
-  const { readableBytes = null, hasLeases = false, knowsHandover, hasClients } = readExtension(input) ?? {}
-  const flags = { hasLeases, ...(knowsHandover && { knowsHandover }), ...(hasClients && { hasClients }) }
+  const { readableBytes = null, hasLeases = false, knowsHandover, hasClients, hasAdoptedEpoch } = readExtension(input) ?? {}
+  const flags = {
+    hasLeases,
+    ...(knowsHandover && { knowsHandover }),
+    ...(hasClients && { hasClients }),
+    ...(hasAdoptedEpoch && { hasAdoptedEpoch }),
+  }
   return { serverId, protocolVersion, configVersion, readableBytes, ...flags }
 }

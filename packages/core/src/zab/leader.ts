@@ -379,7 +379,7 @@ export class Leader<Link extends object> {
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
-    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid)) {
+    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, info.hasAdoptedEpoch ? epochOf(zxid) : null)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
       )
@@ -399,9 +399,11 @@ export class Leader<Link extends object> {
    * Whether a voter's disk belongs to another history. A server adopts an epoch only after a quorum has promised it, and every
    * quorum contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble.
    * The leader sends its epoch as usual, and the voter then disconnects.
+   *
+   * If the voter has not told its adopted epoch, the leader takes it from the voter's last vote, which may not have arrived yet.
    */
-  private isOutsider(sid: number): boolean {
-    const adoptedEpoch = this.effects.adoptedEpochOf(sid)
+  private isOutsider(sid: number, toldEpoch: number | null): boolean {
+    const adoptedEpoch = toldEpoch ?? this.effects.adoptedEpochOf(sid)
     if (this.state !== 'leading' || adoptedEpoch <= this.proposedEpoch) return false
     this.effects.reportOutsider(sid, adoptedEpoch, this.proposedEpoch)
     return true

@@ -19,7 +19,7 @@ export interface LearnerEffects {
    * Sends FOLLOWERINFO or OBSERVERINFO, depending on the role. The data is a LearnerInfo with the committed configuration's
    * version.
    */
-  sendLearnerInfo(zxid: number): void
+  sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void
   /** Durable on return. */
   persistAcceptedEpoch(epoch: number): void
   /** Durable on return. Before this call, the disk has all transactions that the learner has logged. */

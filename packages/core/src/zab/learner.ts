@@ -111,7 +111,7 @@ export class Learner {
 
   /** The connection with the leader is established. */
   start(): void {
-    this.effects.sendLearnerInfo(epochStart(this.acceptedEpoch))
+    this.effects.sendLearnerInfo(epochStart(this.acceptedEpoch), this.options.currentEpoch === this.acceptedEpoch)
   }
 
   /** A packet from the leader; its data are `bytes[start, end)`, empty for none. */

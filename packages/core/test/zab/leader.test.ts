@@ -1,4 +1,4 @@
-import { QuorumPacketType as Packet } from '@tskeeper/protocol/server'
+import { ByteWriter, QuorumPacketType as Packet, writeExtension } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { Leader } from '../../src/zab/leader.ts'
@@ -968,6 +968,18 @@ test('a serving leader continues when a voter joins with a disk from a later epo
 
   expect(bench.take()).toEqual(['outsider 3 of epoch 7, here is 2', 's3 leaderInfo 2.0'])
   expect(bench.leader.phase).toBe('leading')
+})
+
+test('a serving leader continues when a voter tells it of a later adopted epoch, although no vote has shown that', () => {
+  const bench = new Bench()
+  bench.lead(2)
+  const info = new ByteWriter()
+  info.writeBytes(learnerInfoBytes(3, 0))
+  writeExtension(info, { readableBytes: 1000, lastTransaction: null, hasLeases: true, hasAdoptedEpoch: true })
+
+  bench.send(bench.open('s3'), Packet.followerInfo, zxidOf(7, 0), info.bytes.subarray(0, info.position))
+
+  expect(bench.take()).toEqual(['outsider 3 of epoch 7, here is 2', 's3 leaderInfo 2.0'])
 })
 
 test('a leader resigns if a voter has promised a later epoch without adopting it', () => {

@@ -13,6 +13,8 @@ test.each([
   ['a server with a new disk has heard a vote that its candidate no longer casts after a restart', 5463],
   ['a leader has received its data but not the history id', 13841],
   ['a restore ends after the last fault', 6153],
+  ['a disk of another installation reaches the leader before its vote does', 13230],
+  ['it commits only a proposal that a member has taken into a standalone server', 17049],
 ])(
   'the ensemble recovers if %s',
   async (_name, seed) => {

@@ -336,10 +336,11 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   // --- LearnerEffects: the beginning -----------------------------------------------------------
 
-  sendLearnerInfo(zxid: number): void {
+  sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     const { isObserver, serverId, membership, config, clients } = this.parts
     const { version } = membership.committed
-    writeLearnerInfo(this.out(), isObserver, zxid, serverId, version, readableBytesMax(config), clients.hasClients)
+    const flags = { hasClients: clients.hasClients, hasAdoptedEpoch }
+    writeLearnerInfo(this.out(), isObserver, zxid, serverId, version, readableBytesMax(config), flags)
     this.link?.flushLater()
   }
 

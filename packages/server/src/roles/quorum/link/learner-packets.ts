@@ -5,6 +5,7 @@ import {
   type ByteReader,
   type ByteWriter,
   beginDataPacket,
+  type Extension,
   endDataPacket,
   endPacketData,
   type HistoryFacts,
@@ -24,13 +25,13 @@ export function writeLearnerInfo(
   serverId: number,
   configVersion: number,
   readableBytes: number,
-  hasClients: boolean,
+  flags: Pick<Extension, 'hasClients' | 'hasAdoptedEpoch'>,
 ): void {
   const start = beginDataPacket(out, isObserver ? QuorumPacketType.observerInfo : QuorumPacketType.followerInfo, zxid)
   out.writeNumber(serverId)
   out.writeInt(LEARNER_PROTOCOL_VERSION)
   out.writeNumber(configVersion)
-  writeExtension(out, { readableBytes, lastTransaction: null, hasLeases: true, knowsHandover: true, hasClients })
+  writeExtension(out, { readableBytes, lastTransaction: null, hasLeases: true, knowsHandover: true, ...flags })
   endDataPacket(out, start)
 }
 

@@ -20,7 +20,7 @@ function limits(): MemberLimits {
 /** The payload of a learner's first packet. With a null limit it looks like that of an Apache server. */
 function introduction(serverId: number, readableBytes: number | null): Uint8Array {
   const out = new ByteWriter()
-  writeLearnerInfo(out, false, 0, serverId, 0, readableBytes ?? 0, false)
+  writeLearnerInfo(out, false, 0, serverId, 0, readableBytes ?? 0, {})
   const span = new QuorumPacketSpan()
   expect(span.scan(out.view, 0, out.position, 1000)).toBe(0)
   return out.bytes.slice(span.dataStart, span.dataStart + (readableBytes === null ? 20 : span.dataLength))
