@@ -23,6 +23,8 @@ import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** Bytes before the first entry. */
 export const LOG_HEADER_SIZE = 16
+/** An entry begins with a checksum of 32 bits in a field of 64. */
+const LEADING_ZERO_BYTES = 4
 
 /** The entry size limit for readers that do not know the server's `jute.maxbuffer`. */
 export const ANY_ENTRY_LENGTH: number = 1 << 30
@@ -231,7 +233,7 @@ export class LogCursor {
 
   /**
    * Looks for a lost sector in the entry that ends at `end`, and returns its file offset or -1. Disks write whole sectors in any
-   * order, so a sector counts as lost if the entry's part of it is all zeros.
+   * order, so a sector counts as lost if the entry's part of it is all zeros. The zeros with which every entry begins prove nothing.
    */
   private findLostSector(end: number): number {
     const { view } = this.buffer
@@ -240,7 +242,7 @@ export class LogCursor {
       const to = Math.min(end, (Math.floor((from + toFile) / SECTOR_SIZE) + 1) * SECTOR_SIZE - toFile)
       let at = from
       while (at < to && view.getUint8(at) === 0) at++
-      if (at === to) return from + toFile
+      if (at === to && to > this.at + LEADING_ZERO_BYTES) return from + toFile
       from = to
     }
     return -1

@@ -251,6 +251,17 @@ test('a complete entry may begin inside a lost sector, because every entry begin
   expect(logger.text('warn')).toContain(`at byte ${lostAt}`)
 })
 
+test.each([1, 2, 3, 4])('a flipped bit is corruption in an entry that begins %i bytes before the end of a sector', (distance) => {
+  const start = 512 - distance
+  const out = new ByteWriter()
+  out.writeBytes(sampleLogFile([1], start - 16 - ENTRY_BASE_SIZE))
+  for (const zxid of [2, 3]) writeSampleEntry(out, zxid)
+  const bytes = out.toBytes()
+  bytes[start + ENTRY_BASE_SIZE] ^= 1
+  const error = errorOf(() => readAll(diskWith({ 'log.1': padded(bytes) })))
+  expect([error.offset, error.message]).toEqual([start, expect.stringContaining('the checksum of an entry of 56 bytes is wrong')])
+})
+
 test('less than a sector of zeros followed by complete entries is corruption', () => {
   const whole = padded(sampleLogFile(upTo(40)), 600)
   const size = ENTRY_BASE_SIZE + 20
