@@ -52,6 +52,8 @@ export async function wantedCounters(
   const creations = creationCounts(steps)
 
   const wanted: WantedCounter[] = []
+  /** Nodes with an unknown counter and no sign that they use it. They can be many, so they share one warning. */
+  const doubtful: string[] = []
   for (const [path, past] of lasting) {
     const later = lives.get(path)
     const mayBeSetBack = later?.isSequential === true && knownUntil !== Number.POSITIVE_INFINITY
@@ -59,12 +61,13 @@ export async function wantedCounters(
     const then = counterOf(past.stat)
     const byName = (names: readonly string[]): number => names.reduce((most, name) => Math.max(most, counterAfter(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
-    if (life?.hasSurvived === false && (isSequential || then > past.stat.numChildren) && !request.isTrusted) {
+    if (life?.hasSurvived === false && !request.isTrusted) {
       const isKnown =
         life.deletedZxid === null
           ? source.successor !== null && knownUntil === Number.POSITIVE_INFINITY
           : life.deletedZxid <= knownUntil
-      if (!isKnown)
+      if (!isKnown && !isSequential && then <= past.stat.numChildren) doubtful.push(path)
+      else if (!isKnown)
         request.environment.error(
           `The history cannot tell the last sequence counter of ${shownText(path)}, so numbers may repeat\n`,
         )
@@ -79,6 +82,11 @@ export async function wantedCounters(
     const least = byName(past.children.filter((name) => created.has(childPath(path, name)))) - count
     const mayVanish = live?.stat.cversion === 0 && count === 0 && (source.reapablePaths?.has(path) ?? path !== '/')
     wanted.push({ path, from, to, least, isOwn: live === undefined, mayVanish })
+  }
+  const [example] = doubtful
+  if (example !== undefined) {
+    const nodes = `${shownText(example)}${doubtful.length > 1 ? ` or one of ${doubtful.length - 1} more nodes` : ''}`
+    request.environment.error(`The history is incomplete. If ${nodes} later had sequential children, their numbers may repeat\n`)
   }
   return [...(await parentCounter(source, request, created)), ...wanted]
 }

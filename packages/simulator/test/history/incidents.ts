@@ -289,6 +289,7 @@ export class Incidents {
     const [, second = 0] = snapshots.map(zxidInName).sort((left, right) => left - right)
     const held = this.held.get(node) as Set<number>
     for (const zxid of held) if (zxid < second) held.delete(zxid)
+    if (!node.machine.isUp) this.unconfirmed = this.unconfirmed.filter((zxid) => zxid >= second)
   }
 
   private async backUpOrRestore(): Promise<void> {

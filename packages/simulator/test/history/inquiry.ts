@@ -217,7 +217,9 @@ export class Inquiry {
     for (const queue of QUEUES.filter((path) => isIn(root, path) && incidents.model.at(path) !== null)) {
       const client = await incidents.client()
       const created = await incidents.finish(client.create(`${queue}/job-`, 'next', { mode: 'persistent-sequential' }))
-      const isMarked = outcome.stderr.includes(`cannot tell the last sequence counter of ${queue},`)
+      const isMarked = [`cannot tell the last sequence counter of ${queue},`, 'had sequential children'].some((text) =>
+        outcome.stderr.includes(text),
+      )
       if (isDue) expect(isMarked, 'a revert must not warn about a counter that it can determine').toBe(false)
       const mayMiss = isMarked || this.source.nodes.some((node) => this.operator.cutShort.has(node))
       const then = Math.min(...moment.zxids.map((zxid) => this.lastNumber(queue, zxid, mayMiss ? zxid : before)))
