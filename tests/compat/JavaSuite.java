@@ -377,6 +377,8 @@ public final class JavaSuite {
     states.await("SyncConnected");
     see("states %s", states.told);
     see("same session %b", session == client.getSessionId());
+    // The client reports the connection before the server has its watches again. This reply follows them.
+    client.exists("/j-cut", false);
     other.setData("/j-cut/kept", bytes("1"), -1);
     create(other, "/j-cut/later", "");
     create(other, "/j-cut/kept/c", "");

@@ -1,6 +1,6 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, FastLeaderElection } from '@tskeeper/core'
+import { beginSnapshot, type Database, Leader } from '@tskeeper/core'
 import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService } from '@tskeeper/server/internals'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { insteadOf } from '../probe/instead-of.ts'
@@ -37,9 +37,9 @@ const BUGS: readonly Omit<Mutant, 'needsOperators'>[] = [
   mutant(
     'later-epoch-wins',
     'a leader resigns for a member whose foreign disk has a later epoch',
-    FastLeaderElection,
-    'adoptedEpochOf',
-    () => () => -1,
+    Leader,
+    'isOutsider',
+    () => () => false,
   ),
   {
     name: 'histories-not-compared',
