@@ -66,7 +66,8 @@ export async function wantedCounters(
         life.deletedZxid === null
           ? source.successor !== null && knownUntil === Number.POSITIVE_INFINITY
           : life.deletedZxid <= knownUntil
-      if (!isKnown && !isSequential && then <= past.stat.numChildren) doubtful.push(path)
+      const isCounterUsed = isSequential || then > past.stat.numChildren
+      if (!isKnown && !isCounterUsed) doubtful.push(path)
       else if (!isKnown)
         request.environment.error(
           `The history cannot tell the last sequence counter of ${shownText(path)}, so numbers may repeat\n`,
@@ -85,7 +86,7 @@ export async function wantedCounters(
   }
   const [example] = doubtful
   if (example !== undefined) {
-    const nodes = `${shownText(example)}${doubtful.length > 1 ? ` or one of ${doubtful.length - 1} more nodes` : ''}`
+    const nodes = `${shownText(example)}${doubtful.length > 1 ? ' or another recreated node' : ''}`
     request.environment.error(`The history is incomplete. If ${nodes} later had sequential children, their numbers may repeat\n`)
   }
   return [...(await parentCounter(source, request, created)), ...wanted]

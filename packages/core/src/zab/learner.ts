@@ -1,7 +1,7 @@
 import { assert, bareHexText, EPOCH_MAX, epochOf, epochStart, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, quorumPacketName, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 import type { LearnerEffects, LearnerOptions } from './learner-effects.ts'
-import { isReconfig, readFingerprint, readSid, versionIn, zxidInHeader } from './packet-data.ts'
+import { isReconfig, readerOf, readFingerprint, readSid, versionIn, zxidInHeader } from './packet-data.ts'
 import { ZxidQueue } from './zxid-queue.ts'
 
 /**
@@ -470,9 +470,10 @@ export class Learner {
       this.leave(`the leader's answer about a session has ${end - start} bytes instead of 9`)
       return
     }
-    const view = new DataView(bytes.buffer, bytes.byteOffset + start, end - start)
-    const resumptionZxid = view.byteLength >= 17 ? Number(view.getBigInt64(9)) : 0
-    this.effects.revalidated(view.getBigInt64(0), { isValid: view.getUint8(8) !== 0, resumptionZxid })
+    const data = readerOf(bytes, start, end)
+    const sessionId = data.readLong()
+    const isValid = data.readBoolean()
+    this.effects.revalidated(sessionId, { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 })
   }
 
   /** Receives a proposal. Returns false if it was refused; then the role may be over. */

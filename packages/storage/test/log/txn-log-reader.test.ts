@@ -257,7 +257,7 @@ test.each([1, 2, 3, 4])('a flipped bit is corruption in an entry that begins %i 
   out.writeBytes(sampleLogFile([1], start - 16 - ENTRY_BASE_SIZE))
   for (const zxid of [2, 3]) writeSampleEntry(out, zxid)
   const bytes = out.toBytes()
-  bytes[start + ENTRY_BASE_SIZE] = (bytes[start + ENTRY_BASE_SIZE] ?? 0) ^ 1
+  flipBit(bytes, start + ENTRY_BASE_SIZE, 0)
   const error = errorOf(() => readAll(diskWith({ 'log.1': padded(bytes) })))
   expect([error.offset, error.message]).toEqual([start, expect.stringContaining('the checksum of an entry of 56 bytes is wrong')])
 })
