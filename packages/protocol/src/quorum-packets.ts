@@ -200,6 +200,7 @@ const EXTENSION_MARK = 0x74736b70
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
 const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER, HAS_ADOPTED_EPOCH] = [1, 2, 4, 8, 16]
+const CLOSES_CONNECTIONS = 32
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -218,6 +219,8 @@ export interface Extension {
   readonly hasClients?: boolean
   /** The learner has not only promised the epoch in its packet, but has adopted that epoch's history. */
   readonly hasAdoptedEpoch?: boolean
+  /** The learner has keepConnections=false. If it led, all members would close their connections. */
+  readonly closesConnections?: boolean
   /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
   readonly hasKeeper?: boolean
   /**
@@ -242,7 +245,8 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
       (knowsHandover ? KNOWS_HANDOVER : 0) |
       (hasClients ? HAS_CLIENTS : 0) |
       (hasKeeper ? HAS_KEEPER : 0) |
-      (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0),
+      (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0) |
+      (extension.closesConnections ? CLOSES_CONNECTIONS : 0),
   )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
 }
@@ -265,21 +269,19 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & HAS_CLIENTS) !== 0 && { hasClients: true }),
     ...((flags & HAS_KEEPER) !== 0 && { hasKeeper: true }),
     ...((flags & HAS_ADOPTED_EPOCH) !== 0 && { hasAdoptedEpoch: true }),
+    ...((flags & CLOSES_CONNECTIONS) !== 0 && { closesConnections: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
   }
 }
 
 /** The data of a learner's first packet. */
-export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'> {
+export interface LearnerIntroduction extends Omit<LearnerInfo, 'serverId'>, ExtensionFlags {
   readonly serverId: number | null
   /** The longest packet data and log entry that the learner accepts. Null if it does not say. */
   readonly readableBytes: number | null
-  /** See `Extension` for these four fields. */
-  readonly hasLeases: boolean
-  readonly knowsHandover?: boolean
-  readonly hasClients?: boolean
-  readonly hasAdoptedEpoch?: boolean
 }
+
+type ExtensionFlags = Omit<Extension, 'readableBytes' | 'lastTransaction' | 'unloggedEpoch'>
 
 /**
  * Reads the data of FOLLOWERINFO or OBSERVERINFO. Older servers send fewer fields: a missing `serverId` is null, and the others
@@ -289,12 +291,6 @@ export function readLearnerInfoData(input: ByteReader): LearnerIntroduction {
   const serverId = input.remaining() === 0 ? null : input.readNumber()
   const protocolVersion = input.remaining() >= 4 ? input.readInt() : 1
   const configVersion = input.remaining() >= 8 ? input.readNumber() : 0
-  const { readableBytes = null, hasLeases = false, knowsHandover, hasClients, hasAdoptedEpoch } = readExtension(input) ?? {}
-  const flags = {
-    hasLeases,
-    ...(knowsHandover && { knowsHandover }),
-    ...(hasClients && { hasClients }),
-    ...(hasAdoptedEpoch && { hasAdoptedEpoch }),
-  }
-  return { serverId, protocolVersion, configVersion, readableBytes, ...flags }
+  const { lastTransaction: _, ...told } = readExtension(input) ?? { readableBytes: null, lastTransaction: null, hasLeases: false }
+  return { serverId, protocolVersion, configVersion, ...told }
 }

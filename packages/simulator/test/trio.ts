@@ -4,13 +4,15 @@ import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
 import { RawClient, type Request } from './raw-client.ts'
-import { placeServers } from './virtual-servers.ts'
+import { placeServers, type VirtualServersOptions } from './virtual-servers.ts'
 
 const SERVER_IDS = [1, 2, 3]
 /** A packet takes half a millisecond. So after this time a request has reached every server that needs it. */
 export const ARRIVAL_MS = 5
 /** The shortest time of a write while the disks are slow. */
 const SYNC_MS = 50
+
+type OwnProperties = NonNullable<VirtualServersOptions['ownProperties']>
 
 /** Three voters, one of which leads, and perhaps observers. */
 export class Trio {
@@ -25,9 +27,10 @@ export class Trio {
   /** The machine of the clients. */
   readonly machine: Machine
 
-  private constructor(properties: Readonly<Record<string, string>>, observerCount: number) {
+  private constructor(properties: Readonly<Record<string, string>>, observerCount: number, ownProperties: OwnProperties) {
     const placed = placeServers(this.world, SERVER_IDS.length + observerCount, {
       properties,
+      ownProperties,
       observerCount,
       loggerOf: (id) => this.loggerOf(id),
     })
@@ -38,8 +41,13 @@ export class Trio {
   }
 
   /** Server 1 starts `firstLateMs` after the others. */
-  static async start(settings: Readonly<Record<string, string>> = {}, observerCount = 0, firstLateMs = 0): Promise<Trio> {
-    const ensemble = new Trio(settings, observerCount)
+  static async start(
+    settings: Readonly<Record<string, string>> = {},
+    observerCount = 0,
+    firstLateMs = 0,
+    own: OwnProperties = {},
+  ): Promise<Trio> {
+    const ensemble = new Trio(settings, observerCount, own)
     for (const node of ensemble.nodes) ensemble.world.after(node.id === 1 ? firstLateMs : 0, () => node.start())
     await ensemble.until(() => ensemble.leaderId > 0 && ensemble.followerCount === 2)
     return ensemble

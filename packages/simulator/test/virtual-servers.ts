@@ -9,6 +9,8 @@ import type { World } from '../src/world/world.ts'
 export interface VirtualServersOptions {
   /** Lines of zoo.cfg, which may replace the defaults. */
   readonly properties?: Readonly<Record<string, string>>
+  /** More lines for single servers, by id. */
+  readonly ownProperties?: Readonly<Record<number, Readonly<Record<string, string>>>>
   readonly systemProperties?: ReadonlyMap<string, string>
   readonly loggerOf?: (id: number) => Logger
   /** The number of observers, which have the highest ids. */
@@ -40,8 +42,11 @@ export function placeServers(world: World, count: number, options: VirtualServer
     const role = id > count - observerCount ? 'observer' : 'participant'
     properties.set(`server.${id}`, `${serverAddress(id)}:2888:3888:${role}`)
   }
-  const common = { properties, systemProperties, hasConfigFile: false, hasId: true }
-  const nodes = ids.map((id) => new ServerNode(world, network, { ...common, id, logger: loggerOf(id) }))
+  const common = { systemProperties, hasConfigFile: false, hasId: true }
+  const nodes = ids.map((id) => {
+    const own = new Map([...properties, ...Object.entries(options.ownProperties?.[id] ?? {})])
+    return new ServerNode(world, network, { ...common, properties: own, id, logger: loggerOf(id) })
+  })
   const clientMachine = new Machine(world, 'client', '10.0.1.1')
   clientMachine.boot()
   network.addMachine(clientMachine)

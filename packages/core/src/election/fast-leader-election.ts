@@ -283,10 +283,11 @@ export class FastLeaderElection {
     this.takeInbox(nowMs)
   }
 
-  /** A reconfiguration assigns a role without an election. */
+  /** A reconfiguration or a handover assigns a role without an election. A leader that then fails yields like a failed winner. */
   assume(state: PeerState): void {
     assert(this.phase === 'idle', 'a role must not be assigned during an election round')
     this.peerState = state
+    this.isYielding = state === PeerState.leading
   }
 
   /** A reconfiguration has named the next leader, so the outcome of the last election changes. */

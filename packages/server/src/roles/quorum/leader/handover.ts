@@ -162,7 +162,10 @@ export class Handover {
     return this.votersAmong(this.links.filter((link) => this.leader.hasReached(link, checkpoint)))
   }
 
-  /** Null unless a quorum with the successor is ready. Rolling restarts usually begin with the highest id, so that one is preferred. */
+  /**
+   * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, and then the highest id, with
+   * which rolling restarts usually begin.
+   */
   private successorAt(checkpoint: Checkpoint): number | null {
     const { targetId } = this
     const { committed } = this.leader
@@ -170,7 +173,9 @@ export class Handover {
     const remaining = new Set(this.isStopping ? ready : [...ready, this.parts.serverId])
     if (this.obstacleTo(targetId) !== null || !committed.containsQuorum(remaining)) return null
     const candidates = ready.filter((sid) => committed.weightOf(sid) > 0 && (targetId === null || sid === targetId))
-    return candidates.length === 0 ? null : Math.max(...candidates)
+    const closing = this.votersAmong(this.links.filter((link) => this.parts.limits.of(link).closesConnections === true))
+    const keeping = candidates.filter((sid) => !closing.includes(sid))
+    return candidates.length === 0 ? null : Math.max(...(keeping.length > 0 ? keeping : candidates))
   }
 
   private refusalAt(checkpoint: Checkpoint): string {

@@ -21,10 +21,11 @@ export interface MemberLimit {
   readonly owner: string
   /** True if the server announced its limit. Otherwise the limit is a guess or the result of a probe. */
   readonly isTold: boolean
-  /** See `Extension` for these three fields. */
+  /** See `Extension` for the following fields. */
   readonly hasLeases: boolean
   readonly knowsHandover: boolean
   readonly hasClients: boolean
+  readonly closesConnections?: boolean
 }
 
 type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
@@ -85,11 +86,11 @@ export class MemberLimits {
   /** Records the limit from `data`, the payload of a learner's first packet. */
   greeted(link: LearnerLink, data: Uint8Array, isObserver: boolean): void {
     const introduction = readLearnerInfoData(new ByteReader(data))
-    const { serverId, readableBytes, hasLeases, knowsHandover = false, hasClients = false } = introduction
+    const { serverId, readableBytes, protocolVersion: _protocol, configVersion: _config, ...flags } = introduction
     const name = serverId === null ? `the learner ${link.name}` : `server ${serverId}`
     const isTold = readableBytes !== null
     const owner = isTold ? name : `${name} (it does not tell its limit: see jute.maxbuffer.others)`
-    const limit = { bytes: readableBytes ?? this.silentBytes, owner, isTold, hasLeases, knowsHandover, hasClients }
+    const limit = { bytes: readableBytes ?? this.silentBytes, owner, isTold, knowsHandover: false, hasClients: false, ...flags }
     this.ofLinks.set(link, limit)
     if (serverId !== null) this.members.set(serverId, { link, isObserver, limit })
   }

@@ -339,7 +339,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void {
     const { isObserver, serverId, membership, config, clients } = this.parts
     const { version } = membership.committed
-    const flags = { hasClients: clients.hasClients, hasAdoptedEpoch }
+    const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
     writeLearnerInfo(this.out(), isObserver, zxid, serverId, version, readableBytesMax(config), flags)
     this.link?.flushLater()
   }
