@@ -82,7 +82,65 @@ async function answersAfterReusedXid(): Promise<string[]> {
 test("an abandoned connection neither writes nor gets the reply to its successor's write", async () => {
   expect(await answersAfterReusedXid()).toEqual([])
   plant(SessionService, 'resumptionApplied', () => () => null)
+  plant(ForwardedRequests, 'forgetWritesOf', () => () => {})
   expect(await answersAfterReusedXid()).toEqual(['1 /new'])
+})
+
+/** A late write of an abandoned connection has the xid of the write that a sync on the same follower must wait for. */
+async function answersAfterSync(): Promise<string[]> {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const { old, sessionId } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
+  const { old: reader } = await ensemble.openSession(followerIds[0], LONG_TIMEOUT_MS)
+  cut(ensemble, followerIds[0], leaderId)
+  cut(ensemble, leaderId, followerIds[0])
+  const moved = ensemble.connect(followerIds[1], sessionId, create(1, '/new'))
+  await ensemble.until(() => moved.replies.length === 1)
+  reader.send(sync(1), exists(2, '/new'))
+  await ensemble.pass(ARRIVAL_MS)
+  old.send(create(1, '/old'))
+  await ensemble.pass(ARRIVAL_MS)
+  ensemble.node(leaderId).killProcess()
+  ensemble.network.mendAll()
+  await ensemble.until(() => reader.replies.length === 2)
+  return answers(reader)
+}
+
+test("a write of a session's next connection releases no sync on the member that the session has left", async () => {
+  expect(await answersAfterSync()).toEqual(['1 0', '2 0'])
+  plant(ForwardedRequests, 'forgetWritesOf', () => () => {})
+  expect(await answersAfterSync()).toEqual(['1 0', `2 ${ErrorCode.NO_NODE}`])
+})
+
+test.for(['follower', 'leader'])('a %s closes an idle connection when its session is resumed elsewhere', async (role) => {
+  const ensemble = await Trio.start(USUAL)
+  const { leaderId, followerIds } = ensemble
+  const { old, sessionId } = await ensemble.openSession(role === 'leader' ? leaderId : followerIds[0], LONG_TIMEOUT_MS)
+  const moved = ensemble.connect(followerIds[1], sessionId, create(1, '/new'))
+  await ensemble.until(() => moved.replies.length === 1)
+  expect([old.isClosed, answers(moved)]).toEqual([true, ['1 /new']])
+})
+
+test('a successor whose quorum port is blocked is passed over at the first attempt, and the clients stay connected', async () => {
+  const ensemble = await Trio.start(USUAL)
+  expect(await move(ensemble, 1, 1)).toBe(1)
+  await ensemble.pass(1000)
+  const { old: client } = await ensemble.openSession(2, LONG_TIMEOUT_MS)
+  ensemble.network.block(serverAddress(3), 2888, 'dropped')
+  ensemble.node(1).stop()
+  await ensemble.pass(100)
+  const stoppedMs = ensemble.world.nowMs
+  client.send(create(1, '/after'))
+  await ensemble.until(() => client.isClosed || client.replies.length > 0)
+  expect([ensemble.leaderId, answers(client)]).toEqual([2, ['1 /after']])
+  expect(ensemble.world.nowMs - stoppedMs).toBeLessThan(2500)
+})
+
+test('a leader prefers a successor that keeps connections', async () => {
+  const ensemble = await Trio.start(USUAL, 0, 0, { 3: { keepConnections: 'false' } })
+  expect(await move(ensemble, 1, 1)).toBe(1)
+  await ensemble.pass(1000)
+  expect(await move(ensemble, 1, null)).toBe(2)
 })
 
 test.for(['follower', 'leader'])(
@@ -95,7 +153,7 @@ test.for(['follower', 'leader'])(
     const earlier = ensemble.connect(followerIds[0], sessionId)
     await ensemble.pass(ARRIVAL_MS)
     const later = ensemble.connect(role === 'leader' ? leaderId : followerIds[1], sessionId)
-    await ensemble.until(() => earlier.sessionId !== null && later.sessionId !== null)
+    await ensemble.until(() => earlier.isClosed && later.sessionId !== null)
 
     await move(ensemble, leaderId, null)
     later.send(create(1, '/later'))

@@ -165,17 +165,15 @@ export class SessionService {
   }
 
   /**
-   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left, if
-   * it must close now: the transactions of the new connection could otherwise pass for its answers.
+   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left. It
+   * must close now (the rule `close-at-resumption`), or the transactions of the new connection could pass for its answers.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
     for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
     const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
     connection.lastResumptionZxid = zxid
-    // The leader accepts a closeSession from any server, so that request still gets its reply.
-    const isWaiting = this.isLeaderless || (connection.queue.writeCount > 0 && !connection.hasAskedToClose)
-    return connection.state === ConnectionState.OPEN && isWaiting ? connection : null
+    return connection.state === ConnectionState.OPEN ? connection : null
   }
 
   // --- connecting ------------------------------------------------------------------------------
@@ -389,6 +387,12 @@ export class SessionService {
   }
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
+    // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
+    if (connection.ownResumptionZxid > 0 && connection.lastResumptionZxid > connection.ownResumptionZxid) {
+      this.parts.logger.info(`Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`)
+      connection.destroy()
+      return
+    }
     connection.state = ConnectionState.OPEN
     this.writeResponse(connection, session)
     connection.statistics.sent++

@@ -110,6 +110,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       onSessionResumed: (id, zxid) => {
         const left = this.sessions.resumptionApplied(id, zxid)
         if (left !== null) parts.onMoved?.(left)
+        this.writes.forgetWritesOf?.(id)
       },
       onSessionClosed: (id, connection, reply) => {
         this.sessions.closed(id, connection, reply)

@@ -13,6 +13,9 @@
 // that reach the leader later become SESSION_MOVED transactions. Such a transaction is ambiguous: it may also answer a request
 // from this server, if the session has moved again. The learner marks that request as doubted and sends a sync. The doubt is
 // resolved by a later transaction, or at the latest by the answer to the sync.
+//
+// In the other direction, the transactions of a session's next connection may have the xids of writes that still wait here. The record
+// of the resumption precedes these transactions, and `forgetWritesOf` then keeps them from answering such writes.
 
 import { type AskedPart, askedPartsOf, type Identity, Ring, type Session } from '@tskeeper/core'
 import { ErrorCode, Op, TXN_HEADER_SIZE, txnCxid, txnSessionId, txnType } from '@tskeeper/protocol/server'
@@ -98,6 +101,8 @@ export class ForwardedRequests implements WritePath, SyncPath {
   private sentSerial = 0
   /** The `serial` of the last sync that this server sent because of a doubted request. */
   private doubtSerial = 0
+  /** For sessions that were resumed while writes waited: the `serial` up to which their writes are forgotten, in ascending order. */
+  private readonly forgottenSerials = new Map<bigint, number>()
   private readonly appliedWaiters = new AppliedWaiters()
   private nextLargeBytes = 0
 
@@ -273,27 +278,71 @@ export class ForwardedRequests implements WritePath, SyncPath {
   takeAnswered(view: DataView, start: number): ForwardedRequest | null {
     const { writes } = this
     let index = 0
-    while (index < writes.size && writes.at(index).isDoubted && !isAnswer(view, start, writes.at(index))) index++
+    while (index < writes.size && this.isSkipped(view, start, writes.at(index))) index++
     if (index === writes.size) return null
     const request = writes.at(index)
+    // The rule `unsent-is-unanswered`.
     if (!isAnswer(view, start, request) || (this.sender === null && request.serial > this.sentSerial)) return null
     if (txnType(view, start) === Op.error && view.getInt32(start + TXN_HEADER_SIZE) === ErrorCode.SESSION_MOVED) {
       this.doubt(request)
       return null
     }
     // The leader answers in order, so the doubted requests before this one did fail with SESSION_MOVED.
-    for (; index > 0; index--) this.dropOldest()
-    if (this.sender === null) this.releaseSyncsBefore(request)
+    while (writes.at(0) !== request) this.dropOldest()
+    if (this.sender === null) {
+      // The expiry of a session also has the xid 0, and may have been proposed before the syncs.
+      if (request.op === Op.closeSession && request.xid === 0) {
+        this.dropOldest()
+        return null
+      }
+      this.releaseSyncsBefore(request)
+    }
     if (request.op === Op.multi) request.askedParts = askedPartsOf(this.cursorAt(request).record)
     return this.takeOldest()
   }
 
+  /** Whether a write behind this one may be the one that the transaction answers. */
+  private isSkipped(view: DataView, start: number, write: ForwardedRequest): boolean {
+    return this.isForgotten(write) || (write.isDoubted && !isAnswer(view, start, write))
+  }
+
   /** Removes the oldest write, because it is being answered. */
   takeOldest(): ForwardedRequest {
+    const write = this.shiftWrite()
+    if (this.forgottenSerials.size > 0) this.dropForgotten()
+    return write
+  }
+
+  private shiftWrite(): ForwardedRequest {
     const write = this.writes.shift() as ForwardedRequest
     this.largeRequestBytes -= write.largeBytes
     if (this.writes.size === 0) this.records.clear()
     return write
+  }
+
+  /**
+   * The rule `forget-at-resumption`: no transaction after the record of a resumption answers a write that the session has sent so far,
+   * whether its connection is open or closed. Such a write leaves the queue when it is the oldest, so a resumption needs no search.
+   */
+  forgetWritesOf(sessionId: bigint): void {
+    this.forgottenSerials.delete(sessionId)
+    this.forgottenSerials.set(sessionId, this.lastSerial)
+    this.dropForgotten()
+  }
+
+  private isForgotten({ sessionId, serial }: ForwardedRequest): boolean {
+    return this.forgottenSerials.size > 0 && serial <= (this.forgottenSerials.get(sessionId) ?? 0)
+  }
+
+  private dropForgotten(): void {
+    const { forgottenSerials, writes } = this
+    // A leader's pipeline knows the request of each transaction, and takes each write itself.
+    if ((this.sender?.pipeline ?? null) === null) while (writes.size > 0 && this.isForgotten(writes.at(0))) this.shiftWrite()
+    const oldestSerial = writes.peek()?.serial ?? Number.POSITIVE_INFINITY
+    for (const [sessionId, serial] of forgottenSerials) {
+      if (serial >= oldestSerial) break
+      forgottenSerials.delete(sessionId)
+    }
   }
 
   /**
@@ -304,6 +353,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     while ((this.syncs.peek()?.serial ?? serial) < serial) this.releaseSync()
   }
 
+  /** The rule `doubt-session-moved`. */
   private doubt(request: ForwardedRequest): void {
     request.isDoubted = true
     // Without a leader, `attach` resolves the doubt. Otherwise a sync that will resolve it may be in flight already.
@@ -353,6 +403,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.sentSerial = this.lastSerial
     this.releasedCount = 0
     this.appliedWaiters.clear()
+    this.dropForgotten()
     for (const sync of takeAll(this.syncs)) if (!('released' in sync)) this.syncs.push(sync)
   }
 
@@ -363,7 +414,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   /**
    * Sends all unanswered requests of open connections, in their order. The member must have applied every transaction that an earlier
-   * sending can cause, and must have closed the connections whose sessions have moved.
+   * sending can cause (the rule `resend-after-history`), and must have closed the connections whose sessions have moved.
    */
   attach(sender: RequestSender): void {
     this.sender = sender

@@ -2,7 +2,7 @@
 // that behaves like Apache's: it answers a revalidation at once, and turns a request through the session's old server into an
 // error transaction.
 
-import { ByteReader, ByteWriter, ErrorCode, Op, QuorumPacketType, Xid } from '@tskeeper/protocol/server'
+import { ByteReader, ByteWriter, ErrorCode, Op, QuorumPacketType, RESUMPTION_CXID, Xid } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { create, exists, RawClient, type Request, sync } from '../raw-client.ts'
 import { EPOCH, FakePeers, lead, type PeerLink, transaction } from './fake-peers.ts'
@@ -204,6 +204,22 @@ test('a later reply from the leader shows that the session of an earlier request
 
   setting.commit((zxid) => transaction(zxid, Op.createSession, (out) => out.writeInt(2000), sessionId, 0))
   await peers.until(() => client.isClosed && other.sessionId === sessionId)
+})
+
+test.for([1, 2])('a connection opens only if its own resumption is the last of %i', async (count) => {
+  const setting = await Setting.start()
+  const { peers, link } = setting
+  const client = new RawClient(peers.network, peers.peer(1), SERVER_ID, SESSION_ID, [])
+  await peers.until(() => link.has(QuorumPacketType.revalidate))
+  for (let i = 0; i < count; i++)
+    setting.commit((zxid) => transaction(zxid, Op.createSession, (out) => out.writeInt(2000), SESSION_ID, RESUMPTION_CXID))
+  const answer = new ByteWriter(17)
+  answer.writeBytes(validity(true))
+  answer.writeNumber(EPOCH + 1)
+  link.send([QuorumPacketType.revalidate, -1, answer.toBytes()])
+  setting.answerSync()
+  await peers.until(() => client.isClosed || client.sessionId !== null)
+  expect(client.sessionId).toBe(count === 1 ? SESSION_ID : null)
 })
 
 /** The session id of the last forwarded request. */

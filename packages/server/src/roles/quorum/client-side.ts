@@ -4,8 +4,8 @@
 // Keeping a connection is safe for these reasons:
 //
 // - While clients are connected, the tree gets only committed transactions. The rest of the log waits in `Replica.unapplied`.
-// - A leader logs each resumption of a session before the client gets its response. So a member that has applied the next leader's
-//   history knows which of its connections were abandoned, and closes them before it sends their writes again.
+// - A leader logs each resumption of a session before the client gets its response (the rule `log-resumptions`). A member closes the
+//   abandoned connection at that record, so after the next leader's history it sends only the writes of current connections again.
 // - Only a leader with a quorum renews leases.
 //
 // `NOT_KEPT` lists the cases in which that is not enough.
@@ -255,7 +255,7 @@ export class ClientSide {
 
   /**
    * Whether a leader may yet commit writes that this member sent before it lost the link. That is possible only in the same epoch. The
-   * member must then wait for the answer to a sync before `attach`.
+   * member must then wait for the answer to a sync before `attach` (the rule `sync-before-resend`).
    */
   hasWritesAt({ epoch }: LeaderTerm): boolean {
     return epoch === this.servedTerm?.epoch && this.stack.writes.hasSentWrites
