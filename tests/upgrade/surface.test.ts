@@ -20,6 +20,7 @@ const KNOWN: Record<Version, readonly RegExp[]> = {
     /^server\/HistoryOrder\.(isTrusted|rights) /,
   ],
   '0.3.0': [],
+  '0.4.0': [],
 }
 
 test.each(RELEASES)('the public surface of $version is still available', async ({ version }) => {
