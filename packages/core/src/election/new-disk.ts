@@ -50,7 +50,9 @@ export class NewDisk {
   /** Whether a vote for this candidate counts. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (this.best === null && isOfNewDisk(vote)) return !this.hadHistory
+    // Rule new-disk-supports-best.
     if (this.best !== null && isAhead(this.best, vote)) return false
+    // Rule new-disk-waits.
     if (this.missing(verifier).length === 0) return true
     const others = [...verifier.voters].filter((id) => !this.withHistory.has(id))
     return !verifier.containsQuorum(new Set(others))

@@ -75,6 +75,7 @@ export class Leader<Link extends object> {
     this.learners = new LearnerLinks(options.snapshotSyncsMax, options.diffSyncsMax, effects)
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
+    // Rule copied-disk-is-new.
     if (options.isDiskFromElsewhere) this.disks.addNewcomer(options.sid)
   }
 
@@ -468,6 +469,7 @@ export class Leader<Link extends object> {
     if (lastZxid === -1 || learner.sid === null) return
     // An ensemble without any transaction is still being set up, so a member that starts late has not lost a disk.
     const isNewDisk = currentEpoch === 0 && lastZxid === 0 && this.options.hasTransactions
+    // Rule copied-disk-is-new.
     if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory())
       this.disks.addNewcomer(learner.sid)
     this.countPromise(learner.sid)

@@ -46,6 +46,7 @@ export class PromisedDisks {
   /** Whether the leader may proceed with the promises of `acks`, although new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
     if (this.newcomers.size === 0 || this.areNewDisksApproved) return true
+    // Rule promises-cover-quorums.
     return verifiers.every((verifier) => {
       const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || this.newcomers.has(sid))
       const isComplete = unseen.every((sid) => acks.has(sid))

@@ -1102,3 +1102,13 @@ test('an observer does not count for the quorum of a new configuration, because 
   expect(bench.leader.isQuorumSynced(makeConfig([3]))).toBe(false)
   expect(bench.leader.isQuorumSynced(makeConfig([1, 2, 3]))).toBe(true)
 })
+
+test("a leader with a copy of another member's disk waits for the voter that may have later writes", () => {
+  const bench = new Bench({ isDiskFromElsewhere: true })
+
+  bench.promise(bench.greet(2), 1, zxidOf(1, 5))
+  expect(bench.leader.phase).toBe('promises')
+
+  bench.promise(bench.greet(3), 1, zxidOf(1, 5))
+  expect(bench.leader.phase).toBe('newLeader')
+})
