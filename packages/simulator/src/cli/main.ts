@@ -9,6 +9,7 @@ import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
 import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
 import { withOperators } from '../scenario/operator-plan.ts'
 import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
+import { hasRoaming, withRoaming } from '../scenario/roaming-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
 import { unsettled } from '../scenario/unsettled.ts'
@@ -26,6 +27,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --operators                           adds operator actions to every run, instead of every fourth
              --retries                             clients use retryWrites in every run, instead of every fifth
              --keeper                              clients use Keeper's extensions in every run, instead of every seventh
+             --roaming                             clients restart their xids on each connection in every run, instead of every eleventh
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)`
 
 /** The maximum number of runs while shrinking a scenario. */
@@ -44,6 +46,7 @@ const options = parseOptions({
     operators: { type: 'boolean', default: false },
     retries: { type: 'boolean', default: false },
     keeper: { type: 'boolean', default: false },
+    roaming: { type: 'boolean', default: false },
     jobs: { type: 'string', default: '1' },
     worker: { type: 'boolean', default: false },
     scenario: { type: 'string' },
@@ -84,7 +87,8 @@ async function run(): Promise<number> {
 
 function scenarioOf(seed: number): Scenario {
   const plain = plainScenario(seed)
-  const scenario = options.keeper || hasKeeper(seed) ? withKeeper(plain) : plain
+  const roaming = options.roaming || hasRoaming(seed) ? withRoaming(plain) : plain
+  const scenario = options.keeper || hasKeeper(seed) ? withKeeper(roaming) : roaming
   return options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
 }
 
@@ -97,7 +101,10 @@ function plainScenario(seed: number): Scenario {
 /** The options that change the scenario of a seed, for the command that repeats a run. */
 function scenarioWords(): string[] {
   const changes = options.changes === undefined ? [] : ['--changes', options.changes]
-  return [...changes, ...(['operators', 'retries', 'keeper'] as const).filter((name) => options[name]).map((name) => `--${name}`)]
+  return [
+    ...changes,
+    ...(['operators', 'retries', 'keeper', 'roaming'] as const).filter((name) => options[name]).map((name) => `--${name}`),
+  ]
 }
 
 /** The first seed of a series without `--from`: a different one each time. */

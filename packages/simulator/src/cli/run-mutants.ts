@@ -53,6 +53,7 @@ const FINDERS: ReadonlyMap<string, number> = new Map([
   ['read-passes-sliced-reply', 85],
   ['list-shows-later-child', 6],
   ['parts-ignore-children', 6],
+  ['remembers-abandoned-writes', 1],
 ])
 
 const USAGE = `usage: sim:mutants [options]

@@ -36,6 +36,7 @@ export class NodeHistory {
   /** The sessions that the ensemble has expired, with the transactions that did so. */
   private readonly expiries = new Map<bigint, number>()
   private readonly keptPaths = new Set<string>()
+  private readonly forbiddenValues = new Set<string>()
   /** All changes that can trigger a watch, in the order of their commits. */
   readonly changes: CommittedChange[] = []
   readonly reaped: ReapedNodes = new ReapedNodes()
@@ -97,6 +98,11 @@ export class NodeHistory {
     if (!this.exists(path)) throw new Violation('persistent values stay', `${path} is gone when its value is acknowledged`)
   }
 
+  /** Marks a value that must never be written, because it is sent on a connection whose session was already resumed on another. */
+  forbid(data: string): void {
+    this.forbiddenValues.add(data)
+  }
+
   /** Whether the node was deleted in (from, to]. */
   wasDeleted(path: string, from: number, to: number): boolean {
     return this.model.between(path, from, to).slice(1).includes(null)
@@ -144,6 +150,8 @@ export class NodeHistory {
   }
 
   private note(path: string, data: string, zxid: number): void {
+    if (this.forbiddenValues.has(data))
+      throw new Violation('abandoned connections write nothing', `${hexText(zxid)} writes ${data}, whose session had moved on`)
     const other = this.writers.get(data)
     if (other !== undefined && other !== zxid) {
       throw new Violation(

@@ -12,6 +12,7 @@ import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
 import { RETRIES } from './retries.ts'
+import { ROAMING } from './roaming.ts'
 import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
@@ -34,4 +35,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...SLICES,
   ...RETRIES,
   ...KEEPER,
+  ...ROAMING,
 ]

@@ -6,6 +6,7 @@ import { withAbandonedConnections, withMoves, withSmoothChanges } from './leader
 import { withOperators } from './operator-plan.ts'
 import { withBrokenRenewals } from './renewal-plan.ts'
 import { withRetries } from './retry-plan.ts'
+import { withRoaming } from './roaming-plan.ts'
 import { type Fault, type Operation, type Scenario, SHARED_KEYS } from './scenario.ts'
 import { steadyPlans, TRUST_EARNED_MS } from './steady-plan.ts'
 import { makeTraits, PLAIN_TRAITS, SESSION_TIMEOUT_MS } from './traits.ts'
@@ -98,6 +99,11 @@ export function countingScenario(seed: number, recentPageCount: number | null = 
   const plain = { voterCount: 3, observerCount: 0, isReconfigEnabled: false, traits: PLAIN_TRAITS, idleMs: 0, calmMs: 0 }
   const scenario = withRetries({ ...makeScenario(seed), ...plain, mustKeepConnections: false, faults: [], clients: [] })
   return { ...scenario, traits: { ...scenario.traits, recentPageCount } }
+}
+
+/** Three servers with only the clients and faults of `withRoaming`. */
+export function roamingScenario(seed: number): Scenario {
+  return withRoaming({ ...countingScenario(seed), faults: [], clients: [] })
 }
 
 export function renewalScenario(seed: number): Scenario {

@@ -146,6 +146,10 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeRead; readonly isWatched: boolean }
   /** Requests with Keeper's extensions, or an ordinary write to the same nodes. `choice` is the seed for their details. */
   | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
+  /** A session that numbers its requests from 1 on each connection abandons its connection, and moves to `server`. */
+  | { readonly kind: 'roam-connect'; readonly server: number }
+  /** Requests of that session. `roam-late-set` arrives on the connection that it has abandoned last. */
+  | { readonly kind: 'roam-set' | 'roam-late-set' | 'roam-sync-get'; readonly key: number }
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
   | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
 )

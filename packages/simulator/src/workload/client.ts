@@ -13,6 +13,7 @@ import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { KeeperWork } from './keeper-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
+import { RoamingWork } from './roaming-work.ts'
 import { TreeWork } from './tree-work.ts'
 
 /** The time after which a client gives up an operation, so that it does not hang forever. */
@@ -52,6 +53,7 @@ export class WorkloadClient {
   private readonly tree: TreeWork
   private readonly counting: CountingWork
   private readonly keeper: KeeperWork
+  private readonly roaming: RoamingWork
 
   constructor(parts: ClientParts, plan: readonly Operation[]) {
     this.parts = parts
@@ -62,6 +64,7 @@ export class WorkloadClient {
     this.tree = new TreeWork(parts.nodes, () => this.newValue())
     this.counting = new CountingWork(parts, () => this.newValue())
     this.keeper = new KeeperWork(parts, () => this.newValue())
+    this.roaming = new RoamingWork(parts, () => this.newValue())
     this.guest = new GuestWork(parts, {
       newValue: () => this.newValue(),
       createNode: (path, data, options) => this.createNode(path, data, options),
@@ -215,6 +218,14 @@ export class WorkloadClient {
         return this.keeper.burst(operation.choice)
       case 'keeper-plain':
         return this.keeper.plainWrite(session.zk, operation.choice)
+      case 'roam-connect':
+        return this.roaming.connect(operation.server)
+      case 'roam-set':
+        return this.roaming.set(this.sharedPath(operation.key))
+      case 'roam-late-set':
+        return this.roaming.setLate(this.sharedPath(operation.key))
+      case 'roam-sync-get':
+        return this.roaming.syncGet(this.sharedPath(operation.key))
       case 'tree-cycle':
       case 'tree-quota':
       case 'tree-set':

@@ -1,0 +1,122 @@
+// A session that moves between servers and numbers its requests from 1 on each connection, as kazoo does. So a session id and an xid do
+// not identify a request: a late write of an abandoned connection can share both with a write of the next one.
+
+import { ErrorCode, Op, readStat } from '@tskeeper/protocol/server'
+import { SessionView } from '../invariants/client-promises.ts'
+import { text } from '../invariants/transaction.ts'
+import type { ClientParts } from './client-parts.ts'
+import { NO_SESSION, RawConnection, type RawReply } from './raw-connection.ts'
+
+const NO_CONNECTION = 'has no connection'
+
+/** Each connection has its own view, because the replies on an abandoned one promise nothing about the next one. */
+interface Visit {
+  readonly connection: RawConnection
+  readonly view: SessionView
+}
+
+export class RoamingWork {
+  private readonly parts: ClientParts
+  private readonly newValue: () => string
+  private session = NO_SESSION
+  private current: Visit | null = null
+  private abandoned: Visit | null = null
+
+  constructor(parts: ClientParts, newValue: () => string) {
+    this.parts = parts
+    this.newValue = newValue
+  }
+
+  /** Abandons the connection without telling its server, and resumes the session at `server`. */
+  connect(server: number): Promise<string> {
+    const { parts, current } = this
+    const address = (parts.connectString.split(',')[server - 1] as string).replace(/:.*/, '')
+    const view = new SessionView(`${parts.machine.name} at server ${server}`)
+    view.lastSeen = current?.view.lastSeen ?? 0
+    if (current !== null) this.abandon(current)
+    return new Promise((resolve) => {
+      const connection = new RawConnection(parts, {
+        address,
+        session: this.session,
+        lastZxidSeen: view.lastSeen,
+        onResponse: (session) => {
+          this.session = session
+          resolve(session === NO_SESSION ? 'finds its session ended' : `to server ${server}`)
+        },
+        onLost: () => resolve(NO_CONNECTION),
+      })
+      this.current = { connection, view }
+    })
+  }
+
+  private abandon(visit: Visit): void {
+    const { connection } = visit
+    if (!connection.isOpen) return connection.lose()
+    this.abandoned = visit
+    connection.retire()
+    this.parts.machine.after(this.parts.sessionTimeoutMs / 2, () => connection.lose())
+  }
+
+  set(path: string): Promise<string> {
+    return this.write(this.current, path, this.newValue())
+  }
+
+  /** Writes on the abandoned connection. To the server, that is a write that the network has held back. */
+  setLate(path: string): Promise<string> {
+    const { abandoned, current } = this
+    const data = this.newValue()
+    if (abandoned !== null && abandoned.connection.sessionId === current?.connection.sessionId) this.parts.nodes.forbid(data)
+    return this.write(abandoned, path, data)
+  }
+
+  private async write(visit: Visit | null, path: string, data: string): Promise<string> {
+    if (visit?.connection.isOpen !== true) return NO_CONNECTION
+    const { promises } = this.parts
+    const asked = promises.asks(visit.view, true)
+    let outcome = 'has no reply'
+    const reply = visit.connection.ask(
+      Op.setData,
+      (out) => {
+        out.writeString(path)
+        out.writeString(data)
+        out.writeInt(-1)
+      },
+      ({ code, body }) => {
+        outcome = `gives ${code}`
+        if (code === ErrorCode.OK) promises.wrote(asked, data, readStat(body).mzxid)
+      },
+    )
+    const { xid } = visit.connection
+    await reply
+    return `${path} ${data} with xid ${xid} ${outcome}`
+  }
+
+  /** Sends the read right behind the sync, so that the server answers it at the moment at which it releases the sync. */
+  async syncGet(path: string): Promise<string> {
+    if (this.current?.connection.isOpen !== true) return NO_CONNECTION
+    const { connection, view } = this.current
+    const { promises } = this.parts
+    const asked = promises.asks(view, false)
+    let sinceSync = 0
+    let outcome = 'has no reply'
+    const synced = ({ code }: RawReply): void => {
+      if (code === ErrorCode.OK) sinceSync = asked.newestAcknowledged
+    }
+    void connection.ask(Op.sync, (out) => out.writeString(path), synced)
+    await connection.ask(
+      Op.getData,
+      (out) => {
+        out.writeString(path)
+        out.writeBoolean(false)
+      },
+      ({ zxid, code, body }) => {
+        outcome = `gives ${code}`
+        if (code === ErrorCode.NO_NODE) promises.read(asked, path, null, zxid, sinceSync)
+        if (code !== ErrorCode.OK) return
+        outcome = text(body.readBuffer())
+        promises.read(asked, path, { data: outcome, ...readStat(body) }, zxid, sinceSync)
+      },
+    )
+    return `${path} ${outcome}`
+  }
+}
