@@ -38,7 +38,7 @@ export class SessionTracker<Attachment extends object = object> {
   /**
    * Whether the session's client may be connected to an unreachable server. Such a session expires a third of its timeout later
    * than usual. The reason: the unreachable server keeps answering for that long after it last reported the session, and each
-   * answer restarts the client's own timeout.
+   * answer restarts the client's own timeout. This is the rule `extra-third`.
    */
   isOwnerUnheard: (session: Session<Attachment>) => boolean = () => false
   private readonly byId = new SessionMap<Attachment>()

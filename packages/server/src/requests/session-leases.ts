@@ -135,7 +135,10 @@ export class SessionLeases {
     } else if (nowMs >= session.confirmedMs + session.timeoutMs / 6) this.begin(session, nowMs)
   }
 
-  /** Returns true if the session's lease has ended. The connection is then blocked until a renewal is confirmed. */
+  /**
+   * The rule `answer-within-lease`. Returns true if the session's lease has ended. The connection is then blocked until a renewal is
+   * confirmed.
+   */
   holds(connection: ClientConnection, nowMs: number): boolean {
     const { session } = connection
     if (session === null || nowMs < session.leaseEndMs) return false
