@@ -1,0 +1,33 @@
+// Checks how `npm run test:models` reads a model's header and the verifier's report.
+
+import { expect, test } from 'vitest'
+import { searchesOf, verdictOf } from '../models/spin.ts'
+
+const CHECK = { flags: [], rule: null }
+const RULE = { flags: [], rule: 'owner-only' }
+
+const reportOf = (line: string, errors: number): string =>
+  `${line}\nState-vector 20 byte, depth reached 9, errors: ${errors}\n     1234 states, stored\n`
+
+test('a rule is switched off by a macro with its name', () => {
+  expect(searchesOf('// check: -DA=1\n// rule: owner-only -DA=2\n')).toEqual([
+    { rule: null, flags: ['-DA=1'] },
+    { rule: 'owner-only', flags: ['-DA=2', '-DWITHOUT_OWNER_ONLY'] },
+  ])
+})
+
+test.each(['// check: A=1', '// check:\n// rule: -DA=1', '// rule: owner-only'])('the header %j is refused', (header) => {
+  expect(() => searchesOf(header)).toThrow('"// check: -DX=1 ..."')
+})
+
+test.each([
+  ['a complete search', reportOf('', 0), true, false],
+  ['a violated assertion', reportOf('pan:1: assertion violated (a==1) (at depth 3)', 1), false, true],
+  ['an index out of bounds', reportOf('pan:1: assertion violated - invalid array index (at depth 3)', 1), false, false],
+  ['a deadlock', reportOf('pan:1: invalid end state (at depth 3)', 1), false, false],
+  ['a search that reached the depth limit', reportOf('error: max search depth too small', 0), false, false],
+  ['a search that reached the memory limit', reportOf('pan: reached -DMEMLIM bound', 0), false, false],
+  ['an empty report', '', false, false],
+])('%s is judged for a check and for a rule', (_name, report, passesCheck, passesRule) => {
+  expect([verdictOf(CHECK, report).isPassed, verdictOf(RULE, report).isPassed]).toEqual([passesCheck, passesRule])
+})
