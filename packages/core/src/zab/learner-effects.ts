@@ -82,8 +82,8 @@ export interface LearnerEffects {
   /** The tree already has the received transaction from the snapshot: drop it, or commit it in the window without applying it. */
   skip(zxid: number): void
 
-  /** Whether clients are connected. The tree must then get no transaction before it is known to be committed. */
-  hasClients(): boolean
+  /** Whether clients, an unfinished snapshot or the audit log see changes of the tree. It must then get only committed transactions. */
+  isTreeObserved(): boolean
 
   /** The id of this server's lineage, as sent by a tskeeper leader. */
   adoptHistoryId(historyId: number): void

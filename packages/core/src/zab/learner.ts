@@ -318,8 +318,8 @@ export class Learner {
     }
     this.state = 'adopting'
     this.logCommitted()
-    // A long history should not delay the first heartbeats, so it is applied now if no client can see it.
-    if (!this.effects.hasClients()) this.applyHistory()
+    // A long history should not delay the first heartbeats, so it is applied now if nothing can see it.
+    if (!this.effects.isTreeObserved()) this.applyHistory()
     if (!this.needsSnapshot) {
       this.flush()
       return

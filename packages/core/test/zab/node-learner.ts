@@ -96,7 +96,7 @@ export function learnerEffectsOf(node: LinkedNode, link: EnsembleLink): LearnerE
       node.apply(take(zxid))
       received.delete(zxid)
     },
-    hasClients: () => false,
+    isTreeObserved: () => false,
     serve() {
       node.isServing = true
     },

@@ -97,7 +97,7 @@ export class LearnerRecorder implements LearnerEffects {
   skip(zxid: number): void {
     this.lines.push(`skip ${zxidText(zxid)}`)
   }
-  hasClients(): boolean {
+  isTreeObserved(): boolean {
     return this.areClientsKept
   }
   serve(): void {

@@ -235,7 +235,11 @@ export class Replica {
   }
 
   hasSnapshot(): boolean {
-    return listStoredFiles(this.parts.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX).length > 0
+    return this.countSnapshots() > 0
+  }
+
+  private countSnapshots(): number {
+    return listStoredFiles(this.parts.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX).length
   }
 
   /**
@@ -370,10 +374,14 @@ export class Replica {
     this.snapshots.abandon()
     this.closeQuietLog()
     const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
-    const isCut = truncateLogs({ ...this.store(), entryLengthMax }, zxid)
+    const appliedZxid = this.database.lastTransactionZxid
+    const snapshotCount = this.countSnapshots()
+    const isCut = truncateLogs({ ...this.store(), entryLengthMax, appliedZxid }, zxid)
     this.log = this.openLog()
     if (!isCut) return false
-    if (zxid >= this.database.lastTransactionZxid && !isEpochStart(zxid)) {
+    // A tree that was loaded from a snapshot with truncated changes has them too, even if its log ended before them.
+    const isTreeValid = appliedZxid <= zxid && this.countSnapshots() === snapshotCount
+    if (isTreeValid && !isEpochStart(zxid)) {
       this.keepUnapplied(this.unapplied.upTo(zxid))
       return true
     }

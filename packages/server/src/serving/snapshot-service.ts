@@ -90,6 +90,10 @@ export class SnapshotService {
     this.parts = parts
   }
 
+  get isWriting(): boolean {
+    return this.writer !== null
+  }
+
   /** Returns the options for a snapshot of the database in its current state. */
   writerOptions(
     database: Database = this.parts.database(),

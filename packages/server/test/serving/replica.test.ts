@@ -195,6 +195,39 @@ test('after truncation to a zxid that the log lacks, the replica reports its act
   expect(await cut(9)).toEqual([true, 5, 5])
 })
 
+test('truncation drops the changes of a snapshot that ended after the zxid, even if the log lacks them', async () => {
+  for (const loggedCount of [5, 3]) {
+    const disk = emptyDisk()
+    putSnapshot(disk, 0)
+    putLog(disk, 1, loggedCount)
+    const source = new ListSource(sampleTree(9, 20), 2)
+    source.digest = { zxid: 5, version: 2, digest: 0n }
+    writeSnapshotNow(writerOptions(disk, source))
+    const { replica } = await open(disk, true)
+    expect(replica.database.find('/node-é-8')).not.toBe(0)
+
+    expect(await replica.truncate(3)).toBe(true)
+
+    expect([replica.database.lastZxid, replica.database.find('/node-é-8')]).toEqual([3, 0])
+    expect(files(disk)).toEqual(['log.1', 'snapshot.0'])
+  }
+})
+
+test('truncation after the last applied transaction keeps the tree, even if the snapshot is compressed', async () => {
+  const disk = emptyDisk()
+  writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(3, 20)), 'snappy'))
+  putLog(disk, 1, 3)
+  const { replica } = await open(disk, true)
+  const { database } = replica
+  putLog(disk, 4, 2)
+
+  expect(await replica.truncate(3)).toBe(true)
+
+  expect(replica.database).toBe(database)
+  expect(files(disk)).toEqual(['log.1', 'snapshot.0.snappy'])
+  expect(await replica.truncate(2)).toBe(false)
+})
+
 test('a server whose data is set aside does not count in elections until a leader has sent it data', async () => {
   const disk = emptyDisk()
   putSnapshot(disk, 0)

@@ -8,6 +8,7 @@ import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { LOG_HEADER_SIZE, LogCursor } from '../log/log-cursor.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
+import { recordedEndOf } from '../snapshot/snapshot-tail.ts'
 import { changeLineage, type HistoryStore, type LineageChange } from './lineage-change.ts'
 
 /** The size of the copy buffer. */
@@ -15,11 +16,14 @@ const COPY_BYTES = 1 << 20
 
 export interface TruncateOptions extends HistoryStore {
   readonly entryLengthMax: number
+  /** The last transaction in the server's tree. It limits the content of snapshots that do not record their end. */
+  readonly appliedZxid: number
 }
 
 /**
  * Durably sets aside all transactions after `zxid` and the snapshots that contain any of them. No log may be open for appending.
- * Returns false and changes nothing if the state at `zxid` cannot be rebuilt because there is no log or no snapshot old enough.
+ * Returns false and changes nothing if the state at `zxid` cannot be rebuilt, because there is no log, or no snapshot that is known
+ * to end early enough.
  */
 export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const { disk, directories, logger } = options
@@ -28,8 +32,11 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const plausible = snapshots.filter((file) => isPlausibleSnapshot(disk, file))
   const last = plausible.some((file) => file.zxid <= zxid) ? zxid : epochStartAfter(plausible, logs, zxid)
   if (logs.length === 0 || last === null) return false
+  const older = plausible.filter((file) => file.zxid <= last)
+  const overrunning = overrunningSnapshots(options, older, zxid)
+  if (overrunning === null) return false
 
-  const laterSnapshots = snapshots.filter((file) => file.zxid > last)
+  const laterSnapshots = snapshots.filter((file) => file.zxid > last || overrunning.includes(file))
   const laterLogs = logs.filter((file) => file.zxid > last)
   const log = selectLogFiles(logs, last).find((file) => file.zxid <= last)
   const end = log === undefined ? null : findEnd(options, log, last)
@@ -51,6 +58,34 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   }
   logger.info(`Truncated the transaction log after ${hexText(zxid)}`)
   return true
+}
+
+/**
+ * A snapshot is named after the zxid at which it began, but also holds changes that were applied while it was written. Returns those
+ * of `snapshots` that ended after `zxid`. Returns null if the newest of the others may have done so, or if there is no other.
+ */
+function overrunningSnapshots(
+  { disk, appliedZxid }: TruncateOptions,
+  snapshots: readonly StoredFile[],
+  zxid: number,
+): StoredFile[] | null {
+  const overrunning: StoredFile[] = []
+  let base: StoredFile | null = null
+  for (const file of snapshots.toReversed()) {
+    const end = recordedEndOf(disk, file)
+    if (end === null) {
+      // A server writes one snapshot at a time, so this one had ended when a later one began.
+      const isBounded = appliedZxid <= zxid || (base !== null && file.zxid < base.zxid)
+      if (!isBounded) return null
+      base ??= file
+      continue
+    }
+    // The start of an epoch is no transaction: see `epochStartAfter`.
+    const isAtEpochStart = end === file.zxid && isEpochStart(end)
+    if (end > zxid && !isAtEpochStart) overrunning.push(file)
+    else base ??= file
+  }
+  return base === null ? null : overrunning
 }
 
 /** The byte range of a log's entries after some zxid, and the zxid of the first of them. */

@@ -10,11 +10,27 @@ import { LAST_ZXID_SIZE, SEAL_SIZE } from './snapshot-parser.ts'
 
 /** The digest section without its seal: long zxid, int version, long digest. */
 const DIGEST_SIZE = 20
+const TAIL_SIZE = 3 * SEAL_SIZE + DIGEST_SIZE + LAST_ZXID_SIZE
 
-/** The zxid in the digest section. Null if there is no such section or the file is compressed. */
-export function lastTransactionOf(disk: Disk, { name, path }: StoredFile): number | null {
+/** The zxid in the digest section. Null if there is no such section, its zxid is 0, or the file is compressed. */
+export function lastTransactionOf(disk: Disk, file: StoredFile): number | null {
+  const tail = readTail(disk, file)
+  const zxid = tail === null ? null : digestZxidIn(tail)
+  return zxid !== null && zxid > 0 ? zxid : null
+}
+
+/**
+ * The zxid after which the snapshot holds no change. Null if the file is compressed, or has neither of the two sections that record
+ * it. 0 means that the server had applied nothing since it loaded its tree, so the zxid in the name is the end.
+ */
+export function recordedEndOf(disk: Disk, file: StoredFile): number | null {
+  const tail = readTail(disk, file)
+  return tail === null ? null : (digestZxidIn(tail) ?? lastZxidIn(tail))
+}
+
+function readTail(disk: Disk, { name, path }: StoredFile): DataView | null {
   if (formatOfName(name) !== 'plain') return null
-  const bytes = new Uint8Array(3 * SEAL_SIZE + DIGEST_SIZE + LAST_ZXID_SIZE)
+  const bytes = new Uint8Array(TAIL_SIZE)
   const file = disk.open(path, 'read')
   try {
     const position = file.size() - bytes.length
@@ -22,17 +38,26 @@ export function lastTransactionOf(disk: Disk, { name, path }: StoredFile): numbe
   } finally {
     file.close()
   }
-  // Try the layout with the last-zxid section (Apache's 3.9 and later), then the layout without it.
-  return digestZxidAt(bytes, SEAL_SIZE) ?? digestZxidAt(bytes, SEAL_SIZE + SEAL_SIZE + LAST_ZXID_SIZE)
+  return new DataView(bytes.buffer)
+}
+
+/** Tries the layout with the last-zxid section (Apache's 3.9 and later), then the layout without it. */
+function digestZxidIn(tail: DataView): number | null {
+  return digestZxidAt(tail, SEAL_SIZE) ?? digestZxidAt(tail, SEAL_SIZE + SEAL_SIZE + LAST_ZXID_SIZE)
 }
 
 /** Reads the zxid of a digest section at `at`, if seals precede and follow it. */
-function digestZxidAt(bytes: Uint8Array, at: number): number | null {
-  const view = new DataView(bytes.buffer)
+function digestZxidAt(tail: DataView, at: number): number | null {
   const end = at + DIGEST_SIZE + SEAL_SIZE
-  if (end > bytes.length || !endsSeal(view, at) || !endsSeal(view, end) || view.getInt32(at + 8) !== DIGEST_VERSION) return null
-  const zxid = numberAt(view, at)
-  return zxid > 0 ? zxid : null
+  return endsSeal(tail, at) && endsSeal(tail, end) && tail.getInt32(at + 8) === DIGEST_VERSION ? numberAt(tail, at) : null
+}
+
+/** Reads the last-zxid section, if seals precede and follow it. */
+function lastZxidIn(tail: DataView): number | null {
+  const at = TAIL_SIZE - SEAL_SIZE - LAST_ZXID_SIZE
+  // The path "/" that follows the last node looks like the end of a seal. If it precedes the last seal, the file has no sections.
+  if (endsSeal(tail, TAIL_SIZE - SEAL_SIZE)) return null
+  return endsSeal(tail, at) && endsSeal(tail, TAIL_SIZE) ? numberAt(tail, at) : null
 }
 
 function endsSeal(view: DataView, end: number): boolean {

@@ -6,10 +6,18 @@ import { finishLineageChange, type HistoryStore } from '../../src/directory/line
 import { listSetAside } from '../../src/directory/set-aside-folder.ts'
 import { lastLoggedZxid, truncateLogs } from '../../src/directory/txn-log-truncate.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
+import { type SnapshotWriterOptions, writeSnapshotNow } from '../../src/snapshot/snapshot-writer.ts'
 import { DIRECTORY, emptyDisk, LogFixture, putFile, readAll, sampleLogFile, upTo } from '../log/sample-log.ts'
+import { emptyTree, ListSource, writerOptions } from '../snapshot/sample-snapshot.ts'
 
-const PLAUSIBLE = new Uint8Array([0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0x2f])
 const directories = locateDirectories('/data', '/data')
+
+/** Writes a snapshot that began at `zxid` and ended at `endZxid`. */
+function putSnapshot(disk: MemoryDisk, zxid: number, endZxid = zxid, options: Partial<SnapshotWriterOptions> = {}): void {
+  const source = new ListSource(emptyTree, zxid)
+  source.digest = { zxid: endZxid, version: 2, digest: 0n }
+  writeSnapshotNow({ ...writerOptions(disk, source), ...options })
+}
 
 /** A disk with logs for the zxids 1-4, 5-8 and 9-10, and the given snapshots. */
 function diskWith(...snapshots: number[]): MemoryDisk {
@@ -19,7 +27,7 @@ function diskWith(...snapshots: number[]): MemoryDisk {
   padded.set(sampleLogFile([5, 6, 7, 8]))
   putFile(disk, `${DIRECTORY}/log.5`, padded)
   putFile(disk, `${DIRECTORY}/log.9`, sampleLogFile([9, 10]))
-  for (const zxid of snapshots) putFile(disk, `${DIRECTORY}/snapshot.${zxid.toString(16)}`, PLAUSIBLE)
+  for (const zxid of snapshots) putSnapshot(disk, zxid)
   return disk
 }
 
@@ -35,8 +43,8 @@ function setAside(disk: MemoryDisk): { readonly directory: string; readonly name
   return { directory, names: disk.list(directory).sort() }
 }
 
-function truncate(disk: MemoryDisk, zxid: number): boolean {
-  return truncateLogs({ ...store(disk), entryLengthMax: 1 << 20 }, zxid)
+function truncate(disk: MemoryDisk, zxid: number, appliedZxid = Number.POSITIVE_INFINITY): boolean {
+  return truncateLogs({ ...store(disk), entryLengthMax: 1 << 20, appliedZxid }, zxid)
 }
 
 test('transactions after the zxid are durably removed, and the file ends there', () => {
@@ -81,7 +89,7 @@ test('a zxid that is not in the log truncates before the next higher one', () =>
   const disk = emptyDisk()
   const EPOCH = 4294967296
   putFile(disk, `${DIRECTORY}/log.1`, sampleLogFile([1, 2, EPOCH + 1, EPOCH + 2]))
-  putFile(disk, `${DIRECTORY}/snapshot.0`, PLAUSIBLE)
+  putSnapshot(disk, 0)
   truncate(disk, 77)
   expect(readAll(disk).zxids).toEqual([1, 2])
 })
@@ -89,7 +97,7 @@ test('a zxid that is not in the log truncates before the next higher one', () =>
 test('truncating before the first log keeps the snapshot', () => {
   const disk = emptyDisk()
   putFile(disk, `${DIRECTORY}/log.5`, sampleLogFile([5, 6]))
-  putFile(disk, `${DIRECTORY}/snapshot.4`, PLAUSIBLE)
+  putSnapshot(disk, 4)
   expect(truncate(disk, 4)).toBe(true)
   expect(disk.list(DIRECTORY)).toEqual(['snapshot.4'])
 })
@@ -105,8 +113,8 @@ test('a snapshot from the start of an epoch can be the base for the last zxid of
   const begin = 4 * EPOCH
   const disk = emptyDisk()
   putFile(disk, `${DIRECTORY}/log.400000001`, sampleLogFile([begin + 1, begin + 2]))
-  putFile(disk, `${DIRECTORY}/snapshot.400000000`, PLAUSIBLE)
-  putFile(disk, `${DIRECTORY}/snapshot.400000002`, PLAUSIBLE)
+  putSnapshot(disk, 0x400000000)
+  putSnapshot(disk, 0x400000002)
   expect(truncate(disk, 3 * EPOCH + 7)).toBe(true)
   expect(disk.list(DIRECTORY)).toEqual(['snapshot.400000000'])
 })
@@ -115,8 +123,56 @@ test('a snapshot from the start of an epoch cannot be the base while older logs 
   const EPOCH = 4294967296
   const disk = emptyDisk()
   putFile(disk, `${DIRECTORY}/log.300000008`, sampleLogFile([3 * EPOCH + 8, 4 * EPOCH + 1]))
-  putFile(disk, `${DIRECTORY}/snapshot.400000000`, PLAUSIBLE)
+  putSnapshot(disk, 0x400000000)
   expect(truncate(disk, 3 * EPOCH + 7)).toBe(false)
+})
+
+test.each([
+  { isDigestWritten: true, isLastZxidWritten: true },
+  { isDigestWritten: true, isLastZxidWritten: false },
+  { isDigestWritten: false, isLastZxidWritten: true },
+])('a snapshot is set aside exactly if it ended after the zxid: %o', (sections) => {
+  for (const endZxid of [4, 6, 7]) {
+    const disk = diskWith()
+    putSnapshot(disk, 0, 0, sections)
+    putSnapshot(disk, 4, endZxid, sections)
+    expect(truncate(disk, 6)).toBe(true)
+    expect(setAside(disk).names).toEqual(endZxid > 6 ? ['log.7', 'log.9', 'snapshot.4'] : ['log.7', 'log.9'])
+  }
+})
+
+test('nothing changes if every snapshot ended after the zxid', () => {
+  const disk = diskWith()
+  putSnapshot(disk, 4, 7)
+  expect(truncate(disk, 6)).toBe(false)
+  expect(readAll(disk).zxids).toEqual(upTo(10))
+})
+
+test.each<Partial<SnapshotWriterOptions>>([
+  { format: 'gz' },
+  { format: 'snappy' },
+  { isDigestWritten: false, isLastZxidWritten: false },
+])('a snapshot with an unknown end is kept only if the tree or a later snapshot limits it: %o', (options) => {
+  const make = (...others: number[]): MemoryDisk => {
+    const disk = diskWith(0, ...others)
+    putSnapshot(disk, 4, 4, options)
+    return disk
+  }
+  expect(truncate(make(), 6, 7)).toBe(false)
+  expect(truncate(make(8), 6, 8)).toBe(false)
+  expect(truncate(make(), 6, 6)).toBe(true)
+  expect(truncate(make(5), 6, 7)).toBe(true)
+})
+
+test('a snapshot from the start of an epoch cannot be the base if it holds a truncated transaction', () => {
+  const EPOCH = 4294967296
+  const outcomes = [3 * EPOCH + 7, 3 * EPOCH + 8, 4 * EPOCH + 1].map((endZxid) => {
+    const disk = emptyDisk()
+    putFile(disk, `${DIRECTORY}/log.400000001`, sampleLogFile([4 * EPOCH + 1]))
+    putSnapshot(disk, 4 * EPOCH, endZxid)
+    return truncate(disk, 3 * EPOCH + 7)
+  })
+  expect(outcomes).toEqual([true, false, false])
 })
 
 test('nothing changes without a base snapshot or without any log', () => {
@@ -126,7 +182,7 @@ test('nothing changes without a base snapshot or without any log', () => {
   expect(disk.list(DIRECTORY).sort()).toEqual(before)
   expect(readAll(disk).zxids).toEqual(upTo(10))
   const bare = emptyDisk()
-  putFile(bare, `${DIRECTORY}/snapshot.0`, PLAUSIBLE)
+  putSnapshot(bare, 0)
   expect(truncate(bare, 0)).toBe(false)
 })
 

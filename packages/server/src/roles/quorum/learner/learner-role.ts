@@ -572,8 +572,9 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.serving?.pipeline.skip(zxid)
   }
 
-  hasClients(): boolean {
-    return this.parts.clients.hasClients
+  isTreeObserved(): boolean {
+    const { clients, replica, auditLog } = this.parts
+    return clients.hasClients || replica.snapshots.isWriting || auditLog !== null
   }
 
   serve(): void {
