@@ -81,6 +81,8 @@ export class Replica {
   private readonly parts: ReplicaParts
   /** Set while the disk still holds the old lineage although the database already has a new one. */
   private replaced: ReplacedHistory | null = null
+  /** The zxid in the name of the last snapshot that was loaded from the disk. */
+  private loadedZxid: number
   private extensionTimer: TimerHandle | null = null
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
@@ -89,6 +91,7 @@ export class Replica {
     this.parts = parts
     this.directories = directories
     this.database = recovery.database
+    this.loadedZxid = recovery.snapshotZxid
     this.window = window
     this.log = this.openLog()
     const { runtime, config, logger, metrics, onFailure } = parts
@@ -238,8 +241,9 @@ export class Replica {
     return this.countSnapshots() > 0
   }
 
-  private countSnapshots(): number {
-    return listStoredFiles(this.parts.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX).length
+  private countSnapshots(zxidMax: number = Number.POSITIVE_INFINITY): number {
+    const files = listStoredFiles(this.parts.runtime.disk, this.directories.snapshotDirectory, SNAPSHOT_PREFIX)
+    return files.filter(({ zxid }) => zxid <= zxidMax).length
   }
 
   /**
@@ -360,6 +364,7 @@ export class Replica {
     this.replaced = null
     this.takeUnapplied()
     this.database = recovery.database
+    this.loadedZxid = recovery.snapshotZxid
     this.log = this.openLog()
     this.watchMetrics()
     return recovery
@@ -375,12 +380,14 @@ export class Replica {
     this.closeQuietLog()
     const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
     const appliedZxid = this.database.lastTransactionZxid
-    const snapshotCount = this.countSnapshots()
+    // A later snapshot may be removed only because it is named after the start of an epoch. That must not cost the connections.
+    const sourceZxidMax = Math.max(zxid, this.loadedZxid)
+    const snapshotCount = this.countSnapshots(sourceZxidMax)
     const isCut = truncateLogs({ ...this.store(), entryLengthMax, appliedZxid }, zxid)
     this.log = this.openLog()
     if (!isCut) return false
     // A tree that was loaded from a snapshot with truncated changes has them too, even if its log ended before them.
-    const isTreeValid = appliedZxid <= zxid && this.countSnapshots() === snapshotCount
+    const isTreeValid = appliedZxid <= zxid && this.countSnapshots(sourceZxidMax) === snapshotCount
     if (isTreeValid && !isEpochStart(zxid)) {
       this.keepUnapplied(this.unapplied.upTo(zxid))
       return true

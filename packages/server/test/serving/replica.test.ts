@@ -213,6 +213,21 @@ test('truncation drops the changes of a snapshot that ended after the zxid, even
   }
 })
 
+test('truncation keeps the tree if it removes a snapshot that is only named after a later epoch', async () => {
+  const disk = emptyDisk()
+  putSnapshot(disk, 0)
+  putLog(disk, EPOCH + 1, 3)
+  const { replica } = await open(disk, true)
+  const { database } = replica
+  putEpochStart(disk, EPOCH + 3, EMPTY_TREE_DIGEST)
+  putLog(disk, 4 * EPOCH + 1, 2)
+
+  expect(await replica.truncate(EPOCH + 3)).toBe(true)
+
+  expect(replica.database).toBe(database)
+  expect(files(disk)).toEqual(['log.100000001', 'snapshot.0'])
+})
+
 test('truncation after the last applied transaction keeps the tree, even if the snapshot is compressed', async () => {
   const disk = emptyDisk()
   writeSnapshotNow(writerOptions(disk, new ListSource(sampleTree(3, 20)), 'snappy'))
