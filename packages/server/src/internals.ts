@@ -49,8 +49,11 @@ export { SnapshotService } from './serving/snapshot-service.ts'
 export type { ObservedReplica, ObservedRuntime, StateObserver } from './telemetry/state-observer.ts'
 // Preloaded for the same reason as `IoThreads`.
 export { Tracing } from './telemetry/tracing/tracing.ts'
+// Preloaded, too.
+export { AuditLog } from './writes/audit/audit-log.ts'
 export { ContainerReaper } from './writes/container-reaper.ts'
 export { ForwardedRequests } from './writes/forwarded-requests.ts'
 export { LearnerPipeline } from './writes/learner-pipeline.ts'
+export { reserveOf } from './writes/memory-guard.ts'
 export { ProposingPipeline } from './writes/proposing-pipeline.ts'
 export { WriteQueue } from './writes/write-queue.ts'

@@ -23,6 +23,8 @@ export interface NetworkWeather {
   bytesPerMs: number
   /** The probability that a write arrives in pieces. */
   splitRate: number
+  /** A writer must wait when more bytes than this are in flight. */
+  sendBufferBytes: number
 }
 
 /** Observes the bytes of one connection. The client is the end that connected. */
@@ -48,8 +50,6 @@ interface Binding {
   readonly isShared: boolean
 }
 
-/** A writer must wait when this many bytes are in flight. */
-const SEND_BUFFER_BYTES = 64 * 1024
 /** The time after which the system gives up a connection without progress, in milliseconds. */
 const RETRANSMISSION_LIMIT_MS = 60_000
 /** The first SYN retransmission timeout, which doubles with each retry. */
@@ -63,7 +63,13 @@ const LINGER_MS = 50
 
 export class VirtualNetwork {
   readonly world: World
-  readonly weather: NetworkWeather = { latencyMinMs: 0.1, latencyMaxMs: 1, bytesPerMs: 100_000, splitRate: 0.1 }
+  readonly weather: NetworkWeather = {
+    latencyMinMs: 0.1,
+    latencyMaxMs: 1,
+    bytesPerMs: 100_000,
+    splitRate: 0.1,
+    sendBufferBytes: 64 * 1024,
+  }
   readonly random: SeededRandom
   /** Called for each new connection; null leaves it unobserved. */
   tap: (server: Machine, serverPort: number, clientPort: number) => ConnectionTap | null = () => null
@@ -431,7 +437,7 @@ class Stream implements NetworkConnection {
     this.outbox.push(...this.parcels(bytes.slice(0, length)))
     this.bytesUnderWay += length
     this.pump()
-    this.owesDrain = this.bytesUnderWay > SEND_BUFFER_BYTES
+    this.owesDrain = this.bytesUnderWay > this.network.weather.sendBufferBytes
     return !this.owesDrain
   }
 
