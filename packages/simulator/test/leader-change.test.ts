@@ -106,7 +106,7 @@ async function answersAfterSync(): Promise<string[]> {
   return answers(reader)
 }
 
-test("a write of a session's next connection releases no sync on the member that the session has left", async () => {
+test("a write of a session's next connection releases no sync on the member that the session has left (rule forget-at-resumption)", async () => {
   expect(await answersAfterSync()).toEqual(['1 0', '2 0'])
   plant(ForwardedRequests, 'forgetWritesOf', () => () => {})
   expect(await answersAfterSync()).toEqual(['1 0', `2 ${ErrorCode.NO_NODE}`])

@@ -103,7 +103,7 @@ export class SessionTracker<Attachment extends object = object> {
     return this.touch(session, nowMs)
   }
 
-  /** Checks whether `owner` may send requests for the session. A session without an owner gets this one. */
+  /** Checks whether `owner` may send requests for the session (the rule `owner-only`). A session without an owner gets this one. */
   check(session: Session<Attachment>, owner: SessionOwner): SessionCheck {
     if (!session.isTracked) return SessionCheck.UNKNOWN
     if (session.isClosing) return SessionCheck.EXPIRED

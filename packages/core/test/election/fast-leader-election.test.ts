@@ -737,7 +737,7 @@ test('an election that was stopped does nothing more', () => {
 
 // A disk that is new in an ensemble that has a history.
 
-test('a server with a new disk does not complete a quorum while an absent voter may have later writes', () => {
+test('a server with a new disk does not complete a quorum while an absent voter may have later writes (rule new-disk-waits)', () => {
   const { election, effects } = lookingServer(2)
   election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 0)
   election.timer(effects.dueMs, true)
@@ -753,7 +753,7 @@ test('a server with a new disk does not complete a quorum while an absent voter 
   expect(election.isDiskCounted).toBe(true)
 })
 
-test('a server with a new disk supports no candidate that is behind a voter it has heard from', () => {
+test('a server with a new disk supports no candidate that is behind a voter it has heard from (rule new-disk-supports-best)', () => {
   const { election, effects } = lookingServer(2)
   election.notification(1, notify(1, { zxid: 5, peerEpoch: 1 }), 0)
   effects.take()

@@ -910,7 +910,7 @@ test('an observer without an id of its own gets a negative one', () => {
   expect(bench.leader.sidOf({ name: 'unknown' })).toBeNull()
 })
 
-test('a member with a new disk does not complete a quorum while another member is absent', () => {
+test('a member with a new disk does not complete a quorum while another member is absent (rule promises-cover-quorums)', () => {
   const bench = new Bench()
   const link = bench.greet(2, 0)
   bench.take()
@@ -1103,7 +1103,7 @@ test('an observer does not count for the quorum of a new configuration, because 
   expect(bench.leader.isQuorumSynced(makeConfig([1, 2, 3]))).toBe(true)
 })
 
-test("a leader with a copy of another member's disk waits for the voter that may have later writes", () => {
+test("a leader with a copy of another member's disk waits for the voter that may have later writes (rule copied-disk-is-new)", () => {
   const bench = new Bench({ isDiskFromElsewhere: true })
 
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))

@@ -156,7 +156,7 @@ const moves: readonly (readonly [string, (setting: Setting, other: PeerLink) => 
 ]
 
 for (const [where, move] of moves) {
-  test(`a request that an observer sends when its session has moved to ${where} does not reach the leader`, async () => {
+  test(`a request that an observer sends when its session has moved to ${where} does not reach the leader (rule holder-only)`, async () => {
     const setting = await Setting.start()
     const [old, other] = [await setting.observe(11), await setting.observe(12)]
     await setting.takeUpOver(old)

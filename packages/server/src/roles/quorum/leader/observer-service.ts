@@ -202,6 +202,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     const sessionId = reader.readLong()
     reader.readInt()
     const op = reader.readInt()
+    // The rule `holder-only`: the leader takes a master and its observers for one owner, and would execute the request.
     if (this.sessions.hasMoved(sessionId, link)) {
       this.master.linkClosed(link)
       this.closeLink(link, `it sent a request for the session ${hexText(sessionId)}, which has moved to another server`)
