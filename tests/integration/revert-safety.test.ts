@@ -126,6 +126,37 @@ test('a copy made after a deletion can undo that deletion', async () => {
   expect(await next('/app/queue')).toBeGreaterThan(0)
 })
 
+test('a copy of the data warns of counters that a later restore may have set back', async () => {
+  await using stage = await start(ADMIN)
+  const { put, revert, next, server } = stage
+  for (const path of ['/used', '/unused']) await put(path)
+  await next('/used')
+  const then = stage.now()
+  const copy = stage.copy()
+  const headers = { authorization: 'ip', 'content-type': 'application/octet-stream' }
+  const body = await (await fetch(`${server.adminUrl}/commands/snapshot`, { headers })).arrayBuffer()
+  for (const path of ['/used', '/unused']) await next(path)
+  expect(await revert('/used', then)).toMatchObject({ exitCode: 0, err: '' })
+  expect((await fetch(`${server.adminUrl}/commands/restore`, { method: 'POST', headers, body })).status).toBe(200)
+  expect((await revert('/used', then, ...copy)).err).toContain('cannot tell the last sequence counter of /used,')
+  expect((await revert('/unused', then, ...copy)).err).toContain('If /unused later had sequential children')
+})
+
+test('a copy of the data warns of the counter of a deleted node, which may have been used again since', async () => {
+  await using stage = await start()
+  const { put, revert, next, client } = stage
+  await put('/app/queue')
+  await next('/app/queue')
+  const then = stage.now()
+  await client.delete('/app/queue', { recursive: true })
+  await put('/witness')
+  const copy = stage.copy()
+  await put('/app/queue')
+  for (let i = 0; i < 3; i++) await next('/app/queue')
+  await client.delete('/app/queue', { recursive: true })
+  expect((await revert('/app/queue', then, ...copy)).err).toContain('cannot tell the last sequence counter of /app/queue,')
+})
+
 test('after a restore, the folder that was set aside is usable, but a copy of the old history is not', async () => {
   await using stage = await start(ADMIN)
   const { put, revert, server, data } = stage

@@ -19,13 +19,9 @@ import { type RevertRequest, type RevertSource, withoutWarnings } from './revert
 interface LaterLife {
   added: number
   floor: number
-  /** The first deletion after the moment. */
-  deletedZxid: number | null
+  isDeleted: boolean
   isSequential: boolean
-  /**
-   * The node was not deleted after the target moment, so it still has its counter. A restore may have reset the counter, but that
-   * appears as a gap in the history.
-   */
+  /** The node of the target moment still exists, so it has its counter, unless a restore has set that back. */
   readonly hasSurvived: boolean
 }
 
@@ -43,11 +39,11 @@ export async function wantedCounters(
   })
   for (const [path, { stat }] of lasting) {
     const hasSurvived = source.successor === null && now.get(path)?.stat.czxid === stat.czxid
-    lives.set(path, { added: 0, floor: 0, deletedZxid: null, isSequential: false, hasSurvived })
+    lives.set(path, { added: 0, floor: 0, isDeleted: false, isSequential: false, hasSurvived })
   }
-  const knownUntil = await readLaterLives(source, lives, request).catch((error: unknown) => {
+  const isComplete = await readLaterLives(source, lives, request).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error
-    return source.zxid
+    return false
   })
   const creations = creationCounts(steps)
 
@@ -56,16 +52,14 @@ export async function wantedCounters(
   const doubtful: string[] = []
   for (const [path, past] of lasting) {
     const later = lives.get(path)
-    const mayBeSetBack = later?.isSequential === true && knownUntil !== Number.POSITIVE_INFINITY
+    const mayBeSetBack = later?.isSequential === true && !isComplete
     const life = later?.hasSurvived === true && !mayBeSetBack ? undefined : later
     const then = counterOf(past.stat)
     const byName = (names: readonly string[]): number => names.reduce((most, name) => Math.max(most, counterAfter(name, then)), 0)
     const isSequential = byName(past.children) > 0 || life?.isSequential === true
-    if (life?.hasSurvived === false && !request.isTrusted) {
-      const isKnown =
-        life.deletedZxid === null
-          ? source.successor !== null && knownUntil === Number.POSITIVE_INFINITY
-          : life.deletedZxid <= knownUntil
+    if (later !== undefined && !request.isTrusted) {
+      // A missing part of the history may hold a restore, or a whole life of a deleted node.
+      const isKnown = isComplete && (later.hasSurvived || later.isDeleted || source.successor !== null)
       const isCounterUsed = isSequential || then > past.stat.numChildren
       if (!isKnown && !isCounterUsed) doubtful.push(path)
       else if (!isKnown)
@@ -86,7 +80,7 @@ export async function wantedCounters(
   }
   const [example] = doubtful
   if (example !== undefined) {
-    const nodes = `${shownText(example)}${doubtful.length > 1 ? ' or another recreated node' : ''}`
+    const nodes = `${shownText(example)}${doubtful.length > 1 ? ' or another node' : ''}`
     request.environment.error(`The history is incomplete. If ${nodes} later had sequential children, their numbers may repeat\n`)
   }
   return [...(await parentCounter(source, request, created)), ...wanted]
@@ -133,22 +127,22 @@ async function parentCounter(
   return stat === null ? [] : [{ path: parentPath(path), from: counterOf(stat), to, least: to - 1, isOwn: false }]
 }
 
-/** Updates `lives` from the history. Returns the last zxid before the first gap after the target moment. */
+/** Updates `lives` from the history. Returns whether that is complete from the target moment until now. */
 async function readLaterLives(
-  { place, zxid, successor }: RevertSource,
+  { place, zxid, successor, isBehind }: RevertSource,
   lives: ReadonlyMap<string, LaterLife>,
   request: RevertRequest,
-): Promise<number> {
+): Promise<boolean> {
   const { path, environment } = request
-  let knownUntil = Number.POSITIVE_INFINITY
-  if (lives.size === 0) return knownUntil
+  let isComplete = !isBehind
+  if (lives.size === 0) return isComplete
   const question = { ask: 'changes', path, isRecursive: true, since: { zxid }, until: null, countMax: null } as const
   for await (const item of ask(place, question, withoutWarnings(environment))) {
-    if (item.item === 'gap' && item.gap.beforeZxid > zxid) knownUntil = Math.min(knownUntil, item.gap.afterZxid)
+    if (item.item === 'gap' && item.gap.beforeZxid > zxid) isComplete = false
     if (item.item !== 'change' || item.change.zxid <= zxid) continue
     const { change } = item
     const own = lives.get(change.path)
-    if (own !== undefined && change.deed.type === 'deleted') own.deletedZxid = change.zxid
+    if (own !== undefined && change.deed.type === 'deleted') own.isDeleted = true
     if (change.deed.type !== 'created') continue
     if (own !== undefined) {
       // The node was recreated, so its counter restarted at 0.
@@ -162,21 +156,26 @@ async function readLaterLives(
     parent.added++
     parent.isSequential ||= counterAfterName(name) > 0
   }
-  if (successor !== null) await readLivesAfterRestore(successor, lives, request)
-  return knownUntil
+  return (successor === null || (await readLivesAfterRestore(successor, lives, request))) && isComplete
 }
 
-/** A restore resets the counters to those of the backup, so only the names of children show how far they rose afterwards. */
+/**
+ * A restore resets the counters to those of the backup, so only the names of children show how far they rose afterwards. Returns
+ * false if that history has a gap.
+ */
 async function readLivesAfterRestore(
   place: HistoryPlace,
   lives: ReadonlyMap<string, LaterLife>,
   { path, environment }: RevertRequest,
-): Promise<void> {
+): Promise<boolean> {
+  let isComplete = true
   const question = { ask: 'changes', path, isRecursive: true, since: null, until: null, countMax: null } as const
   for await (const item of ask(place, question, withoutWarnings(environment))) {
+    if (item.item === 'gap') isComplete = false
     if (item.item !== 'change' || item.change.deed.type !== 'created') continue
     const parent = lives.get(parentPath(item.change.path))
     const name = baseName(item.change.path)
     if (parent !== undefined) parent.floor = Math.max(parent.floor, counterOfChildName(name) || counterAfterName(name))
   }
+  return isComplete
 }

@@ -37,6 +37,8 @@ export interface RevertSource {
    * records which nodes a restore removes.
    */
   readonly successor: HistoryPlace | null
+  /** The servers are known to have transactions after the end of the history. */
+  readonly isBehind: boolean
   /** The counter of the subtree's parent at the target moment, if the root may be a sequential node. */
   readonly parentCounter: number | null
   /** See `HistoryEnd`; null if the history was not compared with the servers. */
@@ -107,7 +109,8 @@ async function readOne(place: HistoryPlace, request: RevertRequest): Promise<Rev
   if (!tree.isExact) environment.error(DOUBT)
   const parentCounter = await readParentCounter(place, tree, request)
   const reapablePaths = end === null ? null : new Set(end.reapablePaths)
-  return { place, nodes, zxid: tree.zxid, momentText, successor: owner, parentCounter, reapablePaths }
+  const isBehind = end?.isLevel === false
+  return { place, nodes, zxid: tree.zxid, momentText, successor: owner, isBehind, parentCounter, reapablePaths }
 }
 
 async function readParentCounter(
