@@ -116,8 +116,9 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'nice -n 10 npm run --silent sim:mutants -- --quick' },
-  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 50' },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
+  // The scenarios that have failed before are part of `npm test`: see `rare-schedules.test.ts`.
+  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 300 --from "$TSKEEPER_SEED"' },
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
@@ -136,6 +137,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: 'default-jdk-headless python3-kazoo maven',
     command: `${QUICK_FAULTS} --only leader-changes`,
   },
+  { stage: 4, lane: 1, name: 'retried writes', command: `${QUICK_FAULTS} --only retried-writes` },
   { stage: 4, lane: 1, name: 'migration', packages: APACHE, command: 'npm run --silent demo:migrate' },
 ]
 

@@ -1,25 +1,22 @@
-// Schedules that only long series of seeds reach.
+// Scenarios that have failed in long series of seeds. They are stored in `golden/`, because the scenario of a seed changes with the
+// generator. To add one, run this before the fix: npm run sim -- --seed N --shrink --output FILE
 
+import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { simulate } from '../../src/run/simulation.ts'
-import { makeScenario } from '../../src/scenario/make-scenario.ts'
-import { hasRetries, withRetries } from '../../src/scenario/retry-plan.ts'
+import type { Scenario } from '../../src/scenario/scenario.ts'
+import { PLAIN_TRAITS } from '../../src/scenario/traits.ts'
 
+const SCENARIOS = new URL('golden/', import.meta.url)
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
 
-test.each([
-  ['every quorum needs a voter that supports a passed-over candidate', 12222],
-  ['a server with a new disk has heard a vote that its candidate no longer casts after a restart', 5463],
-  ['a leader has received its data but not the history id', 13841],
-  ['a restore ends after the last fault', 6153],
-  ['a disk of another installation reaches the leader before its vote does', 13230],
-  ['it commits only a proposal that a member has taken into a standalone server', 17049],
-])(
-  'the ensemble recovers if %s',
-  async (_name, seed) => {
-    const scenario = makeScenario(seed)
-    expect((await simulate(hasRetries(seed) ? withRetries(scenario) : scenario)).failure).toBeNull()
+test.each(readdirSync(SCENARIOS))(
+  'all invariants hold in the scenario %s',
+  async (name) => {
+    const scenario = JSON.parse(readFileSync(new URL(name, SCENARIOS), 'utf8')) as Scenario
+    // A file lacks the traits that are newer than it.
+    expect((await simulate({ ...scenario, traits: { ...PLAIN_TRAITS, ...scenario.traits } })).failure).toBeNull()
   },
   RUN_LIMIT_MS,
 )
