@@ -1,4 +1,4 @@
-// Uses the servers, recipes and shell of a release (0.3.0 or later) to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of a release (0.4.0 or later) to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
@@ -10,19 +10,28 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { ZooKeeper } from '@tskeeper/client'
 import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
-import { removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import { RawClient, RawCreateMode } from '../tests/support/raw-client.ts'
+import { keeperOps, RawKeeper } from '../tests/support/raw-keeper.ts'
+import { createServerDirectory, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 
 const [path, version] = process.argv.slice(2)
 if (path === undefined || version === undefined) throw new Error('usage: generate-data-fixtures.ts BUILT_CHECKOUT VERSION')
 const checkout = resolve(path)
 const load = createRequire(join(checkout, 'package.json'))
 const { CREATOR_ALL_ACL, connect } = load('tskeeper/client') as typeof import('@tskeeper/client')
-const { AtomicCounter, Barrier, Configuration, FifoQueue, textCodec } = load(
+const { AtomicCounter, Barrier, Configuration, FifoQueue, ScheduledJob, textCodec } = load(
   'tskeeper/recipes',
 ) as typeof import('@tskeeper/recipes')
 const target = fileURLToPath(new URL(`../packages/storage/test/golden/${version}`, import.meta.url))
 /** Several small logs and snapshots. */
-const config = { snapCount: 10, preAllocSize: 8, extendedTypesEnabled: 'true', forceSnapshotSync: 'true' }
+const config = {
+  snapCount: 10,
+  preAllocSize: 8,
+  extendedTypesEnabled: 'true',
+  forceSnapshotSync: 'true',
+  'keeper.extensions': 'true',
+  maxSessionTimeout: 40_000,
+}
 /** The longest that the protocol allows: 34 years. */
 const TTL_MS = 2 ** 40 - 1
 /** Servers update `tskeeper.alive` once a second. */
@@ -66,13 +75,49 @@ async function useRecipes(zk: ZooKeeper): Promise<void> {
   await failed.fail()
   await retried.retry({ delayMs: 0 })
   await released.release()
+
+  const orders = new FifoQueue(zk, '/orders')
+  for (const text of ['refused', 'waiting']) await orders.put(text, { deduplicationKey: `order ${text}` })
+  await (await orders.take()).fail({ reason: 'out of stock' })
+
+  const shutdown = new AbortController()
+  await new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' }).run(() => shutdown.abort(), {
+    signal: shutdown.signal,
+  })
+}
+
+/** Writes that change nothing are logged as checks, alone and in a multi. */
+async function useKeeper(port: number): Promise<void> {
+  const keeper = new RawKeeper(await RawClient.connect('127.0.0.1', port))
+  if ((await keeper.flags()) === null) throw new Error("the server does not offer Keeper's extensions")
+  await keeper.client.create('/table', 'first')
+  const idle = [keeperOps.createIfNotExists('/table', 'ignored'), keeperOps.tryRemove('/absent')]
+  for (const part of idle) await keeper.ask(part)
+  await keeper.multi(...idle, keeperOps.checkNotExists('/absent'), keeperOps.set('/table', 'second'))
+  await keeper.client.close()
+}
+
+/** Leaves an open session whose resumption, with a longer timeout, is in the log. */
+async function moveSession(fromPort: number, toPort: number): Promise<void> {
+  const old = await RawClient.connect('127.0.0.1', fromPort)
+  // The node holds the password, with which a test resumes the session.
+  await old.create('/held', old.password, RawCreateMode.ephemeral)
+  old.destroy()
+  const moved = await RawClient.connect('127.0.0.1', toPort, {
+    sessionId: old.sessionId,
+    password: old.password,
+    timeoutMs: 40_000,
+  })
+  moved.destroy()
 }
 
 rmSync(target, { recursive: true, force: true })
 mkdirSync(target)
 const server = await startServer({ target: 'ours', checkout, config })
 await withClient(server.port, fill)
-const shell = [join(checkout, 'packages/cli/dist/bundle/main.js'), 'shell', '-server', `127.0.0.1:${server.port}`]
+await useKeeper(server.port)
+const program = join(checkout, 'packages/cli/dist/bundle/main.js')
+const shell = [program, 'shell', '-server', `127.0.0.1:${server.port}`]
 writeFileSync(join(target, 'numbered.jsonl'), execFileSync(process.execPath, [...shell, 'export', '/numbered']))
 await sleep(HEARTBEATS_MS)
 await server.stop()
@@ -89,9 +134,16 @@ await ensemble.stop(first)
 await withClient(ensemble.portsOf(await ensemble.whenServing()).client, (zk) => zk.create('/second-epoch', ''))
 // The old leader gets a snapshot, so it sets its own files aside.
 await ensemble.launch(first)
-await ensemble.whenServing()
+await useKeeper(ensemble.portsOf(await ensemble.whenServing()).client)
+await moveSession(ensemble.portsOf(1).client, ensemble.portsOf(2).client)
 await sleep(HEARTBEATS_MS)
 await Promise.all(ensemble.ids.map((id) => ensemble.stop(id)))
 for (const id of ensemble.ids)
   cpSync(join(ensemble.serverDirectory(id), 'data'), join(target, `member-${id}`), { recursive: true })
 await ensemble[Symbol.asyncDispose]()
+
+const site = createServerDirectory('init')
+const members = [1, 2, 3].map((id) => `127.0.0.${id}`).join()
+execFileSync(process.execPath, [program, 'init', site, '--members', members])
+cpSync(join(site, 'server-1/data/version-2'), join(target, 'init/version-2'), { recursive: true })
+removeServerDirectory(site)

@@ -1,23 +1,28 @@
 // Checks that this version reads the data of released versions. There is one directory for each release, written by
-// its server (`format-1` is from between the first two): `alone` by a standalone server, `member-1` to `member-3` by an ensemble that changed its leader once.
+// its server (`format-1` is from between the first two): `alone` by a standalone server, `member-1` to `member-3` by an ensemble that
+// changed its leader once, and `init` by the command of that name.
 
-import { cpSync, mkdtempSync, readdirSync, readFileSync } from 'node:fs'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connect, decodeText } from '@tskeeper/client'
-import { AtomicCounter, Barrier, Configuration, FifoQueue, textCodec } from '@tskeeper/recipes'
-import { expect, test } from 'vitest'
+import { AtomicCounter, Barrier, Configuration, FifoQueue, ScheduledJob, textCodec } from '@tskeeper/recipes'
+import { NodeDisk } from '@tskeeper/server/tools'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { readJournals } from '../../packages/history/src/journal-reader.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
 import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
+/** These add the heartbeat, the nodes of recipes and an export. */
+const WITH_RECIPES = ['0.3.0', '0.4.0']
 /** These add the journal, `memberId` and `set-aside`. */
-const WITH_JOURNAL = ['0.2.0', '0.3.0']
+const WITH_JOURNAL = ['0.2.0', ...WITH_RECIPES]
 const FORMATS = ['0.1.0', 'format-1', ...WITH_JOURNAL]
 const PROPERTIES = { extendedTypesEnabled: true }
 
@@ -96,20 +101,23 @@ test.each(WITH_JOURNAL)(
   },
 )
 
-test.each(['alone', 'member-2'])('the heartbeat of 0.3.0 says up to which time the directory `%s` is complete', async (name) => {
-  const directory = join(GOLDEN, '0.3.0', name)
-  const { timeMs } = JSON.parse(readFileSync(join(directory, 'version-2/tskeeper.alive'), 'utf8'))
-  const getAt = async (ms: number): Promise<string[]> => {
-    const environment = new FakeEnvironment()
-    await runCommand(['get', '/plain', '--data', directory, '--at', new Date(ms).toISOString()], environment)
-    return [environment.stdout, environment.stderr]
-  }
-  expect(await getAt(timeMs - 1)).toEqual(['four\n', ''])
-  expect(await getAt(timeMs + 5000)).toEqual(['four\n', expect.stringContaining('The answer may be incomplete')])
-})
+test.each(WITH_RECIPES.flatMap((format) => [`${format}/alone`, `${format}/member-2`]))(
+  'the heartbeat says up to which time the directory `%s` is complete',
+  async (name) => {
+    const directory = join(GOLDEN, name)
+    const { timeMs } = JSON.parse(readFileSync(join(directory, 'version-2/tskeeper.alive'), 'utf8'))
+    const getAt = async (ms: number): Promise<string[]> => {
+      const environment = new FakeEnvironment()
+      await runCommand(['get', '/plain', '--data', directory, '--at', new Date(ms).toISOString()], environment)
+      return [environment.stdout, environment.stderr]
+    }
+    expect(await getAt(timeMs - 1)).toEqual(['four\n', ''])
+    expect(await getAt(timeMs + 5000)).toEqual(['four\n', expect.stringContaining('The answer may be incomplete')])
+  },
+)
 
-test('the values that the recipes of 0.3.0 pinned are kept, and can be changed and removed', async () => {
-  await using server = await startOn('0.3.0')
+test.each(WITH_RECIPES)('the values that the recipes of %s pinned are kept, and can be changed and removed', async (format) => {
+  await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   for (const path of ['/limits', '/visits', '/gate']) expect(await zk.exists(`${path}/_tskeeper_pin`)).not.toBeNull()
   const limits = new Configuration(zk, '/limits', textCodec)
@@ -122,8 +130,8 @@ test('the values that the recipes of 0.3.0 pinned are kept, and can be changed a
   expect(await zk.exists('/gate')).toBeNull()
 })
 
-test('a queue of 0.3.0 keeps its entries, their attempts and its failed entries', async () => {
-  await using server = await startOn('0.3.0')
+test.each(WITH_RECIPES)('a queue of %s keeps its entries, their attempts and its failed entries', async (format) => {
+  await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   const takeFrom = async (queue: FifoQueue): Promise<unknown> => {
     const entry = await queue.take()
@@ -140,11 +148,86 @@ test('a queue of 0.3.0 keeps its entries, their attempts and its failed entries'
   expect([await mails.size(), await mails.failed.size()]).toEqual([0, 0])
 })
 
-test('the import of an export of 0.3.0 continues its sequence counter', async () => {
+test.each(WITH_RECIPES)('the import of an export of %s continues its sequence counter', async (format) => {
   await using server = await ServerFixture.start()
-  await using shell = await ShellStage.connect(`${HOST}:${server.port}`, { workingDirectory: join(GOLDEN, '0.3.0') })
+  await using shell = await ShellStage.connect(`${HOST}:${server.port}`, { workingDirectory: join(GOLDEN, format) })
   await shell.ask('import numbered.jsonl /copy')
   await using zk = await connect(`${HOST}:${server.port}`)
   expect((await zk.get('/copy/job-0000000000')).text()).toBe('open')
   expect(await zk.create('/copy/job-', '', { mode: 'persistent-sequential' })).toBe('/copy/job-0000000003')
+})
+
+test('a queue of 0.4.0 keeps its keys, and the reasons of its failed entries', async () => {
+  await using server = await startOn('0.4.0')
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const orders = new FifoQueue(zk, '/orders')
+  await orders.put('again', { deduplicationKey: 'order waiting' })
+  expect(await orders.size()).toBe(1)
+  const failures = await orders.failures()
+  expect(failures.map(({ reason }) => reason)).toEqual(['out of stock'])
+  await failures[0]?.requeue()
+  const entries = [await orders.take(), await orders.take()]
+  expect(entries.map(({ data }) => decodeText(data))).toEqual(['refused', 'waiting'])
+})
+
+test('a scheduled job continues after the period that 0.4.0 has recorded', async () => {
+  await using server = await startOn('0.4.0')
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const { timeMs } = JSON.parse((await zk.get('/reports/record')).text())
+  const { now } = Date
+  const offsetMs = timeMs + 10_000 - now()
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + offsetMs)
+  onTestFinished(() => clock.mockRestore())
+  const shutdown = new AbortController()
+  const job = new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' })
+  await job.run(({ time }) => shutdown.abort(time), { signal: shutdown.signal })
+  expect(shutdown.signal.reason).toEqual(new Date(timeMs + 1000))
+})
+
+test('a session whose resumption 0.4.0 has logged keeps its node, and can be resumed again', async () => {
+  await using ensemble = await EnsembleFixture.prepare(3, { properties: PROPERTIES })
+  for (const id of ensemble.ids) cpSync(join(GOLDEN, '0.4.0', `member-${id}`), ensemble.dataDirectory(id), { recursive: true })
+  await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
+  await ensemble.whenServing()
+  const reader = await ensemble.connect(3)
+  const { data: password, stat } = await reader.getData('/held')
+  const owner = await ensemble.connect(3, { sessionId: stat.ephemeralOwner, password })
+  await owner.close()
+  expect(await reader.exists('/held')).toBeNull()
+})
+
+test("the checks that 0.4.0 has logged for Keeper's writes change nothing, and the history omits them", async () => {
+  const data = join(GOLDEN, '0.4.0/alone')
+  const lines = (await printed('history', '/table', '--json', '--data', data)).trim().split('\n')
+  expect(lines.flatMap((line) => JSON.parse(line).change?.data ?? [])).toEqual(['second', 'first'])
+
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
+  // With only the first snapshot, the server replays every log.
+  cpSync(data, join(directory, 'data'), { recursive: true, filter: (path) => !/snapshot\.(?!0$)\w+$/.test(path) })
+  await using server = await ServerFixture.start(PROPERTIES, { directory })
+  const client = await server.connect()
+  expect(await client.getText('/table')).toBe('second')
+  expect([(await client.exists('/table'))?.version, await client.exists('/absent')]).toEqual([1, null])
+})
+
+test('the journal of 0.4.0 shows whether another server has written a log since the stop', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  cpSync(join(GOLDEN, '0.4.0/alone/version-2'), directory, { recursive: true })
+  const stops = (): boolean[] =>
+    readJournals(new NodeDisk(), [directory], new Set())
+      .filter(({ event }) => event === 'stop')
+      .map(({ isTakenOver = false }) => isTakenOver)
+  expect(stops()).toEqual([false])
+  writeFileSync(join(directory, 'log.1000'), '')
+  expect(stops()).toEqual([true])
+})
+
+test('the snapshot from `init` of 0.4.0 closes the root of a new ensemble', async () => {
+  await using ensemble = await EnsembleFixture.prepare(3)
+  for (const id of ensemble.ids) cpSync(join(GOLDEN, '0.4.0/init'), ensemble.dataDirectory(id), { recursive: true })
+  await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
+  await ensemble.whenServing()
+  for (const id of ensemble.ids)
+    expect((await (await ensemble.connect(id)).getAcl('/')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 1 }])
 })
