@@ -10,7 +10,10 @@ export const COMMITTED_ENTRIES_MIN = 500
 const EXTENDED_ENTRIES_MAX = 250_000
 
 /** Above this size the window drops the oldest committed transactions, even if it has only a few. */
-export const WINDOW_BYTES_MAX: number = 64 * 1024 * 1024
+const WINDOW_BYTES_MAX = 64 * 1024 * 1024
+
+/** The window asks for its share of the memory again when this fraction of the share has been appended. */
+const REVIEW_SHARE = 1 / 16
 
 /**
  * The last transactions of this server, in order, each with the same bytes as in the log and in its proposal:
@@ -41,6 +44,10 @@ export class CommittedWindow {
   lastEvicted = 0
   /** Members with clients are away, and should find all that they miss in memory. The size limit still applies. */
   isExtended = false
+  /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
+  roomOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
+  private roomBytes = 0
+  private bytesUntilReview = 0
 
   constructor(entriesMax: number = COMMITTED_ENTRIES_MIN, bytesMax: number = WINDOW_BYTES_MAX) {
     assert(entriesMax >= 1, 'the transaction window must have room for at least one entry')
@@ -73,6 +80,22 @@ export class CommittedWindow {
     return this.byteCount
   }
 
+  /** The current size limit. The other buffers for a member that lags are sized after it. */
+  get limitBytes(): number {
+    if (this.bytesUntilReview <= 0) {
+      this.roomBytes = Math.min(this.bytesMax, this.roomOf(this.byteCount))
+      this.bytesUntilReview = this.roomBytes * REVIEW_SHARE
+    }
+    return this.roomBytes
+  }
+
+  /** Bytes of the uncommitted entries. */
+  countProposedBytes(): number {
+    let bytes = 0
+    for (let index = this.committed; index < this.count; index++) bytes += this.endAt(index) - this.startAt(index)
+    return bytes
+  }
+
   /** The newest committed zxid; null if there is none. */
   get maxCommitted(): number | null {
     return this.committed === 0 ? null : this.zxidAt(this.committed - 1)
@@ -98,13 +121,14 @@ export class CommittedWindow {
     this.ends[slot] = this.memory.lastStart + end - start
     this.count++
     this.byteCount += end - start
+    this.bytesUntilReview -= end - start
   }
 
   /** From now on all transactions up to `zxid` are committed. */
   commit(zxid: number): void {
     while (this.committed < this.count && this.zxidAt(this.committed) <= zxid) this.committed++
     const entriesMax = this.isExtended ? Math.max(this.entriesMax, EXTENDED_ENTRIES_MAX) : this.entriesMax
-    while (this.committed > entriesMax || (this.byteCount > this.bytesMax && this.committed > 1)) this.evictOldest()
+    while (this.committed > entriesMax || (this.byteCount > this.limitBytes && this.committed > 1)) this.evictOldest()
   }
 
   /** Drops all transactions after `zxid`, because the log was truncated there or they never reached it. */

@@ -84,6 +84,12 @@ export interface LearnerEffects {
 
   /** Whether clients, an unfinished snapshot or the audit log see changes of the tree. It must then get only committed transactions. */
   isTreeObserved(): boolean
+  /** The most bytes of transactions that may wait in memory for the end of the synchronisation. */
+  backlogBytesMax(): number
+  /** Closes the connections that were kept from the last leader, because their backlog does not fit into memory. */
+  dropClients(): void
+  /** Like `apply`, for a transaction that may yet be truncated. Neither the audit log nor an unfinished snapshot may record it. */
+  applyUnobserved(zxid: number): void
 
   /** The id of this server's lineage, as sent by a tskeeper leader. */
   adoptHistoryId(historyId: number): void

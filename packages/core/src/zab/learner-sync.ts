@@ -1,6 +1,11 @@
 import { assert, COUNTER_EXHAUSTED, counterOf, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import type { CommittedWindow } from './committed-window.ts'
 
+/** The most bytes that are sent at once, as a fraction of the window's limit. */
+const PIECE_SHARE = 1 / 16
+/** Each piece that leaves counts as progress, so even a slow link must carry one within `initLimit`. */
+const PIECE_BYTES_MAX = 256 * 1024
+
 /** The kinds of synchronisation. */
 export type SyncKind = 'diff' | 'trunc' | 'snap'
 
@@ -8,11 +13,13 @@ export type SyncKind = 'diff' | 'trunc' | 'snap'
 export interface SyncSink {
   /** DIFF, TRUNC or SNAP with this zxid. After SNAP the bytes of the present snapshot follow. */
   begin(kind: SyncKind, zxid: number): void
+  /** The plan includes a transaction of this length. It is sent later, with `committed`. */
+  planned(length: number): void
   /** PROPOSAL of `bytes[start, end)` and its COMMIT. Bytes that come from the log on disk are valid only during the call. */
   committed(zxid: number, bytes: Uint8Array, start: number, end: number): void
   /** PROPOSAL without COMMIT. */
   proposed(zxid: number, bytes: Uint8Array, start: number, end: number): void
-  /** Drops all packets since the beginning of the synchronisation, because a snapshot replaces them. */
+  /** Drops the plan and its first packet, because a snapshot replaces them. */
   discard(): void
 }
 
@@ -36,7 +43,8 @@ export interface SyncOptions {
  *     start            -> 'planned' | 'log'
  *     offerLogEntry *  -> reads from disk until it returns false     } only after 'log'
  *     endOfLog         -> then everything is planned                 }
- *     offerFollowing *    after a snapshot, while `isBehindWindow`: transactions that have left the window since the snapshot began
+ *     offerFollowing *    while `isBehindWindow`: transactions from the log    } until `isCaughtUp`, as fast as
+ *     sendPiece *         otherwise: transactions from the window              } the learner reads
  *     handOver            later committed ones      }
  *     (NEWLEADER)                                   } in one turn, with `leader.handedOver`
  *     forwardProposed     uncommitted proposals     }
@@ -51,8 +59,12 @@ export class LearnerSync {
   private readonly window: CommittedWindow
   private lastProcessed = 0
   private begun: SyncKind | null = null
-  /** Last zxid that the learner has or will get. */
+  /** Last zxid that the learner has or was sent. */
   private queued: number
+  /** Last zxid that the learner has or will get according to the plan. */
+  private lastPlanned: number
+  /** For the first planned zxid of each epoch, the one before it. Zxids alone would not show that a log was purged since. */
+  private readonly predecessors = new Map<number, number>()
   /** The last entry of the log that was offered, -1 before the first. */
   private lastOffered = -1
   /** This server's last transaction before the learner's last one, -1 if none was offered. */
@@ -65,6 +77,7 @@ export class LearnerSync {
     this.learnerZxid = learnerZxid
     this.sink = sink
     this.queued = learnerZxid
+    this.lastPlanned = learnerZxid
   }
 
   /** The kind of synchronisation; null until it has begun. */
@@ -72,7 +85,7 @@ export class LearnerSync {
     return this.begun
   }
 
-  /** Last zxid that the learner has or will get. The hand-over continues after it. */
+  /** Last zxid that the learner has or was sent. The hand-over continues after it. */
   get lastQueued(): number {
     return this.queued
   }
@@ -93,19 +106,19 @@ export class LearnerSync {
     // log but keep the backup's snapshot.
     if (counterOf(learnerZxid) === COUNTER_EXHAUSTED) return this.sendSnapshot()
     if (learnerZxid > maxCommitted && !isEpochStart(learnerZxid)) return this.cutBackTo(maxCommitted)
-    if (learnerZxid >= minCommitted && learnerZxid <= maxCommitted) return this.streamWindow()
+    if (learnerZxid >= minCommitted && learnerZxid <= maxCommitted) return this.planWindow()
     if (learnerZxid < minCommitted && options.isLogAllowed) return 'log'
     return this.sendSnapshot()
   }
 
   /** Offers one entry of the log on disk, in order. Returns false if no more are needed. */
-  offerLogEntry(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
+  offerLogEntry(zxid: number, length: number): boolean {
     // If the log begins after the learner's last transaction, or has a gap, the missing transactions are unknown.
     const isContinued = this.lastOffered < 0 ? zxid <= this.learnerZxid : isSuccessor(this.lastOffered, zxid)
     if (!isContinued) this.needsSnapshot = true
     if (this.needsSnapshot || zxid > this.logEnd()) return false
     this.lastOffered = zxid
-    this.offer(zxid, bytes, start, end)
+    this.offer(zxid, length)
     return !this.needsSnapshot
   }
 
@@ -115,9 +128,9 @@ export class LearnerSync {
    */
   endOfLog(isReadable: boolean, lastProcessed: number): void {
     this.lastProcessed = lastProcessed
-    const hasGap = this.queued < this.logEnd()
+    const hasGap = this.lastPlanned < this.logEnd()
     if (!isReadable || this.needsSnapshot || this.begun === null || hasGap) this.startOver()
-    else this.streamWindow()
+    else this.planWindow()
   }
 
   /** The snapshot begins now, with the tree at `zxid`. All later transactions must follow it. */
@@ -127,17 +140,37 @@ export class LearnerSync {
 
   /**
    * Whether the learner's next transactions have already left the window. They can then be read from the log on disk, because the
-   * window drops only transactions that are committed and logged. Its extension does not count: that is too much to send at once.
+   * window drops only transactions that are committed and logged.
    */
   get isBehindWindow(): boolean {
-    const { queued, window } = this
-    return queued < window.lastEvicted || window.indexAfter(queued) < window.extraCount
+    return this.queued < Math.max(this.window.lastEvicted, this.lastOffered)
+  }
+
+  /** Whether the remaining committed transactions are so few that `handOver` can send them at once. */
+  get isCaughtUp(): boolean {
+    const { window } = this
+    // Under a load of large writes, more than one piece may be committed in each turn.
+    const isNear = window.indexAfter(this.queued) >= window.extraCount
+    return !this.isBehindWindow && this.endOfPiece(isNear ? window.limitBytes : PIECE_BYTES_MAX) >= window.committedCount
+  }
+
+  /** Sends the next committed transactions to a learner that is not behind the window. */
+  sendPiece(): void {
+    this.sendCommitted(this.endOfPiece(PIECE_BYTES_MAX))
+  }
+
+  private endOfPiece(bytesMax: number): number {
+    const { window } = this
+    let index = window.indexAfter(this.queued)
+    for (let left = Math.min(bytesMax, window.limitBytes * PIECE_SHARE); left >= 0 && index < window.committedCount; index++)
+      left -= window.endAt(index) - window.startAt(index)
+    return index
   }
 
   /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */
   offerFollowing(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (zxid <= this.queued) return true
-    if (!isSuccessor(this.queued, zxid)) return false
+    if (!isSuccessor(this.queued, zxid) || this.queued < (this.predecessors.get(zxid) ?? 0)) return false
     this.sink.committed(zxid, bytes, start, end)
     this.queued = zxid
     return true
@@ -149,8 +182,12 @@ export class LearnerSync {
    */
   handOver(): void {
     assert(this.begun !== null, 'a synchronisation must be planned before the learner is handed over')
+    this.sendCommitted(this.window.committedCount)
+  }
+
+  private sendCommitted(endIndex: number): void {
     const { window, sink } = this
-    for (let index = window.indexAfter(this.queued); index < window.committedCount; index++) {
+    for (let index = window.indexAfter(this.queued); index < endIndex; index++) {
       sink.committed(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
       this.queued = window.zxidAt(index)
     }
@@ -179,24 +216,25 @@ export class LearnerSync {
     return this.hasClients ? 0 : this.window.extraCount
   }
 
-  private streamWindow(): 'planned' {
+  private planWindow(): 'planned' {
     const { window } = this
     for (let index = this.firstIndex(); index < window.committedCount && !this.needsSnapshot; index++) {
-      this.offer(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
+      this.offer(window.zxidAt(index), window.endAt(index) - window.startAt(index))
     }
     if (this.begun === null && isEpochStart(this.learnerZxid)) this.begin('diff', this.newestCommitted())
     return this.begun === null || this.needsSnapshot ? this.startOver() : 'planned'
   }
 
-  private offer(zxid: number, bytes: Uint8Array, start: number, end: number): void {
+  private offer(zxid: number, length: number): void {
     if (zxid < this.learnerZxid) {
       this.lastShared = zxid
       return
     }
     if (this.begun === null && !this.beginAt(zxid)) return
-    if (zxid <= this.queued) return
-    this.sink.committed(zxid, bytes, start, end)
-    this.queued = zxid
+    if (zxid <= this.lastPlanned) return
+    if (zxid !== this.lastPlanned + 1) this.predecessors.set(zxid, this.lastPlanned)
+    this.sink.planned(length)
+    this.lastPlanned = zxid
   }
 
   /**
@@ -223,12 +261,15 @@ export class LearnerSync {
 
   private cutBackTo(zxid: number): 'planned' {
     this.begin('trunc', zxid)
+    this.lastPlanned = zxid
     this.queued = zxid
     return 'planned'
   }
 
   private startOver(): 'planned' {
     this.sink.discard()
+    this.lastOffered = -1
+    this.predecessors.clear()
     return this.sendSnapshot()
   }
 

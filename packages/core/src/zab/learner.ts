@@ -35,6 +35,7 @@ const EXIT_UNEXPECTED_PACKET = 13
  *                                                                  -> UPTODATE -> history applied -> proposals logged -> their ACKs
  *
  * The leader's history is committed only when a quorum has acknowledged NEWLEADER. So a learner with clients applies it at UPTODATE.
+ * If it does not fit into memory until then, the learner gives its clients up, and logs, syncs and applies it in parts.
  */
 export class Learner {
   private readonly options: LearnerOptions
@@ -69,6 +70,10 @@ export class Learner {
   /** The highest zxid that the learner has acknowledged. The ACK of NEWLEADER counts for all transactions logged before it. */
   private lastAcknowledged: number
   private silentBeats = 0
+  /** Bytes of the synchronisation's transactions that have arrived since the learner last applied any. */
+  private backlogBytes = 0
+  /** The last zxid that `applyBacklog` has applied. */
+  private lastOfBacklog = 0
 
   constructor(options: LearnerOptions, effects: LearnerEffects) {
     this.options = options
@@ -146,7 +151,9 @@ export class Learner {
 
   /** Everything logged is synced. */
   logFlushed(): void {
-    if (this.endWait('logFlushed')) this.adoptEpoch()
+    if (!this.endWait('logFlushed')) return
+    if (this.state === 'adopting') this.adoptEpoch()
+    else this.applyBacklog()
   }
 
   /** The log is synced up to `zxid`. Of several syncs the shell may report only the last one. */
@@ -249,6 +256,7 @@ export class Learner {
   }
 
   private syncPacket(type: number, zxid: number, bytes: Uint8Array, start: number, end: number): void {
+    this.backlogBytes += end - start
     switch (type) {
       case QuorumPacketType.proposal:
         this.receive(zxid, bytes, start, end)
@@ -284,7 +292,7 @@ export class Learner {
 
   /**
    * Commits the oldest uncommitted proposal. If the learner is going to write a snapshot, it applies the transaction at once.
-   * Otherwise it only increments `committedCount`.
+   * Otherwise the transaction waits, as long as there is memory for it.
    */
   private commitInSync(zxid: number): void {
     if (this.pending.at(this.committedCount) !== zxid) {
@@ -296,13 +304,29 @@ export class Learner {
     this.lastCommitted = Math.max(this.lastCommitted, zxid)
     if (!this.isFromSnapshot || this.state !== 'syncing') {
       this.committedCount++
+      if (this.backlogBytes > this.effects.backlogBytesMax()) {
+        this.logCommitted()
+        this.flush()
+      }
       return
     }
     this.pending.shift()
     this.applyUnlogged(zxid)
   }
 
+  /** Frees the memory of the synced transactions. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
+  private applyBacklog(): void {
+    // Whether the clients may stay under this leader is decided only when its epoch is adopted.
+    if (this.state === 'syncing') this.effects.dropClients()
+    this.lastOfBacklog = this.lastUnapplied ?? 0
+    // A commit in the leader's own epoch proves that a quorum has its history.
+    const isCommitted = this.state === 'adopted' || epochOf(this.lastOfBacklog) === this.epoch
+    while (!isCommitted && this.history.size > 0) this.effects.applyUnobserved(this.history.shift())
+    this.applyHistory()
+  }
+
   private applyUnlogged(zxid: number): void {
+    this.backlogBytes = 0
     if (zxid <= this.operationZxid) this.effects.skip(zxid)
     else this.effects.apply(zxid)
   }
@@ -334,11 +358,12 @@ export class Learner {
       const zxid = this.pending.shift()
       this.effects.log(zxid)
       this.history.push(zxid)
-      this.lastAcknowledged = zxid
+      if (this.state !== 'adopted') this.lastAcknowledged = zxid
     }
   }
 
   private applyHistory(): void {
+    this.backlogBytes = 0
     while (this.history.size > 0) this.effects.apply(this.history.shift())
   }
 
@@ -378,6 +403,8 @@ export class Learner {
     this.state = 'broadcast'
     this.effects.sendAck(epochStart(this.epoch))
     this.effects.serve()
+    // The ACK of NEWLEADER does not cover the proposals that came after it.
+    this.logged(this.lastOfBacklog)
     for (let index = 0; index < this.pending.size; index++) this.effects.log(this.pending.at(index) ?? 0)
     for (; this.committedCount > 0; this.committedCount--) this.effects.apply(this.pending.shift())
   }

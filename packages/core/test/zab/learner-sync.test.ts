@@ -27,6 +27,7 @@ interface Case extends Partial<SyncOptions> {
 
 /** Adds a line for NEWLEADER if packets follow it. */
 function handOver(sync: LearnerSync, sink: SyncRecorder, isObserver = false): void {
+  for (let counter = 1; sync.isBehindWindow; counter++) expect(sync.offerFollowing(zxidOf(1, counter), BYTES, 0, 4)).toBe(true)
   sync.handOver()
   const before = sink.lines.length
   if (!isObserver) sync.forwardProposed()
@@ -46,7 +47,7 @@ function packetsOf(given: Case): string[] {
   }
   if (sync.start(options) === 'log') {
     sink.lines.push('log')
-    for (const counter of given.log ?? []) if (!sync.offerLogEntry(zxidOf(1, counter), BYTES, 0, 4)) break
+    for (const counter of given.log ?? []) if (!sync.offerLogEntry(zxidOf(1, counter), 4)) break
     sync.endOfLog(given.log !== null, lastProcessed)
   }
   handOver(sync, sink, given.isObserver)
@@ -161,11 +162,11 @@ test('transactions committed while the log is read are sent at the handover', ()
   const sink = new SyncRecorder()
   const sync = new LearnerSync(window, zxidOf(1, 3), sink)
   expect(sync.start({ lastProcessed: zxidOf(1, 6), isSnapshotForced: false, isLogAllowed: true })).toBe('log')
-  sync.offerLogEntry(zxidOf(1, 3), BYTES, 0, 4)
-  sync.offerLogEntry(zxidOf(1, 4), BYTES, 0, 4)
+  sync.offerLogEntry(zxidOf(1, 3), 4)
+  sync.offerLogEntry(zxidOf(1, 4), 4)
 
   window.commit(zxidOf(1, 7))
-  sync.offerLogEntry(zxidOf(1, 5), BYTES, 0, 4)
+  sync.offerLogEntry(zxidOf(1, 5), 4)
   sync.endOfLog(true, zxidOf(1, 7))
   handOver(sync, sink)
 
@@ -187,10 +188,10 @@ test('transactions evicted from the window while the log is read come from the l
   const sink = new SyncRecorder()
   const sync = new LearnerSync(window, zxidOf(1, 1), sink)
   expect(sync.start({ lastProcessed: zxidOf(1, 4), isSnapshotForced: false, isLogAllowed: true })).toBe('log')
-  sync.offerLogEntry(zxidOf(1, 1), BYTES, 0, 4)
+  sync.offerLogEntry(zxidOf(1, 1), 4)
 
   window.commit(zxidOf(1, 8))
-  for (let counter = 2; counter <= 7; counter++) expect(sync.offerLogEntry(zxidOf(1, counter), BYTES, 0, 4)).toBe(true)
+  for (let counter = 2; counter <= 7; counter++) expect(sync.offerLogEntry(zxidOf(1, counter), 4)).toBe(true)
   sync.endOfLog(true, zxidOf(1, 8))
   handOver(sync, sink)
 
@@ -216,4 +217,32 @@ test('only a learner with clients is served from the extended part of the window
 
   expect(packetsOf({ ...given, hasClients: true })).toEqual(packetsOf({ ...given, window: windowOf([3, 4, 5, 6]) }))
   expect(packetsOf(given)).toEqual(['snap 1.6'])
+})
+
+test('a long difference is sent in pieces, and none of it while it is planned', () => {
+  const window = new CommittedWindow(100, 100)
+  for (let counter = 1; counter <= 7; counter++) window.append(zxidOf(1, counter), BYTES, 0, 4)
+  window.commit(zxidOf(1, 7))
+  const sink = new SyncRecorder()
+  const sync = new LearnerSync(window, zxidOf(1, 1), sink)
+  sync.start({ lastProcessed: zxidOf(1, 7), isSnapshotForced: false, isLogAllowed: true })
+  const pieces = [sink.lines.splice(0)]
+  while (!sync.isCaughtUp) {
+    sync.sendPiece()
+    pieces.push(sink.lines.splice(0))
+  }
+  sync.handOver()
+
+  expect(pieces).toEqual([['diff 1.7'], ['committed 1.2', 'committed 1.3'], ['committed 1.4', 'committed 1.5']])
+  expect(sink.lines).toEqual(['committed 1.6', 'committed 1.7'])
+})
+
+test('a synchronisation fails if the end of an epoch is purged after the plan', () => {
+  const sync = new LearnerSync(windowOf([], [2]), zxidOf(1, 1), new SyncRecorder())
+  sync.start({ lastProcessed: zxidOf(2, 2), isSnapshotForced: false, isLogAllowed: true })
+  for (const zxid of [zxidOf(1, 1), zxidOf(1, 2), zxidOf(2, 1), zxidOf(2, 2)]) sync.offerLogEntry(zxid, 4)
+  sync.endOfLog(true, zxidOf(2, 2))
+
+  expect(sync.kind).toBe('diff')
+  expect(sync.offerFollowing(zxidOf(2, 1), BYTES, 0, 4)).toBe(false)
 })

@@ -607,3 +607,36 @@ test("a learner with clients applies the end of its log and the leader's history
   bench.bare(Packet.upToDate, -1)
   expect(applied()).toEqual(['apply 1.2', 'apply 2.1', 'serve'])
 })
+
+/** Sends two committed transactions to a learner that has memory for one. */
+function overfill(bench: Bench, epoch: number, first: number): void {
+  bench.effects.backlogLimit = 50
+  for (const counter of [first, first + 1]) {
+    bench.propose(epoch, counter)
+    bench.take()
+    bench.commit(epoch, counter)
+  }
+  expect(bench.take()).toEqual([`log ${epoch}.${first}`, `log ${epoch}.${first + 1}`, 'flush log'])
+  bench.learner.logFlushed()
+}
+
+test('a history that does not fit into memory is applied in parts, unobserved until it is known to be committed', () => {
+  const bench = new Bench().diff()
+
+  overfill(bench, 1, 4)
+  expect(bench.take()).toEqual(['drop clients', 'apply unobserved 1.4', 'apply unobserved 1.5'])
+
+  overfill(bench, 2, 1)
+  expect(bench.take()).toEqual(['drop clients', 'apply 2.1', 'apply 2.2'])
+})
+
+test('a backlog after NEWLEADER costs no connection, and is acknowledged after UPTODATE', () => {
+  const bench = new Bench().diff()
+  bench.newLeader()
+  bench.learner.logFlushed()
+
+  overfill(bench, 2, 1)
+  bench.bare(Packet.upToDate, -1)
+
+  expect(bench.take()).toEqual(['apply 2.1', 'apply 2.2', 'send ack 2.0', 'serve', 'send acks (1.3, 2.2]'])
+})

@@ -117,7 +117,7 @@ function firstEntry(node: LinkedNode, zxid: number): number {
 function readLog(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets: Packet[], from: number): void {
   for (let index = from; index < from + LOG_SLICE; index++) {
     const entry = node.disk.log[index]
-    if (entry === undefined || !sync.offerLogEntry(entry.zxid, entry.bytes, 0, entry.bytes.length)) {
+    if (entry === undefined || !sync.offerLogEntry(entry.zxid, entry.bytes.length)) {
       sync.endOfLog(true, node.treeZxid)
       finish(node, link, sync, packets)
       return
@@ -132,7 +132,7 @@ function finish(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packets
   if (!leader.beginSync(link, sync.kind)) return
   node.environment.invariants.syncs[sync.kind]++
   if (sync.kind === 'snap') node.later(() => endSnapshot(node, link, sync, packets))
-  else handOver(node, link, sync, packets)
+  else follow(node, link, sync, packets)
 }
 
 /** The snapshot is fuzzy: it holds what was applied while it was sent. */
@@ -165,6 +165,7 @@ function handOver(node: LinkedNode, link: EnsembleLink, sync: LearnerSync, packe
 function sinkInto(packets: Packet[]): SyncSink {
   return {
     begin: (kind, zxid) => packets.push(packetOf(QuorumPacketType[kind], zxid)),
+    planned() {},
     committed(zxid, bytes, start, end) {
       packets.push(packetOf(QuorumPacketType.proposal, zxid, bytes.slice(start, end)), packetOf(QuorumPacketType.commit, zxid))
     },

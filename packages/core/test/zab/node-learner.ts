@@ -97,6 +97,12 @@ export function learnerEffectsOf(node: LinkedNode, link: EnsembleLink): LearnerE
       received.delete(zxid)
     },
     isTreeObserved: () => false,
+    // Every second server has memory for only a few transactions.
+    backlogBytesMax: () => (node.sid % 2 === 0 ? 100 : Number.POSITIVE_INFINITY),
+    dropClients() {},
+    applyUnobserved(zxid) {
+      this.apply(zxid)
+    },
     serve() {
       node.isServing = true
     },

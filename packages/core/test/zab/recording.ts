@@ -19,6 +19,7 @@ export function zxidText(zxid: number): string {
 
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
+  backlogLimit: number = Number.POSITIVE_INFINITY
   areClientsKept = false
   unapplied: readonly number[] = []
   lines: string[] = []
@@ -99,6 +100,15 @@ export class LearnerRecorder implements LearnerEffects {
   }
   isTreeObserved(): boolean {
     return this.areClientsKept
+  }
+  backlogBytesMax(): number {
+    return this.backlogLimit
+  }
+  dropClients(): void {
+    this.lines.push('drop clients')
+  }
+  applyUnobserved(zxid: number): void {
+    this.lines.push(`apply unobserved ${zxidText(zxid)}`)
   }
   serve(): void {
     this.lines.push('serve')
@@ -230,6 +240,7 @@ export class SyncRecorder implements SyncSink {
   begin(kind: string, zxid: number): void {
     this.lines.push(`${kind} ${zxidText(zxid)}`)
   }
+  planned(): void {}
   committed(zxid: number): void {
     this.lines.push(`committed ${zxidText(zxid)}`)
   }

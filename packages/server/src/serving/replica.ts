@@ -87,7 +87,13 @@ export class Replica {
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
 
-  private constructor(parts: ReplicaParts, directories: DataDirectories, recovery: Recovery<Database>, window: CommittedWindow) {
+  private constructor(
+    parts: ReplicaParts,
+    directories: DataDirectories,
+    recovery: Recovery<Database>,
+    window: CommittedWindow,
+    memory: MemoryGuard,
+  ) {
     this.parts = parts
     this.directories = directories
     this.database = recovery.database
@@ -96,8 +102,7 @@ export class Replica {
     this.log = this.openLog()
     const { runtime, config, logger, metrics, onFailure } = parts
     this.tooLongReports = new TooLongReports(runtime.clock, logger)
-    const { memory: meter, clock } = runtime
-    this.memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
+    this.memory = memory
     this.snapshots = new SnapshotService({
       runtime,
       config,
@@ -133,6 +138,9 @@ export class Replica {
     finishLineageChange(store)
     const beganMs = runtime.clock.monotonicMs()
     const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
+    const { memory: meter, clock } = runtime
+    const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
+    window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
     const recovery = await recoverDatabase(parts, directories, window).catch((error: unknown) => {
       if (!config.isDistributed || !(error instanceof LogGapError)) throw error
       // Apache's followers do not log the transactions that they receive while joining, which leaves a gap. The leader will
@@ -144,7 +152,7 @@ export class Replica {
     metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
     metrics.snapshots.startupTxnsLoadTimeMs.record(recovery.replayMs)
     metrics.snapshots.startupTxnsLoaded.record(recovery.replayedCount)
-    const replica = new Replica(parts, directories, recovery, window)
+    const replica = new Replica(parts, directories, recovery, window, memory)
     // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in
     // memory after the tree is replaced.
     return {

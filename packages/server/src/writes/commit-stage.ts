@@ -65,6 +65,8 @@ export class CommitStage {
   readonly loadMax: number
   /** True from the start of a long transaction until its reply is written. */
   isBusy = false
+  /** False while transactions are applied that may never be committed. */
+  isAuditing = true
   private readonly parts: CommitStageParts
   private readonly replies: WriteReplies
   private task: Task | null = null
@@ -144,7 +146,7 @@ export class CommitStage {
   finish(transaction: CommittedTransaction, nowMs: number): void {
     const { audit } = this.parts
     const { connection } = transaction
-    if (audit !== null && connection !== null) audit.answered(connection, transaction.op, transaction.xid)
+    if (audit !== null && connection !== null && this.isAuditing) audit.answered(connection, transaction.op, transaction.xid)
     this.finishAudited(connection, transaction, nowMs)
   }
 

@@ -35,6 +35,11 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
 const WATCH_BYTES_MIN = MIB
 /** The fraction of the JavaScript heap that ACLs may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
+/** The fraction of the limit that the window of recent transactions may use, and the smaller one that even a full server gives it. */
+const WINDOW_SHARE_MAX = 0.1
+const WINDOW_SHARE_MIN = 0.01
+/** The window's fraction of the free memory. A learner that catches up needs as much again, and data must still fit. */
+const WINDOW_FREE_SHARE = 1 / 3
 
 export interface MemoryGuardParts {
   /** Without a meter, nothing is refused. */
@@ -130,6 +135,13 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
         `The server refuses new data, since its memory is nearly used up: ${useOf(level)}. Delete znodes, or give it more memory`,
       )
     else logger.info(`The server takes new data again: ${useOf(level)}`)
+  }
+
+  /** The bytes that the window of recent transactions may have, if it now has `heldBytes`. */
+  windowRoom(heldBytes: number): number {
+    if (this.parts.meter === undefined || this.parts.limitBytes < 0) return Number.POSITIVE_INFINITY
+    const { bytes, level } = this.measure(({ freeBytes }) => (freeBytes + heldBytes) * WINDOW_FREE_SHARE, 0)
+    return Math.max(level.limitBytes * WINDOW_SHARE_MIN, Math.min(level.limitBytes * WINDOW_SHARE_MAX, bytes))
   }
 
   // --- requests --------------------------------------------------------------------------------

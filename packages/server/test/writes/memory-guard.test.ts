@@ -93,3 +93,13 @@ test('watches that hold half of the data budget must leave a quarter of that bud
   })
   expect(refusals).toEqual([0, 1])
 })
+
+test.each([
+  ['a tenth of the limit', 100, 100],
+  ['a third of the memory that is free without it', 820, 20],
+  ['a hundredth of the limit on a full server', 900, 10],
+])('the window of transactions gets %s', (_, usedMib, roomMib) => {
+  const server = new Process()
+  server.usedBytes = usedMib * MIB
+  expect(server.guard.windowRoom(30 * MIB) / MIB).toBeCloseTo(roomMib)
+})

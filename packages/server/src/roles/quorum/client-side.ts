@@ -35,6 +35,7 @@ const NOT_KEPT = {
   local: 'the session is local',
   moved: 'the session was resumed on another connection',
   replaced: 'the data of this server are replaced or loaded again',
+  backlog: 'the transactions that this server has missed do not fit into its memory',
   unlogged: 'a leader runs another release, or has keepConnections=false',
   master: 'the observer master has changed',
   leaderless: 'this server has had no leader for 5 s',

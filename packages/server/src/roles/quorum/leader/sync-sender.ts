@@ -12,7 +12,6 @@ import {
   type Steps,
   type SyncKind,
   type SyncSink,
-  WINDOW_BYTES_MAX,
 } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
@@ -88,6 +87,7 @@ export function beginSynchronisation(
     isSnapshotForced: config.quorum.isSnapshotSyncForced || learner.relation === 'other',
     transactionAt: (zxid) => (learner.knowsFingerprints ? lineage.transactionAt(zxid) : 'unknown'),
   }
+  link.window = replica.window
   new SyncSender(parts, link, learner.zxid, isParticipant).start()
 }
 
@@ -104,11 +104,14 @@ export class SyncSender implements SyncSink {
   private readonly isParticipant: boolean
   private sync: LearnerSync
   private readonly window: CommittedWindow
-  /** The buffered packets of the synchronisation. They are discarded if a snapshot turns out to be necessary. */
-  private readonly planned = new ByteWriter(1024)
+  /** The DIFF or TRUNC packet. It is discarded if a snapshot turns out to be necessary. */
+  private readonly opening = new ByteWriter(64)
   private out: ByteWriter
   /** The longest planned transaction, in bytes. */
   private longestBytes = 0
+  private plannedBytes = 0
+  /** The most bytes of transactions that the log may supply. With clients, those of the window count too. */
+  private bytesMax = Number.POSITIVE_INFINITY
 
   constructor(parts: SyncSenderParts, link: QuorumLink, learnerZxid: number, isParticipant: boolean) {
     this.parts = parts
@@ -116,7 +119,7 @@ export class SyncSender implements SyncSink {
     this.learnerZxid = learnerZxid
     this.isParticipant = isParticipant
     this.window = parts.replica.window
-    this.out = this.planned
+    this.out = this.opening
     this.sync = new LearnerSync(this.window, learnerZxid, this)
   }
 
@@ -148,8 +151,12 @@ export class SyncSender implements SyncSink {
     else if (kind === 'trunc') writeTruncation(this.out, zxid, this.parts.transactionAt(zxid))
   }
 
+  planned(length: number): void {
+    this.longestBytes = Math.max(this.longestBytes, length)
+    this.plannedBytes += length
+  }
+
   committed(zxid: number, bytes: Uint8Array, start: number, end: number): void {
-    this.longestBytes = Math.max(this.longestBytes, end - start)
     writeDataPacket(this.out, QuorumPacketType.proposal, zxid, bytes, start, end)
     writeBarePacket(this.out, QuorumPacketType.commit, zxid)
   }
@@ -159,7 +166,7 @@ export class SyncSender implements SyncSink {
   }
 
   discard(): void {
-    this.planned.reset()
+    this.opening.reset()
   }
 
   // --- the log on disk -------------------------------------------------------------------------
@@ -167,7 +174,8 @@ export class SyncSender implements SyncSink {
   /** Null if the server cannot read its directories. */
   private openLog(): LogEntries | null {
     try {
-      return new LogEntries(this.parts, this.learnerZxid, this.logBytesMax())
+      this.bytesMax = this.logBytesMax()
+      return new LogEntries(this.parts, this.learnerZxid, this.bytesMax)
     } catch (error) {
       this.parts.logger.warn(UNREADABLE_LOG, { error })
       return null
@@ -180,7 +188,7 @@ export class SyncSender implements SyncSink {
     const newest = listStoredFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX).at(-1)
     const shareBytes = newest === undefined ? 0 : Math.floor(disk.size(newest.path) * snapshotSizeFactor)
     // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
-    return Math.max(shareBytes, learnerLimit.hasClients ? WINDOW_BYTES_MAX : 0)
+    return Math.max(shareBytes, learnerLimit.hasClients ? this.window.limitBytes : 0)
   }
 
   private *readRest(log: LogEntries): Steps {
@@ -193,7 +201,7 @@ export class SyncSender implements SyncSink {
       log.close()
       return false
     }
-    const outcome = log.readSlice((zxid, bytes, start, end) => this.sync.offerLogEntry(zxid, bytes, start, end))
+    const outcome = log.readSlice((zxid, length) => this.sync.offerLogEntry(zxid, length))
     this.parts.leader.progressed(this.link)
     if (outcome === 'more') return true
     log.close()
@@ -210,6 +218,7 @@ export class SyncSender implements SyncSink {
 
   private finish(): void {
     if (this.sync.kind !== 'snap' && this.longestBytes > this.parts.learnerLimit.bytes) this.avoidLongTransactions()
+    if (this.parts.learnerLimit.hasClients && this.plannedBytes > this.bytesMax) this.planSnapshot()
     const { leader, logger, replica, metrics } = this.parts
     const { link, sync } = this
     const kind = sync.kind ?? 'snap'
@@ -225,8 +234,8 @@ export class SyncSender implements SyncSink {
       logger.info(`The snapshot has the zxid ${hexText(replica.database.lastTransactionZxid)}`)
       return
     }
-    link.out.writeBytes(this.planned.written())
-    this.handOver()
+    link.out.writeBytes(this.opening.written())
+    this.followUp().proceed()
   }
 
   /**
@@ -234,10 +243,15 @@ export class SyncSender implements SyncSink {
    * exceeds its packet limit.
    */
   private avoidLongTransactions(): void {
-    const { learnerLimit, logger, replica } = this.parts
+    const { learnerLimit, logger } = this.parts
     logger.warn(
       `A transaction of ${this.longestBytes} bytes is too long for ${learnerLimit.owner}, whose limit is ${learnerLimit.bytes} bytes, so it gets a snapshot instead. ${adviceOn(learnerLimit)}`,
     )
+    this.planSnapshot()
+  }
+
+  private planSnapshot(): void {
+    const { replica } = this.parts
     this.discard()
     this.sync = new LearnerSync(this.window, this.learnerZxid, this)
     this.sync.start({ lastProcessed: replica.lastTransactionZxid, isSnapshotForced: true, isLogAllowed: false })
@@ -326,7 +340,7 @@ class LogEntries {
    * Offers entries until `offer` refuses one ('ended'), until it is time for a pause ('more'), or until it is clear that the log is not
    * usable ('unusable').
    */
-  readSlice(offer: (zxid: number, bytes: Uint8Array, start: number, end: number) => boolean): 'more' | 'ended' | 'unusable' {
+  readSlice(offer: (zxid: number, length: number) => boolean): 'more' | 'ended' | 'unusable' {
     let sliceBytes = 0
     try {
       while (sliceBytes < LOG_SLICE_BYTES) {
@@ -346,7 +360,7 @@ class LogEntries {
           if (this.epochGaps.between(this.lastZxid, reader.zxid) !== 'sound') return 'unusable'
           this.lastZxid = reader.zxid
         }
-        if (!offer(reader.zxid, reader.buffer.bytes, reader.start, reader.end)) return 'ended'
+        if (!offer(reader.zxid, length)) return 'ended'
       }
     } catch (error) {
       this.parts.logger.warn(UNREADABLE_LOG, { error })

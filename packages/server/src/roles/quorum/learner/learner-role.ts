@@ -577,6 +577,23 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return clients.hasClients || replica.snapshots.isWriting || auditLog !== null
   }
 
+  backlogBytesMax(): number {
+    return this.parts.replica.window.limitBytes
+  }
+
+  dropClients(): void {
+    this.parts.clients.closeAll('backlog')
+  }
+
+  applyUnobserved(zxid: number): void {
+    const { clients, replica } = this.parts
+    const { commits } = clients.stack
+    replica.snapshots.abandon()
+    commits.isAuditing = false
+    this.apply(zxid)
+    commits.isAuditing = true
+  }
+
   serve(): void {
     const { clients, replica, runtime, metrics, isObserver } = this.parts
     if (this.serving === null || this.isOver) return

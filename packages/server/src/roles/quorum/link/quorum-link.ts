@@ -8,6 +8,7 @@
 // The output buffer is limited. If the remote side reads too slowly, the link closes. That server then reconnects and gets the
 // missing transactions from the log.
 
+import type { CommittedWindow } from '@tskeeper/core'
 import { ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
@@ -44,6 +45,8 @@ const OUTPUT_BYTES_MIN = 16 * 1024
  * size unless jute.maxbuffer is very high.
  */
 const WAITING_BYTES_MAX = 128 * 1024 * 1024
+/** Committed transactions that wait for a learner may take this multiple of the window's limit. */
+const WAITING_WINDOWS_MAX = 2
 const INPUT_BYTES_MIN = 4096
 /** The delay before a stream that returned no data is polled again. */
 const EMPTY_PIECE_MS = 1
@@ -65,9 +68,13 @@ export class QuorumLink implements ConnectionHandler {
   traffic: LinkTraffic | null = null
   /** Null unless the waiting time of outgoing packets is measured. */
   queue: LinkQueue | null = null
+  /** Set on a link to a learner, whose backlog must fit into this server's memory. */
+  window: CommittedWindow | null = null
   private readonly host: LinkHost
   private readonly timers: Timers
   private lengthMax: number
+  /** This many bytes may always wait. */
+  private readonly waitingBytesMin: number
   private readonly span = new QuorumPacketSpan()
   /** The buffer of the last write, which the connection uses until it has drained. */
   private sent: ByteWriter | null = null
@@ -76,6 +83,7 @@ export class QuorumLink implements ConnectionHandler {
   private pump: StreamPump | null = null
   private onStreamAbort: (() => void) | null = null
   private streamed: ByteWriter | null = null
+  private piecesPerTurn = 1
   private pieceTimer: TimerHandle | null = null
   private readonly waitingBytesMax: number
   /** True once the host has closed the link or has been told that it is closed. */
@@ -111,6 +119,7 @@ export class QuorumLink implements ConnectionHandler {
     this.host = host
     this.timers = timers
     this.lengthMax = lengthMax
+    this.waitingBytesMin = 2 * lengthMax
     this.waitingBytesMax = waitingBytesMax
     connection.handler = this
   }
@@ -279,13 +288,14 @@ export class QuorumLink implements ConnectionHandler {
    * Streams the pieces of the pump after the packets written so far, and before all later ones. Calls `onAbort` if the link closes before
    * the end.
    */
-  stream(pump: StreamPump, onAbort: () => void): void {
+  stream(pump: StreamPump, onAbort: () => void, piecesPerTurn = 1): void {
     if (!this.isOpen) {
       onAbort()
       return
     }
     this.traffic?.sent(this.out)
     this.pump = pump
+    this.piecesPerTurn = piecesPerTurn
     this.onStreamAbort = onAbort
     this.streamed = this.out
     this.out = this.spare ?? new ByteWriter(OUTPUT_BYTES_MIN)
@@ -298,7 +308,7 @@ export class QuorumLink implements ConnectionHandler {
     if (!this.isOpen) return
     if (this.sent !== null || this.streamed !== null) {
       this.queue?.held()
-      if (this.out.position > this.waitingBytesMax) this.overflow()
+      if (this.isOverfull()) this.overflow()
       else if (this.streamed !== null && this.sent === null) this.flushStream(this.streamed)
       return
     }
@@ -311,8 +321,17 @@ export class QuorumLink implements ConnectionHandler {
     this.give(out)
   }
 
-  /** Sends one piece per turn, so that other links and clients are served in between. */
-  private flushStream(streamed: ByteWriter): void {
+  private isOverfull(): boolean {
+    const { out, window } = this
+    if (out.position > this.waitingBytesMax) return true
+    if (window === null) return false
+    const excessBytes = out.position - Math.max(this.waitingBytesMin, WAITING_WINDOWS_MAX * window.limitBytes)
+    // Uncommitted proposals do not count, because the quorum may need this learner for them.
+    return excessBytes > 0 && excessBytes > window.countProposedBytes()
+  }
+
+  /** Sends only `piecesPerTurn`, so that other links and clients are served in between. */
+  private flushStream(streamed: ByteWriter, piecesLeft: number = this.piecesPerTurn): void {
     const isLast = this.pump === null || this.pump(streamed)
     if (isLast) {
       this.pump = null
@@ -322,6 +341,7 @@ export class QuorumLink implements ConnectionHandler {
     const isEmpty = streamed.position === 0
     if (!isEmpty) this.give(streamed)
     if (isEmpty && !isLast) this.awaitPiece()
+    else if (this.sent === null && this.pump !== null && piecesLeft > 1) this.flushStream(streamed, piecesLeft - 1)
     else if (this.sent === null) this.flushLater()
   }
 

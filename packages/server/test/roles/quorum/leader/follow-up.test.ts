@@ -25,7 +25,7 @@ class Scene {
 
   constructor() {
     const write = (zxid: number): void => this.out?.writeByte(zxid)
-    const sink: SyncSink = { begin() {}, committed: write, proposed: write, discard() {} }
+    const sink: SyncSink = { begin() {}, planned() {}, committed: write, proposed: write, discard() {} }
     this.sync = new LearnerSync(this.window, 0, sink)
     this.sync.start({ lastProcessed: 0, isSnapshotForced: true, isLogAllowed: true })
   }

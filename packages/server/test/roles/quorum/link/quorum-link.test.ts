@@ -1,5 +1,6 @@
 // Packet framing, pausing and backpressure on a quorum link.
 
+import { CommittedWindow } from '@tskeeper/core'
 import { ByteWriter, type QuorumPacketSpan, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -161,6 +162,18 @@ test('a link closes when its output buffer overflows, and tells its host in a la
   // A closed link discards its output.
   expect(connection.written).toHaveLength(1)
   expect(link.out.position).toBe(0)
+})
+
+test("the backlog of a learner is limited to twice the window's limit, plus the uncommitted proposals", () => {
+  const { connection, world } = linkToSleeper(new RecordingHost())
+  const link = new QuorumLink(connection, new RecordingHost(), world.time, 10)
+  link.window = new CommittedWindow(10, 100)
+  link.window.append(1, new Uint8Array(50), 0, 50)
+  writeBytes(link, 500)
+  writeBytes(link, 250)
+  expect(link.isOpen).toBe(true)
+  writeBytes(link, 1)
+  expect(link.isOpen).toBe(false)
 })
 
 test('a host that closes an overflowed link itself is not notified', () => {
