@@ -12,8 +12,7 @@
 //
 // The life of one session in discrete time: leases, expiry, and the silence that a member carries to the next leader.
 // The rules `answer-within-lease` and `extra-third` are in the server's requests/session-leases.ts and the core's
-// session/session-tracker.ts. The other rules carry silence, which the server does not do: each of its leaders restarts all timeouts,
-// as the model does without `carry-silence`.
+// session/session-tracker.ts. So is `only-unowned`. The other rules are in the core's session/silent-sessions.ts.
 //
 // Two members can have a connection of the session. The leader is a third party, and Zab is a correct log. There is no bound on the
 // number of epochs, resumptions and restarts. The timeout is three times THIRD ticks.

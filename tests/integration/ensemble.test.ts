@@ -187,7 +187,7 @@ test('an isolated leader with an uncommitted write gets a snapshot if the others
   await expectSameTrees(ensemble)
 })
 
-test('a session moves to another server with its ephemeral nodes, and the old connection can write no more', async () => {
+test('a session moves to another server with its ephemeral nodes, and the old connection is closed', async () => {
   await using ensemble = await EnsembleFixture.start(3)
   const leader = await ensemble.whenServing()
   const [one, two] = ensemble.ids.filter((id) => id !== leader)
@@ -203,8 +203,7 @@ test('a session moves to another server with its ephemeral nodes, and the old co
     expect((await moved.exists('/mine'))?.ephemeralOwner).toBe(first.sessionId)
     await moved.setData('/mine', `through ${target}`)
   }
-  // Its reads still work. The server refuses a write by closing the connection.
-  expect(await first.exists('/mine')).not.toBeNull()
+  await expect.poll(() => first.isClosed, { timeout: 10_000 }).toBe(true)
   await expect(first.setData('/mine', 'old')).rejects.toThrow(/closed/)
 })
 

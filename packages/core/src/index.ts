@@ -76,6 +76,7 @@ export {
 export { SessionIdSource, type SessionIdsInUse } from './session/session-id.ts'
 export { passwordMatches, SESSION_PASSWORD_LENGTH, sessionPassword } from './session/session-password.ts'
 export { SessionCheck, SessionTracker } from './session/session-tracker.ts'
+export { type Silence, SilentSessions } from './session/silent-sessions.ts'
 export { DataTree } from './tree/data-tree.ts'
 export { FrozenWalk, type NodeRange, nodesBelow, nodesOwnedBy } from './tree/frozen-walk.ts'
 export { NewNode } from './tree/new-node.ts'

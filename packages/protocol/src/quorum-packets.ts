@@ -201,6 +201,7 @@ const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
 const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER, HAS_ADOPTED_EPOCH] = [1, 2, 4, 8, 16]
 const CLOSES_CONNECTIONS = 32
+const CARRIES_SILENCE = 64
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -221,6 +222,8 @@ export interface Extension {
   readonly hasAdoptedEpoch?: boolean
   /** The learner has keepConnections=false. If it led, all members would close their connections. */
   readonly closesConnections?: boolean
+  /** The learner proves the silence of sessions, and obeys the rules on which the proofs of other members depend. */
+  readonly carriesSilence?: boolean
   /** The leader prepares the writes of `KeeperOp`. An observer master passes on its leader's flag. */
   readonly hasKeeper?: boolean
   /**
@@ -246,7 +249,8 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
       (hasClients ? HAS_CLIENTS : 0) |
       (hasKeeper ? HAS_KEEPER : 0) |
       (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0) |
-      (extension.closesConnections ? CLOSES_CONNECTIONS : 0),
+      (extension.closesConnections ? CLOSES_CONNECTIONS : 0) |
+      (extension.carriesSilence ? CARRIES_SILENCE : 0),
   )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
 }
@@ -270,6 +274,7 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & HAS_KEEPER) !== 0 && { hasKeeper: true }),
     ...((flags & HAS_ADOPTED_EPOCH) !== 0 && { hasAdoptedEpoch: true }),
     ...((flags & CLOSES_CONNECTIONS) !== 0 && { closesConnections: true }),
+    ...((flags & CARRIES_SILENCE) !== 0 && { carriesSilence: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
   }
 }

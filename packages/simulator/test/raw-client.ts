@@ -107,10 +107,11 @@ export interface Request {
   readonly op: number
   readonly path: string
   readonly data?: Uint8Array
+  readonly isEphemeral?: boolean
 }
 
-function requestBytes({ xid, op, path, data }: Request): Uint8Array {
-  if (op === Op.create) return createRequest(xid, path, data)
+function requestBytes({ xid, op, path, data, isEphemeral }: Request): Uint8Array {
+  if (op === Op.create) return createRequest(xid, path, data, isEphemeral ? 1 : 0)
   if (op === Op.exists) return existsRequest(xid, path)
   return op === Op.sync ? syncRequest(xid, path) : bareRequest(xid, op)
 }

@@ -124,36 +124,44 @@ test('after a follower rejoins its leader, the reply to an earlier write never a
 test('a new connection is refused if the old one closes the session while the leader delays the takeover', async () => {
   const ensemble = await Trio.start()
   const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
+  const { old: witness } = await ensemble.openSession(ensemble.leaderId)
   ensemble.slowDown()
-  old.send(create(7, '/a'))
+  old.send({ ...create(7, '/a'), isEphemeral: true })
   await ensemble.pass(ARRIVAL_MS)
   const client = ensemble.connect(ensemble.leaderId, sessionId, exists(1, '/a'))
   await ensemble.pass(ARRIVAL_MS)
   old.send(closeSession(8))
   await ensemble.until(() => client.isClosed)
+  witness.send(exists(1, '/a'))
   await ensemble.pass(ARRIVAL_MS)
+  // The new connection was refused only after the close of the session was committed.
+  expect(witness.replies).toEqual([{ xid: 1, err: ErrorCode.NO_NODE, path: null }])
   expect(client.sessionId).toBe(0n)
   expect(client.replies).toEqual([])
-  // The new connection was refused only after the close of the session was committed.
-  expect(old.replies.map(({ xid }) => xid)).toContain(8)
+  // The record of the resumption lies between the two requests, and closes the old connection.
+  expect([old.replies.map(({ xid }) => xid), old.isClosed]).toEqual([[7], true])
 })
 
 test('a session that is closed while another server revalidates it is refused there', async () => {
   const ensemble = await Trio.start()
   const [from, to] = ensemble.followerIds
   const { old, sessionId } = await ensemble.openSession(from)
+  const { old: witness } = await ensemble.openSession(ensemble.leaderId)
   ensemble.slowDown()
-  old.send(create(7, '/a'))
+  old.send({ ...create(7, '/a'), isEphemeral: true })
   await ensemble.pass(ARRIVAL_MS)
   const client = ensemble.connect(to, sessionId, exists(1, '/a'))
   await ensemble.pass(ARRIVAL_MS)
   old.send(closeSession(8))
   await ensemble.until(() => client.isClosed)
+  witness.send(exists(1, '/a'))
   await ensemble.pass(ARRIVAL_MS)
+  // The new connection was refused only after the close of the session was committed.
+  expect(witness.replies).toEqual([{ xid: 1, err: ErrorCode.NO_NODE, path: null }])
   expect(client.sessionId).toBe(0n)
   expect(client.replies).toEqual([])
-  // The new connection was refused only after the close of the session was committed.
-  expect(old.replies.map(({ xid }) => xid)).toContain(8)
+  // The record of the resumption lies between the two requests, and closes the old connection.
+  expect([old.replies.map(({ xid }) => xid), old.isClosed]).toEqual([[7], true])
 })
 
 test('a leader without a quorum does not report a session as expired, since the next leader may keep it', async () => {

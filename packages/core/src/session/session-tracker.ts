@@ -13,6 +13,7 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { ExpiryBucket, Session, type SessionOwner } from './session.ts'
 import { SessionMap } from './session-map.ts'
+import type { Silence } from './silent-sessions.ts'
 
 /** The result of checking a request's session. Values other than OK are the protocol's error codes. */
 export const SessionCheck = {
@@ -101,6 +102,24 @@ export class SessionTracker<Attachment extends object = object> {
     session.timeoutMs = timeoutMs
     session.owner = owner
     return this.touch(session, nowMs)
+  }
+
+  /**
+   * Brings a session's expiry forward by the silence that its last member has proved to this leader. The rule `only-unowned`: the proof
+   * may be out of date if another member has spoken for the session since the election.
+   */
+  carry(
+    [id, silentMs]: Silence,
+    member: SessionOwner,
+    nowMs: number,
+    isSameMember: (one: SessionOwner, other: SessionOwner) => boolean = Object.is,
+  ): void {
+    const session = this.byId.get(id)
+    if (session === null || (session.owner !== null && !isSameMember(session.owner, member))) return
+    const extraMs = session.isExpiryExtended ? 0 : session.timeoutMs / 3
+    if (nowMs - silentMs + session.timeoutMs >= this.expiryMs(session) + extraMs) return
+    session.owner = member
+    this.touch(session, nowMs - silentMs)
   }
 
   /** Checks whether `owner` may send requests for the session (the rule `owner-only`). A session without an owner gets this one. */

@@ -1,6 +1,6 @@
 // Keeps a server from answering for a session that another server may have expired.
 //
-// The leader expires a session one timeout after it last heard of it, and a new leader one timeout after its election. So a server reports
+// The leader expires a session one timeout after it last heard of it, and no later leader expires it earlier. So a server reports
 // its active sessions, and asks for a confirmation that the leader has read the report and still leads. A confirmed report that left at
 // time t proves that the session lives until t + timeout:
 //
@@ -15,7 +15,7 @@
 //
 // All times are monotonic milliseconds of this server: a pause of the process uses the lease up.
 
-import { type Session, type SessionTracker } from '@tskeeper/core'
+import type { Session, SessionTracker, Silence, SilentSessions } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_INTERVAL_MS } from '@tskeeper/storage/directory/heartbeat'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -35,11 +35,13 @@ export interface LeaseGrantor {
   /** True if another server expires the sessions, so that a report may arrive after an expiry. */
   readonly isRemote: boolean
   /** Reports the sessions as active. Calls `confirmed` in a later turn, in the order of the calls, or never if the role ends. */
-  confirm(sessions: readonly ClientSession[], confirmed: () => void): void
+  confirm(sessions: readonly ClientSession[], confirmed: (isVouchedFor: boolean) => void): void
+  /** Tells a leader that has vouched for all members how long these sessions have been silent. */
+  carry(silences: readonly Silence[]): void
 }
 
 /** The grantor of a member without a leader. */
-export const NO_LEADER: LeaseGrantor = { isRemote: true, confirm: () => {} }
+export const NO_LEADER: LeaseGrantor = { isRemote: true, confirm: () => {}, carry: () => {} }
 
 /** A request for a confirmation. */
 interface Renewal {
@@ -51,6 +53,7 @@ interface Renewal {
 
 export interface SessionLeasesParts {
   readonly tracker: SessionTracker<ClientConnection>
+  readonly silent: SilentSessions
   /** Null if no other server can expire a session. Leases then only limit how long I/O threads answer on their own. */
   readonly grantor: LeaseGrantor | null
   /**
@@ -95,12 +98,14 @@ export class SessionLeases {
   /** The member has lost its leader. The renewals in flight stay unconfirmed. */
   detach(): void {
     this.grantor = NO_LEADER
+    this.parts.silent.detach()
     this.signTimer?.cancel()
   }
 
   /** The member has a leader again. One new renewal replaces the unconfirmed ones, which that leader has not seen. */
   attach(grantor: LeaseGrantor): void {
     this.grantor = grantor
+    this.parts.silent.attach(this.parts.loggedTimeouts, this.parts.clock.monotonicMs())
     this.scheduleSign(FIRST_SIGN_MS)
     const { unconfirmed } = this
     this.unconfirmed = []
@@ -159,23 +164,42 @@ export class SessionLeases {
       this.interval++
       this.closeUnconfirmed()
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is cut off.
-      if (this.parts.tracker.size > 0) this.renew([], false)
+      if (this.parts.tracker.size + this.parts.silent.size > 0) this.renew([], false)
     })
   }
 
   /**
    * Periodically calls `onCurrent` with a time up to which this server has all commits. The time of a confirmation request
-   * qualifies: the confirmation proves that the leader still led then, and it arrives after all earlier commits.
+   * qualifies: the confirmation proves that the leader still led then, and it arrives after all earlier commits. These
+   * confirmations also tell a member without sessions whether its leader vouches for all members.
    */
   private scheduleSign(delayMs: number): void {
     const { clock, timers, onCurrent } = this.parts
-    if (onCurrent === undefined) return
+    if (onCurrent === undefined && this.grantor === null) return
     this.signTimer = timers.after(delayMs, () => {
       this.scheduleSign(HEARTBEAT_INTERVAL_MS)
       const askedMs = clock.nowMs()
-      if (this.grantor === null) onCurrent(askedMs)
-      else this.grantor.confirm([], () => onCurrent(askedMs))
+      if (this.grantor === null) onCurrent?.(askedMs)
+      else this.confirm([], () => onCurrent?.(askedMs))
     })
+  }
+
+  private confirm(sessions: readonly ClientSession[], confirmed: () => void): void {
+    const { grantor } = this
+    const { clock, silent } = this.parts
+    const askedMs = clock.monotonicMs()
+    grantor?.confirm(sessions, (isVouchedFor) => {
+      if (silent.confirmed(askedMs, clock.monotonicMs(), isVouchedFor)) {
+        this.endSilences()
+        grantor.carry(silent.silences())
+      }
+      confirmed()
+    })
+  }
+
+  private endSilences(): void {
+    const nowMs = this.parts.clock.monotonicMs()
+    for (const { id } of this.active) this.parts.silent.heard(id, nowMs)
   }
 
   private renewSoon(): void {
@@ -194,11 +218,12 @@ export class SessionLeases {
     const { clock } = this.parts
     for (const session of this.active) session.isRenewalDue = false
     const sessions = this.active.filter(({ attachment }) => attachment !== null)
-    this.active = []
     const sentMs = clock.monotonicMs()
+    this.endSilences()
+    this.active = []
     const renewal = { interval: this.interval, sessions, waiting }
     this.unconfirmed.push(renewal)
-    this.grantor?.confirm(sessions, () => {
+    this.confirm(sessions, () => {
       if (this.isStopped || this.unconfirmed[0] !== renewal) return
       this.unconfirmed.shift()
       const nowMs = clock.monotonicMs()

@@ -13,6 +13,7 @@ import {
   type SessionIdsInUse,
   type SessionTimeoutLimits,
   type SessionTracker,
+  type SilentSessions,
   sessionPassword,
 } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
@@ -47,6 +48,10 @@ interface Question {
 export interface SessionServiceParts {
   readonly leases: SessionLeases
   readonly tracker: SessionTracker<ClientConnection>
+  /** Null unless this server is a member of an ensemble. */
+  readonly silent: SilentSessions | null
+  /** The longest timeout that each session has had. */
+  readonly loggedTimeouts: ReadonlyMap<bigint, number>
   readonly limits: SessionTimeoutLimits
   /** The server's number, the top byte of its session ids. */
   readonly serverId: number
@@ -161,6 +166,7 @@ export class SessionService {
     connection.destroy()
     if (session?.attachment !== connection) return
     session.attachment = null
+    this.parts.silent?.disconnected(session, this.parts.clock.monotonicMs())
     this.parts.journal?.gone(connection, session, 'server')
   }
 
@@ -169,6 +175,7 @@ export class SessionService {
    * must close now (the rule `close-at-resumption`), or the transactions of the new connection could pass for its answers.
    */
   resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
+    this.parts.silent?.forget(sessionId)
     for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
     const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
     if (connection === null) return null
@@ -265,6 +272,7 @@ export class SessionService {
     connection.session = session
     // The commit of the createSession confirms this lease before the client gets its response.
     this.parts.leases.begin(session, nowMs)
+    this.parts.silent?.created(session.id, nowMs)
     connection.state = ConnectionState.CONNECTING
     writes.submitCreateSession(connection, session, clock.nowMs(), nowMs)
     this.expiry.watch(session)
@@ -279,6 +287,7 @@ export class SessionService {
       this.refuse(connection)
       return
     }
+    this.parts.silent?.heard(sessionId, clock.monotonicMs())
     const localSession = this.parts.local?.resume(sessionId, timeoutMs) ?? null
     if (localSession !== null) {
       this.takeUp(connection, localSession)
@@ -393,6 +402,8 @@ export class SessionService {
       connection.destroy()
       return
     }
+    const { clock, loggedTimeouts, silent } = this.parts
+    if (!session.isLocal) silent?.resumed(session.id, loggedTimeouts.get(session.id) ?? session.timeoutMs, clock.monotonicMs())
     connection.state = ConnectionState.OPEN
     this.writeResponse(connection, session)
     connection.statistics.sent++
@@ -410,6 +421,7 @@ export class SessionService {
     global.attachment = connection
     connection.session = global
     this.parts.leases.begin(global, nowMs)
+    this.parts.silent?.created(global.id, nowMs)
     writes.submitCreateSession(null, global, clock.nowMs(), nowMs)
     this.expiry.watch(global)
   }
@@ -425,6 +437,7 @@ export class SessionService {
   /** The session's connection has closed. A learner stops tracking the session. */
   detached(session: Session<ClientConnection>): void {
     const { authority } = this
+    this.parts.silent?.disconnected(session, this.parts.clock.monotonicMs())
     if (authority === null || session.isLocal) return
     // Without new activity, a report would only delay the expiry of a silent client's session.
     if (session.isRenewalDue) authority.leftBehind(session.id, session.timeoutMs)
@@ -495,6 +508,7 @@ export class SessionService {
    * close.
    */
   closed(sessionId: bigint, requester: ClientConnection | null, reply: (() => void) | null): void {
+    this.parts.silent?.forget(sessionId)
     const session = this.parts.tracker.remove(sessionId)
     if (requester !== null && reply !== null) {
       reply()

@@ -1,7 +1,15 @@
 // The objects that serve clients from one database: reads, sessions and the write path. Before the database is replaced, the server
 // closes the connections and drops the stack.
 
-import { type Database, localOwner, NODES_PER_CHANGE, OTHERS_FIRST, SessionTracker, type Steps } from '@tskeeper/core'
+import {
+  type Database,
+  localOwner,
+  NODES_PER_CHANGE,
+  OTHERS_FIRST,
+  SessionTracker,
+  SilentSessions,
+  type Steps,
+} from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../config/server-config.ts'
@@ -76,6 +84,7 @@ export interface ServingStackParts<Writes extends WritePath> {
 
 export class ServingStack<Writes extends WritePath = WritePath> {
   readonly tracker: SessionTracker<ClientConnection>
+  readonly silent: SilentSessions = new SilentSessions()
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
@@ -127,6 +136,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const needsLeader = parts.onMoved !== undefined
     const leases = new SessionLeases({
       tracker: this.tracker,
+      silent: this.silent,
       grantor: needsLeader ? NO_LEADER : null,
       loggedTimeouts: database.sessions,
       intervalMs: Math.min(config.tickTimeMs / 2, config.minSessionTimeoutMs / 8),
@@ -138,6 +148,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     this.sessions = new SessionService({
       leases,
       tracker: this.tracker,
+      silent: needsLeader ? this.silent : null,
+      loggedTimeouts: database.sessions,
       limits: { minMs: config.minSessionTimeoutMs, maxMs: config.maxSessionTimeoutMs },
       serverId: parts.serverId,
       clock,

@@ -331,7 +331,7 @@ export function connectRequest(sessionId: bigint, timeoutMs: number): Uint8Array
 }
 
 /** Builds a create request. Like the following builders, it takes the xid first. */
-export function createRequest(xid: number, path: string, data: Uint8Array | null = null): Uint8Array {
+export function createRequest(xid: number, path: string, data: Uint8Array | null = null, flags = 0): Uint8Array {
   const out = header(xid, Op.create)
   out.writeString(path)
   out.writeBuffer(data)
@@ -339,7 +339,7 @@ export function createRequest(xid: number, path: string, data: Uint8Array | null
   out.writeInt(31)
   out.writeString('world')
   out.writeString('anyone')
-  out.writeInt(0)
+  out.writeInt(flags)
   return out.toBytes()
 }
 

@@ -12,6 +12,7 @@ import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
 import { hasRoaming, withRoaming } from '../scenario/roaming-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
+import { hasStalls, stallingScenario } from '../scenario/stall-plan.ts'
 import { unsettled } from '../scenario/unsettled.ts'
 import { checkNumbers, parseOptions } from './command-options.ts'
 import { runSeries, serveSeries } from './seed-series.ts'
@@ -86,6 +87,7 @@ async function run(): Promise<number> {
 }
 
 function scenarioOf(seed: number): Scenario {
+  if (hasStalls(seed) && scenarioWords().length === 0) return stallingScenario(seed)
   const plain = plainScenario(seed)
   const roaming = options.roaming || hasRoaming(seed) ? withRoaming(plain) : plain
   const scenario = options.keeper || hasKeeper(seed) ? withKeeper(roaming) : roaming

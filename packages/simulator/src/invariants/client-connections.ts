@@ -20,6 +20,7 @@ import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
 import { OwedEvents } from './owed-events.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
+import type { SessionLifetimes } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 
 const LENGTH_BYTES = 4
@@ -30,6 +31,7 @@ interface Request {
   readonly xid: number
   readonly op: number
   readonly body: Uint8Array
+  readonly askedMs: number
   /**
    * The transaction that had already expired the session when the main thread created the reply. 0 if the session had not
    * expired; null until the reply is created.
@@ -41,14 +43,22 @@ export class ClientConnections {
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
   private readonly kept: KeptConnections
+  private readonly lifetimes: SessionLifetimes
   private readonly check: (action: () => void) => void
   /** The requests whose connections closed before the client had the reply, as "session xid". */
   private readonly lostRequests: string[] = []
   private readonly byClientPort = new Map<number, Connection>()
 
   /** `check` ends the run if its action throws. */
-  constructor(history: ReplicatedHistory, nodes: NodeHistory, kept: KeptConnections, check: (action: () => void) => void) {
+  constructor(
+    history: ReplicatedHistory,
+    nodes: NodeHistory,
+    kept: KeptConnections,
+    lifetimes: SessionLifetimes,
+    check: (action: () => void) => void,
+  ) {
     this.kept = kept
+    this.lifetimes = lifetimes
     this.history = history
     this.nodes = nodes
     this.check = check
@@ -57,7 +67,7 @@ export class ClientConnections {
   opened(node: ServerNode, clientPort: number): ConnectionTap {
     const { kept } = this
     const facts = kept.opened(node, clientPort)
-    const connection = new Connection(node.machine.name, this.history, this.nodes)
+    const connection = new Connection(node.machine.name, this.history, this.nodes, this.lifetimes)
     connection.onResuming = (sessionId) => kept.asksToResume(facts, sessionId)
     connection.onAccepted = (sessionId) => {
       facts.sessionId = sessionId
@@ -100,6 +110,8 @@ class Connection {
   private readonly server: string
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
+  private readonly lifetimes: SessionLifetimes
+  private readonly openedMs: number
   private readonly events: OwedEvents
   private readonly fromClient = new Frames()
   private readonly fromServer = new Frames()
@@ -116,7 +128,9 @@ class Connection {
   /** The client has asked for Keeper's extensions. `KeeperModel` checks the content of its reads. */
   private isKeeper = false
 
-  constructor(server: string, history: ReplicatedHistory, nodes: NodeHistory) {
+  constructor(server: string, history: ReplicatedHistory, nodes: NodeHistory, lifetimes: SessionLifetimes) {
+    this.lifetimes = lifetimes
+    this.openedMs = lifetimes.world.nowMs
     this.history = history
     this.events = new OwedEvents(server, nodes.changes)
     this.server = server
@@ -131,6 +145,7 @@ class Connection {
           xid: body.readInt(),
           op: body.readInt(),
           body: body.bytes.subarray(body.position),
+          askedMs: this.lifetimes.world.nowMs,
           expiredBy: null,
         })
     }
@@ -170,6 +185,7 @@ class Connection {
     this.isReadOnly = readOnly === true
     if (timeoutMs <= 0 || this.isReadOnly) return
     this.onAccepted(sessionId)
+    this.lifetimes.accepted(this, sessionId, timeoutMs, this.openedMs)
     this.checkSession('connect request', sessionId, this.expiredBefore ?? 0)
   }
 
@@ -181,12 +197,13 @@ class Connection {
       events.eventSent(type, path ?? '')
       return
     }
-    const { op: asked, body, expiredBy } = this.takeRequest(xid)
+    const { op: asked, body, askedMs, expiredBy } = this.takeRequest(xid)
     // Keeper's lists begin like getChildren2, and set the same watch.
     const op = asked === KeeperOp.filteredList || asked === KeeperOp.listWithData ? Op.getChildren2 : asked
     this.isKeeper ||= op === Op.getData && new ByteReader(body).readString() === KEEPER_FLAGS_PATH
     // Skip the checks for a read-only server, because its clients accept stale data.
     if (this.isReadOnly) return
+    if (!REFUSALS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
     const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
     if (name !== undefined && (code === ErrorCode.OK || code === ErrorCode.NO_NODE)) {
       // An I/O thread sends its own replies at once.

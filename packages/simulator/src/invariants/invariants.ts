@@ -18,6 +18,7 @@ import { NodeHistory } from './node-history.ts'
 import { isQuorum } from './quorum.ts'
 import { ReadableProposals } from './readable-proposals.ts'
 import { ReplicatedHistory } from './replicated-history.ts'
+import { SessionLifetimes } from './session-lifetimes.ts'
 import { Violation } from './violation.ts'
 
 /** The share of acknowledgements and commits that are checked against the disks. Checking all of them would be slow. */
@@ -59,12 +60,14 @@ export class Invariants implements Probe {
   constructor(parts: InvariantParts) {
     this.parts = parts
     this.kept = new KeptConnections(parts.world, parts.scenario, this.nodes)
-    this.connections = new ClientConnections(this.history, this.nodes, this.kept, (action) => this.check(action))
+    const lifetimes = new SessionLifetimes(parts.world, parts.scenario, this.nodes)
+    this.connections = new ClientConnections(this.history, this.nodes, this.kept, lifetimes, (action) => this.check(action))
     this.readable = new ReadableProposals(parts.requestBytesMax)
     this.disks = new DiskLedger({ ...parts, history: this.history })
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)
       this.nodes.committed(transaction)
+      lifetimes.committed(transaction.sessionId, transaction.zxid)
     }
   }
 

@@ -13,6 +13,7 @@ import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
 import { RETRIES } from './retries.ts'
 import { ROAMING } from './roaming.ts'
+import { SILENCE } from './silence.ts'
 import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...OPERATORS,
   ...RECIPES,
   ...WATCHES,
+  ...SILENCE,
   ...SLICES,
   ...RETRIES,
   ...KEEPER,

@@ -148,6 +148,8 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
   /** A session that numbers its requests from 1 on each connection abandons its connection, and moves to `server`. */
   | { readonly kind: 'roam-connect'; readonly server: number }
+  /** That session's client dies. */
+  | { readonly kind: 'roam-die' }
   /** Requests of that session. `roam-late-set` arrives on the connection that it has abandoned last. */
   | { readonly kind: 'roam-set' | 'roam-late-set' | 'roam-sync-get'; readonly key: number }
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
@@ -171,6 +173,8 @@ export interface Scenario {
   readonly clients: readonly (readonly Operation[])[]
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */
   readonly mustKeepConnections?: boolean
+  /** No session that has been silent for this long may be alive when the faults are over. */
+  readonly silenceMsMax?: number
   /** The duration of the idle time at the end, in which no session may end. */
   readonly idleMs: number
   /** The time at which all faults are over. */

@@ -220,6 +220,8 @@ export class WorkloadClient {
         return this.keeper.plainWrite(session.zk, operation.choice)
       case 'roam-connect':
         return this.roaming.connect(operation.server)
+      case 'roam-die':
+        return this.roaming.die()
       case 'roam-set':
         return this.roaming.set(this.sharedPath(operation.key))
       case 'roam-late-set':

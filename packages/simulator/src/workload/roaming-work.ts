@@ -57,6 +57,11 @@ export class RoamingWork {
     this.parts.machine.after(this.parts.sessionTimeoutMs / 2, () => connection.lose())
   }
 
+  die(): Promise<string> {
+    this.current?.connection.lose()
+    return Promise.resolve('without closing its session')
+  }
+
   set(path: string): Promise<string> {
     return this.write(this.current, path, this.newValue())
   }

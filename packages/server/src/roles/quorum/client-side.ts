@@ -94,9 +94,12 @@ export class ClientSide {
     return this.current
   }
 
-  /** Whether a member without a leader may still have clients. Once false, it stays so until `attach`. */
+  /**
+   * Whether a member without a leader may still have clients, or a proof of their silence, which a snapshot would destroy, too. Once
+   * false, it stays so until `attach`.
+   */
   get hasClients(): boolean {
-    return this.current !== null && this.current.tracker.size > 0
+    return this.current !== null && this.current.tracker.size + this.current.silent.size > 0
   }
 
   private makeStack(): ServingStack<ForwardedRequests> {
@@ -165,6 +168,7 @@ export class ClientSide {
 
   /** Closes all connections of a member without a leader. */
   closeAll(reason: NotKept): void {
+    if (reason === 'unlogged' || reason === 'off') this.current?.silent.forgetAll()
     this.closeEach(() => reason)
     this.report(0)
   }

@@ -238,7 +238,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
       this.scheduleHeartbeat()
       const delayMs = this.heartbeats.beat()
       this.parts.journal?.noteDelay(delayMs)
-      this.serving?.limitTransactions()
+      this.serving?.checkMembers()
       if (this.leader.phase === 'promises' && this.parts.newDiskPermission.isGranted()) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
@@ -360,7 +360,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     if (isIntroduction(type) && link.isOpen) {
       link.learnerId = this.leader.sidOf(link)
       this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
-      this.serving?.limitTransactions()
+      this.serving?.checkMembers()
     }
     if (isForShell && link.isOpen) this.serving?.requests.serve(link, packet, bytes, view)
   }
@@ -515,7 +515,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     if (facts === undefined || limits.of(link).isTold) return
     const onRead = (): void => {
       limits.proved(link)
-      this.serving?.limitTransactions()
+      this.serving?.checkMembers()
     }
     facts.limitProbe = limits.probe(String(this.leader.sidOf(link)), { link, type: QuorumPacketType.ping, onRead })
   }

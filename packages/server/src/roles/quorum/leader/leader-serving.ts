@@ -8,6 +8,7 @@ import {
 } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
+import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import { Scheduler } from '../../../runtime/scheduler.ts'
 import type { ServingStack } from '../../../serving/serving-stack.ts'
 import { AppliedWaiters } from '../../../writes/applied-waiters.ts'
@@ -45,6 +46,8 @@ export class LeaderServing {
   private limit: MemberLimit | null = null
   /** Pending lease renewals, ordered by the confirmation round that they wait for. */
   private readonly renewals = new AppliedWaiters()
+  /** Every member, as far as this leader and the one before it have seen, obeys the rules for carrying silence. */
+  private isVouching: boolean
   private isSendScheduled = false
   private isRoundScheduled = false
   private isStopped = false
@@ -67,9 +70,10 @@ export class LeaderServing {
     this.preparer = preparer
     this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign)
     this.diskCheck.synced(zxid)
-    this.limitTransactions()
     const { stack } = parts.clients
     this.stack = stack
+    this.isVouching = stack.silent.isVouchedFor
+    this.checkMembers()
     const pipeline = new ProposingPipeline({
       database: replica.database,
       preparer,
@@ -150,10 +154,10 @@ export class LeaderServing {
   }
 
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. `link` is the learner that asks, null for this server. */
-  private confirm(link: QuorumLink | null, confirmed: () => void): void {
+  private confirm(link: QuorumLink | null, confirmed: (isVouchedFor: boolean) => void): void {
     const round = this.leader.requestRound(link)
-    if (round === 0) confirmed()
-    else this.renewals.add(round, confirmed)
+    if (round === 0) confirmed(this.isVouching)
+    else this.renewals.add(round, () => confirmed(this.isVouching))
   }
 
   beginRoundSoon(): void {
@@ -169,8 +173,19 @@ export class LeaderServing {
     this.renewals.reached(round)
   }
 
-  /** Limits transactions to a size that every member can read. Call when a member has connected or left. */
-  limitTransactions(): void {
+  /** Call when a member has connected or left. */
+  checkMembers(): void {
+    const { config, limits, serverId } = this.parts
+    const { voters, observers } = this.leader.lastSeen
+    // A leader never learns the release of an observer behind a master.
+    const hasHiddenMembers = observers.size > 0 && config.quorum.observerMasterPort !== null
+    const unproven = this.isVouching && !hasHiddenMembers ? [] : [...voters, ...observers].filter((id) => id !== serverId)
+    this.isVouching = config.quorum.keepsConnections && limits.allCarrySilence(unproven)
+    this.limitTransactions()
+  }
+
+  /** Limits transactions to a size that every member can read. */
+  private limitTransactions(): void {
     const { limits, replica, logger } = this.parts
     const limit = limits.smallest(this.leader)
     if (limit.bytes === this.limit?.bytes && limit.owner === this.limit.owner) return
@@ -190,7 +205,15 @@ export class LeaderServing {
   /** Takes over the existing sessions; none expires before `expiresFromMs`, in monotonic milliseconds. */
   start(term: LeaderTerm, expiresFromMs: () => number): void {
     const { stack } = this
-    const grantor = { isRemote: false, confirm: (_sessions: unknown, confirmed: () => void) => this.confirm(null, confirmed) }
+    const grantor: LeaseGrantor = {
+      isRemote: false,
+      confirm: (_sessions, confirmed) => this.confirm(null, confirmed),
+      carry: (silences) => {
+        const nowMs = this.parts.runtime.clock.monotonicMs()
+        for (const silence of silences) stack.tracker.carry(silence, localOwner, nowMs)
+        stack.sessions.reschedule()
+      },
+    }
     this.parts.clients.attach({ term, sender: this.makeSender(), grantor, authority: null })
     stack.sessions.expiresFromMs = expiresFromMs
     // A session has no owner until a member shows in this epoch that it has the client. Until then, a member from the previous epoch may

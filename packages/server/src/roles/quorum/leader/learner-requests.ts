@@ -21,6 +21,8 @@ import { QuorumLink } from '../link/quorum-link.ts'
 
 /** Size of an entry for an active session: long id, int timeout. */
 const TOUCH_SIZE = 12
+/** Size of an entry for a silent session: long id, long milliseconds. */
+const SILENCE_SIZE = 16
 const NO_IDENTITIES: readonly Identity[] = []
 
 export interface LearnerRequestsParts {
@@ -30,7 +32,7 @@ export interface LearnerRequestsParts {
   readonly metrics: ServerMetrics
   readonly onSync: (link: QuorumLink) => void
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. */
-  readonly confirm: (link: QuorumLink, confirmed: () => void) => void
+  readonly confirm: (link: QuorumLink, confirmed: (isVouchedFor: boolean) => void) => void
   /** Called when a client has resumed its session on a learner. */
   readonly onResumed: (session: Session<ClientConnection>) => void
   /** True if the session may be local to another server, in which case the leader cannot know it. */
@@ -132,7 +134,8 @@ export class LearnerRequests {
     const timeoutMs = this.reader.readInt()
     const answer = (revalidation: Revalidation): void => answerValidity(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_QUESTION) {
-      this.parts.confirm(link, () => answer(NOT_VALID))
+      if (this.reader.remaining() > 0) this.carried(link)
+      this.parts.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0 }))
       return
     }
     metrics.quorum.revalidationsForLearners++
@@ -148,6 +151,14 @@ export class LearnerRequests {
       // leader could still discard it.
       else pipeline.whenApplied(() => answer(NOT_VALID))
     })
+  }
+
+  private carried(link: QuorumLink): void {
+    const { reader, parts } = this
+    const nowMs = parts.clock.monotonicMs()
+    while (reader.remaining() >= SILENCE_SIZE)
+      parts.tracker.carry([reader.readLong(), reader.readNumber()], link, nowMs, isSameLearner)
+    parts.onTouched()
   }
 
   /** Refreshes the sessions that were active on the learner since its last report. */
@@ -174,8 +185,11 @@ export class LearnerRequests {
 function claim(session: Session<ClientConnection>, link: SessionOwner): void {
   const { owner } = session
   if (owner === link) return
-  if (owner === null || (owner instanceof QuorumLink && link instanceof QuorumLink && owner.learnerId === link.learnerId))
-    session.owner = link
+  if (owner === null || isSameLearner(owner, link)) session.owner = link
+}
+
+function isSameLearner(one: SessionOwner, other: SessionOwner): boolean {
+  return one instanceof QuorumLink && other instanceof QuorumLink && one.learnerId === other.learnerId
 }
 
 /** Converts a `SessionCheck` to an error code. A leader knows all global sessions, so an unknown session has expired. */

@@ -26,6 +26,7 @@ export interface MemberLimit {
   readonly knowsHandover: boolean
   readonly hasClients: boolean
   readonly closesConnections?: boolean
+  readonly carriesSilence?: boolean
 }
 
 type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
@@ -129,6 +130,12 @@ export class MemberLimits {
   /** The limit of a learner that has introduced itself. */
   of(link: LearnerLink): MemberLimit {
     return this.ofLinks.get(link) ?? this.own
+  }
+
+  /** Whether all connected learners have the flag `carriesSilence`, and these servers are among them. */
+  allCarrySilence(serverIds: readonly number[]): boolean {
+    for (const { link, limit } of this.members.values()) if (link.isOpen && limit.carriesSilence !== true) return false
+    return serverIds.every((serverId) => this.members.get(serverId)?.link.isOpen === true)
   }
 
   /**

@@ -1,6 +1,6 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { Identity, Revalidation, Session } from '@tskeeper/core'
+import type { Identity, Revalidation, Session, Silence } from '@tskeeper/core'
 import { ByteReader, type Extension, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
@@ -169,19 +169,23 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   // --- LeaseGrantor ----------------------------------------------------------------------------
 
-  confirm(sessions: readonly Session[], confirmed: () => void): void {
+  confirm(sessions: readonly Session[], confirmed: (isVouchedFor: boolean) => void): void {
     for (const { id, timeoutMs } of sessions) this.touched(id, timeoutMs)
     this.askForLeases(confirmed)
   }
 
-  askForLeases(confirmed: () => void): void {
+  carry(silences: readonly Silence[]): void {
+    if (silences.length > 0) this.askForLeases(() => {}, silences)
+  }
+
+  askForLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly Silence[]): void {
     const link = this.openLink()
     const touched = this.learner.serving?.touched
     if (link === null || touched === undefined) return
     // Round 0 marks an unsolicited report.
     if (!touched.isEmpty) writeSessionReport(link.out, 0, touched)
-    this.expectAnswer(LEASE_QUESTION, confirmed)
-    writeRevalidation(link.out, LEASE_QUESTION, 0)
+    this.expectAnswer(LEASE_QUESTION, ({ isValid }) => confirmed(isValid))
+    writeRevalidation(link.out, LEASE_QUESTION, 0, silences)
     link.flushLater()
   }
 
@@ -212,6 +216,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     if (serving === null) return
     const { stack, touched } = serving
     touched.movedAway(sessionId)
+    stack.silent.forget(sessionId)
     const session = stack.tracker.get(sessionId)
     const connection = session?.attachment ?? null
     if (session === null || connection === null) return

@@ -1,6 +1,6 @@
 // The packets that a learner sends, except its acknowledgements.
 
-import type { Identity } from '@tskeeper/core'
+import type { Identity, Silence } from '@tskeeper/core'
 import {
   type ByteReader,
   type ByteWriter,
@@ -31,7 +31,14 @@ export function writeLearnerInfo(
   out.writeNumber(serverId)
   out.writeInt(LEARNER_PROTOCOL_VERSION)
   out.writeNumber(configVersion)
-  writeExtension(out, { readableBytes, lastTransaction: null, hasLeases: true, knowsHandover: true, ...flags })
+  writeExtension(out, {
+    readableBytes,
+    lastTransaction: null,
+    hasLeases: true,
+    knowsHandover: true,
+    carriesSilence: true,
+    ...flags,
+  })
   endDataPacket(out, start)
 }
 
@@ -83,15 +90,25 @@ export function writeSyncRequest(out: ByteWriter, sessionId: bigint): void {
 
 /**
  * A session id that never exists. A learner revalidates it to learn that the leader has read all its earlier packets. Every
- * leader and observer master answers; a leader with leases answers only after a quorum has confirmed its leadership.
+ * leader and observer master answers; a leader with leases answers only after a quorum has confirmed its leadership. The
+ * answer is "valid" if the leader vouches for all members (see `SilentSessions`). Only such a leader gets a question with silences.
  */
 export const LEASE_QUESTION = 0n
 
 /** Asks whether the session of a newly connected client still exists. */
-export function writeRevalidation(out: ByteWriter, sessionId: bigint, timeoutMs: number): void {
+export function writeRevalidation(
+  out: ByteWriter,
+  sessionId: bigint,
+  timeoutMs: number,
+  silences: readonly Silence[] = [],
+): void {
   const start = beginDataPacket(out, QuorumPacketType.revalidate, -1)
   out.writeLong(sessionId)
   out.writeInt(timeoutMs)
+  for (const [id, silentMs] of silences) {
+    out.writeLong(id)
+    out.writeNumber(silentMs)
+  }
   endDataPacket(out, start)
 }
 

@@ -1,0 +1,109 @@
+// When the session of a silent client ends, across changes of leader. Names begin with the rule of models/sessions.pml that they test.
+
+import { hexText } from '@tskeeper/protocol/basics'
+import { expect, test } from 'vitest'
+import { serverAddress } from '../src/world/server-node.ts'
+import { exists, RawClient } from './raw-client.ts'
+import { Trio } from './trio.ts'
+
+const TIMEOUT_MS = 9000
+const SETTINGS = { tickTime: '500' }
+const STALL_MS = 1500
+
+async function stall(ensemble: Trio) {
+  const { leaderId } = ensemble
+  ensemble.node(leaderId).machine.pause()
+  await ensemble.pass(STALL_MS)
+  ensemble.node(leaderId).machine.resume()
+  expect(ensemble.leaderId).not.toBe(leaderId)
+}
+
+function isExpired({ log }: Trio, sessionId: bigint) {
+  return log.some((line) => line.startsWith(`Expiring session ${hexText(sessionId)}`))
+}
+
+async function timeLeft(ensemble: Trio, sessionId: bigint) {
+  const fromMs = ensemble.world.nowMs
+  await ensemble.until(() => isExpired(ensemble, sessionId))
+  return ensemble.world.nowMs - fromMs
+}
+
+function cutOff({ network, nodes }: Trio, serverId: number) {
+  for (const { id } of nodes) {
+    network.cut(serverAddress(id), serverAddress(serverId))
+    network.cut(serverAddress(serverId), serverAddress(id))
+  }
+}
+
+test.each([1, 2, 3, 4])(
+  'carry-silence: a silent session on member %d ends although no leader lasts for its timeout',
+  async (id) => {
+    const ensemble = await Trio.start(SETTINGS, 1)
+    await ensemble.pass(2000)
+    const { sessionId } = await ensemble.openSession(id, TIMEOUT_MS)
+    for (let count = 0; count < 3; count++) {
+      await ensemble.pass(2000)
+      await stall(ensemble)
+    }
+    // The ensemble has served for less than the timeout, although more time has passed.
+    expect(isExpired(ensemble, sessionId)).toBe(false)
+    expect(await timeLeft(ensemble, sessionId)).toBeLessThan(TIMEOUT_MS / 2)
+  },
+)
+
+test('only-last-member: the member that a session has left proves nothing, so a restart of the next one costs a full timeout', async () => {
+  const ensemble = await Trio.start(SETTINGS)
+  const [from, to] = ensemble.followerIds
+  const { sessionId } = await ensemble.openSession(from, TIMEOUT_MS)
+  await ensemble.pass(6000)
+  const moved = new RawClient(ensemble.network, ensemble.machine, to, sessionId, [], TIMEOUT_MS)
+  await ensemble.until(() => moved.sessionId === sessionId)
+  ensemble.node(to).crash()
+  ensemble.node(to).start()
+  await ensemble.pass(5000)
+  await stall(ensemble)
+  expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})
+
+test('forget-when-unlogged: a member proves nothing about sessions from before a leader that logged no resumptions', async () => {
+  const ensemble = await Trio.start(SETTINGS, 0, 0, { 3: { keepConnections: 'false' } })
+  expect(ensemble.leaderId).toBe(3)
+  const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
+  await stall(ensemble)
+  await ensemble.pass(6000)
+  // Server 3 misses a write, so it does not lead again.
+  ensemble.node(3).crash()
+  await ensemble.openSession(1)
+  ensemble.node(2).crash()
+  ensemble.node(3).start()
+  await ensemble.until(() => ensemble.leaderId === 1)
+  expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})
+
+test.each([
+  ['is behind an observer master', { observerMasterPort: '2191' }, false],
+  ['has never joined', {}, true],
+])('a session gets its full timeout while a member %s, whose release the leader cannot know', async (_, settings, isLate) => {
+  const ensemble = await Trio.start({ ...SETTINGS, ...settings }, 1)
+  if (isLate) {
+    for (const node of ensemble.nodes) node.crash()
+    for (const node of ensemble.nodes.slice(0, 3)) node.start()
+  }
+  await ensemble.pass(3000)
+  const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
+  await ensemble.pass(6000)
+  await stall(ensemble)
+  expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})
+
+test('answer-within-lease, extra-third: a member that is cut off answers for a third, and the session outlasts that by its timeout', async () => {
+  const ensemble = await Trio.start({ ...SETTINGS, syncLimit: '50' })
+  const { old, sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
+  cutOff(ensemble, 1)
+  await ensemble.pass(TIMEOUT_MS / 3 - 100)
+  old.send(exists(1, '/'))
+  await ensemble.pass(200)
+  old.send(exists(2, '/'))
+  expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS - 200)
+  expect(old.replies.map(({ xid }) => xid)).toEqual([1])
+})
