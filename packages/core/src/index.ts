@@ -18,6 +18,7 @@ export { x509Scheme } from './acl/x509-scheme.ts'
 export { Database, type DatabaseObserver } from './database/database.ts'
 export { beginBackup, beginSnapshot, DatabaseRestorer } from './database/database-snapshot.ts'
 export { BackupAbortedError } from './database/exact-cursor.ts'
+export { closeFirstRoot, firstRootOf } from './database/first-root.ts'
 export { changeCountOf, changesPerStep, isLong, LongTransaction, ownedCountOf } from './database/long-transaction.ts'
 export { MissedEvents, type ResumedWatches } from './database/missed-events.ts'
 export type { AskedPart } from './database/multi-applier.ts'
@@ -100,6 +101,12 @@ export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { Learner } from './zab/learner.ts'
 export type { LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
-export { fingerprintOf, type LearnerLineage, type OwnTransaction } from './zab/lineage-marks.ts'
+export {
+  fingerprintOf,
+  type LearnerLineage,
+  mayDifferInRoot,
+  type OwnTransaction,
+  SNAPSHOT_REQUEST_ZXID,
+} from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'

@@ -13,7 +13,12 @@ export interface TransactionMark {
 /** Whether the learner's log has the leader's last transaction, a different one at that zxid, or cannot tell. */
 export type Agreement = 'same' | 'other' | 'unknown'
 
+/** The root with which a history began: a server's own, or that of `tskeeper init`. */
+export type FirstRoot = 'open' | 'closed'
+
 export interface HistoryFacts {
+  /** Undefined if a transaction has set the root's ACL, and from releases before 0.5.0. */
+  readonly firstRoot?: FirstRoot | undefined
   readonly agreement: Agreement
   /** The number that the ensemble of this history has given itself; 0 when it has none, as with Apache's leaders. */
   readonly historyId: number
@@ -31,6 +36,7 @@ const FLAG_APPROVED = 1
 const FLAG_SAME = 2
 const FLAG_OTHER = 4
 const FLAG_ELSEWHERE = 8
+const ROOT_FLAGS = { open: 16, closed: 32 }
 const MARK_BYTES = 12
 const FACTS_SIZE_MIN = 20
 
@@ -40,8 +46,9 @@ export const TRANSACTION_MARKS_MAX = 64
 export function writeHistoryFacts(out: ByteWriter, facts: HistoryFacts): void {
   const { agreement, historyId, isNewDiskApproved, isFromElsewhere, marks } = facts
   const agreementFlag = agreement === 'same' ? FLAG_SAME : agreement === 'other' ? FLAG_OTHER : 0
+  const rootFlag = facts.firstRoot === undefined ? 0 : ROOT_FLAGS[facts.firstRoot]
   out.writeInt(FACTS_MARK)
-  out.writeInt((isNewDiskApproved ? FLAG_APPROVED : 0) | (isFromElsewhere ? FLAG_ELSEWHERE : 0) | agreementFlag)
+  out.writeInt((isNewDiskApproved ? FLAG_APPROVED : 0) | (isFromElsewhere ? FLAG_ELSEWHERE : 0) | agreementFlag | rootFlag)
   out.writeNumber(historyId)
   out.writeInt(marks.length)
   for (const { zxid, fingerprint } of marks) {
@@ -61,5 +68,6 @@ export function readHistoryFacts(input: ByteReader): HistoryFacts | null {
   for (let index = 0; index < count; index++) marks.push({ zxid: input.readNumber(), fingerprint: input.readInt() })
   const agreement = (flags & FLAG_OTHER) !== 0 ? 'other' : (flags & FLAG_SAME) !== 0 ? 'same' : 'unknown'
   const isNewDiskApproved = (flags & FLAG_APPROVED) !== 0
-  return { agreement, historyId, isNewDiskApproved, isFromElsewhere: (flags & FLAG_ELSEWHERE) !== 0, marks }
+  const firstRoot = (['open', 'closed'] as const).find((root) => (flags & ROOT_FLAGS[root]) !== 0)
+  return { agreement, firstRoot, historyId, isNewDiskApproved, isFromElsewhere: (flags & FLAG_ELSEWHERE) !== 0, marks }
 }

@@ -82,6 +82,8 @@ export interface LeaderEffects<Link extends object> extends OwnLineageView {
    * leader asks at each heartbeat and before each commit. Returns false if there is no oracle.
    */
   askOracle(): boolean
+  /** Gives the empty tree the ACLs of `tskeeper init`, unless it has them. Durable on return. */
+  closeRoot(): void
   /** Logs a harmless problem. `text` is a sentence. */
   report(text: string): void
   /** Ends the connection. `reason` is a sentence for the log. */

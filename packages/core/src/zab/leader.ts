@@ -448,9 +448,10 @@ export class Leader<Link extends object> {
     this.effects.sendLeaderInfo(link, epochStart(this.proposedEpoch))
   }
 
-  private promised(link: Link, learner: LearnerState, data: ByteReader, lastZxid: number): void {
+  private promised(link: Link, learner: LearnerState, data: ByteReader, reportedZxid: number): void {
     const currentEpoch = data.readInt()
-    const lineage = readLearnerLineage(lastZxid, data, this.effects)
+    const lineage = readLearnerLineage(reportedZxid, data, this.effects)
+    const lastZxid = lineage.zxid
     learner.lineage = this.isBeyondEpoch(lastZxid) ? { ...lineage, relation: 'other' } : lineage
     if (this.state !== 'leading' && lineage.relation === 'other') {
       this.refuseStranger(link, learner)
@@ -533,6 +534,9 @@ export class Leader<Link extends object> {
     const { acks, verifiers } = this.quorum
     if (!acks.has(this.options.sid) || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
+    // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
+    if (!this.hasHistory() && [...this.learners].some(([, { lineage }]) => lineage.firstRoot === 'closed'))
+      this.effects.closeRoot()
     this.effects.persistCurrentEpoch(this.proposedEpoch)
     this.enter('newLeader')
     for (const [link, learner] of this.learners) if (learner.phase === 'quorum') this.beginSynchronisation(link, learner)

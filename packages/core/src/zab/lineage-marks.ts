@@ -2,7 +2,7 @@
 // start. A transaction's session, cxid, time and type are the same on all members of an ensemble, and differ between
 // installations.
 
-import { type ByteReader, type HistoryFacts, readHistoryFacts, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
+import { type ByteReader, type FirstRoot, type HistoryFacts, readHistoryFacts, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 
 /**
  * - `same`: they have a transaction in common, and no transaction contradicts this;
@@ -34,6 +34,22 @@ export interface LearnerLineage {
   readonly knowsFingerprints: boolean
   /** The id of the learner's history. Absent or 0 if it has none. */
   readonly historyId?: number
+  /** See `HistoryFacts`. */
+  readonly firstRoot?: FirstRoot | undefined
+}
+
+/**
+ * A learner without transactions reports this zxid to get a snapshot from leaders that do not compare roots. They find it in no log,
+ * but count the promise, which they do not for -1.
+ */
+export const SNAPSHOT_REQUEST_ZXID = -2
+
+/** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
+export function mayDifferInRoot(learner: LearnerLineage, ownRoot: FirstRoot | undefined, lastZxid: number): boolean {
+  if (ownRoot === undefined) return false
+  if (learner.firstRoot === undefined) return lastZxid === 0
+  // The tree of `tskeeper init` and one that a leader has closed differ in the Stat of `/zookeeper/config`.
+  return learner.firstRoot !== ownRoot || (ownRoot === 'closed' && lastZxid === 0)
 }
 
 const FNV_OFFSET = 0x811c9dc5
@@ -77,8 +93,9 @@ export interface PromisedLineage extends LearnerLineage {
 }
 
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
-export function readLearnerLineage(zxid: number, data: ByteReader, own: OwnLineageView): PromisedLineage {
+export function readLearnerLineage(reportedZxid: number, data: ByteReader, own: OwnLineageView): PromisedLineage {
   const facts = readHistoryFacts(data)
+  const zxid = reportedZxid === SNAPSHOT_REQUEST_ZXID ? 0 : reportedZxid
   if (facts === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
@@ -90,7 +107,9 @@ export function readLearnerLineage(zxid: number, data: ByteReader, own: OwnLinea
     relation,
     knowsFingerprints: true,
     historyId: facts.historyId,
-    isFromElsewhere: facts.isFromElsewhere || hasNothingInCommon,
+    firstRoot: facts.firstRoot,
+    // With a request for a snapshot, this flag only tells earlier releases that the disk is new.
+    isFromElsewhere: (facts.isFromElsewhere && zxid === reportedZxid) || hasNothingInCommon,
     isNewDiskApproved: facts.isNewDiskApproved,
   }
 }

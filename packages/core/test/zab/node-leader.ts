@@ -52,6 +52,7 @@ export function leaderEffectsOf(node: LinkedNode): LeaderEffects<EnsembleLink> {
       node.activate(config, designatedLeader, zxid)
       commit(node, zxid, designatedLeader)
     },
+    closeRoot: () => assert(false, 'no member of these tests has a closed root'),
     askOracle: () => false,
     answerSync: () => assert(false, 'unexpected sync: these tests send none'),
     roundDue() {},

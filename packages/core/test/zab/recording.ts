@@ -216,6 +216,9 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.lines.push(`commit reconfig ${zxidText(zxid)} to voters ${[...config.voters].join()} led by ${designatedLeader}`)
   }
+  closeRoot(): void {
+    this.lines.push('close root')
+  }
   askOracle(): boolean {
     return this.isLoneAllowed
   }

@@ -43,6 +43,9 @@ const KIB = 1024
 /** A member that stays away for longer than this has lost its clients. */
 const EXTENDED_WINDOW_MS = 15_000
 
+export const OPEN_ROOT_ADVICE =
+  'The root is open: everybody may change, download and replace all data. To close it, run "setAcl / world:anyone:r", and then "tskeeper doctor --security"'
+
 export interface ReplicaParts extends DatabaseParts {
   /** Null if the journal is disabled. */
   readonly journal: Journal | null

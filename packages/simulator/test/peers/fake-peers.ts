@@ -10,6 +10,7 @@ import {
   QuorumPacketType,
   readElectionHandshake,
   readElectionNotification,
+  SNAPSHOT_SIGNATURE,
   writeBarePacket,
   writeDataPacket,
   writeElectionNotification,
@@ -93,9 +94,11 @@ export class PeerLink {
     const { span } = this
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
     if (span.scan(view, 0, bytes.length, DATA_MAX) > 0) return 0
+    const signatureAt = span.type === QuorumPacketType.snap ? Buffer.from(bytes).indexOf(SNAPSHOT_SIGNATURE) : null
+    if (signatureAt === -1) return 0
     const data = bytes.slice(span.dataStart, span.dataStart + Math.max(span.dataLength, 0))
     this.received.push({ type: span.type as QuorumPacketType, zxid: span.zxid, data })
-    return span.end
+    return signatureAt === null ? span.end : signatureAt + SNAPSHOT_SIGNATURE.length
   }
 
   /** Sends all packets in one piece. */

@@ -1,4 +1,4 @@
-import { SESSION_PASSWORD_LENGTH } from '@tskeeper/core'
+import { SESSION_PASSWORD_LENGTH, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
 import { ByteWriter, Op, QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { CLIENT_PORT, serverAddress } from '../../src/world/server-node.ts'
@@ -50,7 +50,7 @@ test('an observer without a log that becomes a voter votes and continues with th
   peers.accepted[1]?.send([QuorumPacketType.leaderInfo, 2 * EPOCH, Uint8Array.of(0, 1, 0, 0)])
 
   await peers.until(() => peers.accepted.slice(1).some((link) => link.has(QuorumPacketType.ackEpoch)))
-  expect(peers.accepted[1]?.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(0)
+  expect(peers.accepted[1]?.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(SNAPSHOT_REQUEST_ZXID)
 })
 
 test("an observer's local sessions end with its role, and are not reported afterwards", async () => {

@@ -4,6 +4,8 @@
 // not call back into the state machine, so such calls are deferred to the end of the turn.
 
 import {
+  closeFirstRoot,
+  firstRootOf,
   Leader,
   type LeaderEffects,
   type LearnerLineage,
@@ -16,6 +18,7 @@ import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/serv
 import { newLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
+import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import type { LeaderTerm } from '../client-side.ts'
@@ -414,6 +417,16 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     if (!this.isOver) this.parts.clients.adopt(this.termOf(epoch))
   }
 
+  closeRoot(): void {
+    const { database, snapshots } = this.parts.replica
+    if (this.isOver || firstRootOf(database) !== 'open') return
+    this.report(
+      'This server lacks the data folder of "tskeeper init", which another member has. The root is closed on all members',
+    )
+    closeFirstRoot(database)
+    this.keep(() => snapshots.writeFirst(), undefined)
+  }
+
   private termOf(epoch: number): LeaderTerm {
     return {
       epoch,
@@ -543,6 +556,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
     clients.applyUnapplied()
     if (this.isOver) return
+    if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.lastZxid = zxid
     this.leadingSinceMs = runtime.clock.monotonicMs()
     if (lineage.id === 0) this.keep(() => lineage.adoptId(this.learnersHistoryId || newLineageId(runtime.random)), undefined)

@@ -3,10 +3,10 @@
 import {
   beginSnapshot,
   type CommittedWindow,
+  firstRootOf,
   type LearnerLineage,
   LearnerSync,
-  NodeField,
-  OPEN_ACL_ID,
+  mayDifferInRoot,
   type OwnTransaction,
   type SnapshotSource,
   type Steps,
@@ -22,7 +22,7 @@ import { LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import type { Timers } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
-import type { Replica } from '../../../serving/replica.ts'
+import { OPEN_ROOT_ADVICE, type Replica } from '../../../serving/replica.ts'
 import type { QuorumMetrics, ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import { snapshotPump } from '../learner/snapshot-stream.ts'
@@ -73,6 +73,12 @@ export function beginSynchronisation(
   learner: LearnerLineage,
   isParticipant: boolean,
 ): void {
+  const ownRoot = firstRootOf(replica.database)
+  if (ownRoot === 'open' && learner.firstRoot === 'closed')
+    logger.warn(
+      `Server ${leader.sidOf(link)} has the closed root of "tskeeper init", but gets this server's. ${OPEN_ROOT_ADVICE}`,
+    )
+  const isOtherTree = learner.relation === 'other' || mayDifferInRoot(learner, ownRoot, replica.lastTransactionZxid)
   const parts: SyncSenderParts = {
     leader,
     replica,
@@ -84,7 +90,7 @@ export function beginSynchronisation(
     entryLengthMax: readableBytesMax(config),
     learnerLimit: limits.of(link),
     snapshotSizeFactor: config.quorum.snapshotSizeFactor,
-    isSnapshotForced: config.quorum.isSnapshotSyncForced || learner.relation === 'other',
+    isSnapshotForced: config.quorum.isSnapshotSyncForced || isOtherTree,
     transactionAt: (zxid) => (learner.knowsFingerprints ? lineage.transactionAt(zxid) : 'unknown'),
   }
   link.window = replica.window
@@ -124,13 +130,9 @@ export class SyncSender implements SyncSink {
   }
 
   start(): void {
-    const { replica, snapshotSizeFactor, learnerLimit } = this.parts
+    const { replica, snapshotSizeFactor, learnerLimit, isSnapshotForced } = this.parts
     const { lastZxid, lastTransactionZxid: lastProcessed } = replica
     const { hasClients } = learnerLimit
-    const { tree } = replica.database
-    // `tskeeper init` closes the root without a transaction, so two trees with the zxid 0 can differ.
-    const isSeeded = lastProcessed === 0 && tree.nodes.getInt(tree.root, NodeField.ACL_ID) !== OPEN_ACL_ID
-    const isSnapshotForced = this.parts.isSnapshotForced || isSeeded
     // The window must not move on while the log is read.
     if (hasClients) replica.extendWindow()
     const options = { lastProcessed, epochStart: lastZxid, isSnapshotForced, isLogAllowed: snapshotSizeFactor >= 0, hasClients }

@@ -1,4 +1,5 @@
-import type { ByteWriter, Extension, TransactionMark } from '@tskeeper/protocol/server'
+import { firstRootOf, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
+import type { ByteWriter, Extension, FirstRoot, TransactionMark } from '@tskeeper/protocol/server'
 import { writeAckEpoch } from '../link/learner-packets.ts'
 import type { RoleParts } from '../role-parts.ts'
 
@@ -7,6 +8,8 @@ const UNCOUNTED_ZXID = -1
 
 /** Describes a learner's data to its leader in ACKEPOCH, so that the leader can check that both have the same lineage. */
 export class LearnerIntroduction {
+  /** The root of this server before the synchronisation. */
+  readonly firstRoot: FirstRoot | undefined
   private readonly parts: RoleParts
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
@@ -15,6 +18,7 @@ export class LearnerIntroduction {
 
   constructor(parts: RoleParts) {
     this.parts = parts
+    this.firstRoot = firstRootOf(parts.replica.database)
   }
 
   /** `extension` is null for an Apache leader. */
@@ -24,17 +28,29 @@ export class LearnerIntroduction {
   }
 
   writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
-    const { newDiskPermission, lineage, isDiskFromElsewhere } = this.parts
+    const { newDiskPermission, lineage, isDiskFromElsewhere, epochs } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
     if (agreement === 'other') this.parts.onForeignData({ kind: 'contradicted' })
+    const asksForSnapshot = lastZxid === 0 && !isDiskFromElsewhere && this.mayKeepOtherRoot()
     const facts = {
+      firstRoot: this.firstRoot,
       agreement,
       historyId: lineage.id,
       isNewDiskApproved: newDiskPermission.isGranted(),
-      isFromElsewhere: isDiskFromElsewhere,
+      // Earlier releases recognise a new disk only by the zxid 0, and treat one from elsewhere alike.
+      isFromElsewhere: isDiskFromElsewhere || (asksForSnapshot && epochs.current === 0),
       marks: lineage.latestMarks(),
     }
-    writeAckEpoch(out, this.isDiskCounted() ? lastZxid : UNCOUNTED_ZXID, epoch, facts)
+    const zxid = asksForSnapshot ? SNAPSHOT_REQUEST_ZXID : lastZxid
+    writeAckEpoch(out, this.isDiskCounted() ? zxid : UNCOUNTED_ZXID, epoch, facts)
+  }
+
+  /**
+   * Whether a leader without transactions might send an empty DIFF although its root differs. Apache's does so with either root, and
+   * releases before 0.5.0 with the open one.
+   */
+  private mayKeepOtherRoot(): boolean {
+    return this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories)
   }
 
   /**

@@ -4,7 +4,7 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused.
 
-import { Learner, type LearnerEffects, type QuorumVerifier, type Revalidation, type SyncKind } from '@tskeeper/core'
+import { firstRootOf, Learner, type LearnerEffects, type QuorumVerifier, type Revalidation, type SyncKind } from '@tskeeper/core'
 import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
@@ -17,6 +17,7 @@ import {
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
+import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { StateObserver } from '../../../telemetry/state-observer.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import type { LeaderTerm } from '../client-side.ts'
@@ -319,6 +320,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     // So far the snapshot is only in memory.
     this.isDatabaseBroken = true
     this.parts.logger.info(`Took the leader's snapshot of 0x${receiver.database.lastZxid.toString(16)}`)
+    if (this.introduction.firstRoot === 'closed' && firstRootOf(receiver.database) === 'open')
+      this.report(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
     this.learner.snapshotLoaded()
     link.flush()
     return used
