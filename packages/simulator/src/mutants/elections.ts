@@ -46,6 +46,20 @@ export const ELECTIONS: readonly Mutant[] = [
     ]),
   ),
   facing(
+    'blocked-successor',
+    mutant(
+      'successor-not-passed-over',
+      'the unreachable successor of a handover also wins the next election',
+      FastLeaderElection,
+      'assume',
+      (own) =>
+        function (this: { isYielding: boolean }, ...call: never[]): void {
+          own.apply(this, call)
+          this.isYielding = false
+        },
+    ),
+  ),
+  facing(
     'deaf',
     without('deaf-leader-stays', 'followers do not learn that the leader cannot hear them', [[LifeSigns, 'isUnheard']], false),
   ),

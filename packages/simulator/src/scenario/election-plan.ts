@@ -14,6 +14,7 @@ export const OBSTACLES = [
   'no-name-server',
   'late-names',
   'lost-supporter',
+  'blocked-successor',
 ] as const
 export type Obstacle = (typeof OBSTACLES)[number]
 
@@ -29,6 +30,8 @@ export function withObstacle(random: SeededRandom, scenario: Scenario, obstacle:
     traits: { ...PLAIN_TRAITS, tickMs: random.pick([2000, 5000]), sessionTimeoutMs: 15_000 },
     faults: faults.toSorted((a, b) => a.atMs - b.atMs),
     idleMs: 0,
+    // A second failed attempt would outlast the time for which members keep their connections.
+    ...(obstacle === 'blocked-successor' && { mustKeepConnections: true, isSnapshotForced: false }),
     calmMs: Math.max(...faults.map((fault) => fault.atMs + fault.durationMs)),
   }
 }
@@ -45,6 +48,13 @@ function faultsOf(random: SeededRandom, obstacle: Obstacle, last: number, atMs: 
   switch (obstacle) {
     case 'blocked-port':
       return [blocked(last), ...(last > 3 ? [blocked(last - 1)] : []), ...maybe(blackout)]
+    case 'blocked-successor':
+      // Server 1 takes over and then stops, so it names the server with the highest id.
+      return [
+        { atMs: atMs - 700, durationMs: 100, kind: 'move-leader', server: 1, to: 1 },
+        blocked(last),
+        { ...when, atMs: atMs + 10, kind: 'depose', way: 'stop' },
+      ]
     case 'deaf':
       return [{ ...when, kind: 'partition', servers: ids.slice(0, -1), isOneWay: true }, ...maybe(blackout)]
     case 'broken-links': {
