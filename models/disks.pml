@@ -5,16 +5,18 @@
 // voters may get an empty disk, or a copy of another voter's disk. Uncommitted writes, old copies of a server's own disk,
 // other histories, `initialize` files, weights and reconfigurations are not modelled.
 //
-// START is what every voter has at first: 2 a transaction, 1 only an epoch, 0 nothing. The rules do not protect the first writes
-// of an ensemble in two cases, which both end in an assertion violation:
-//   -DN=3 -DSTART=0  A voter that has never joined and a voter that has lost its disk start a new ensemble.
-//   -DN=5 -DSTART=1  A new disk takes a copied disk for one with a history, and a leader without transactions counts the new disk.
+// START is what every voter has at first: 2 a transaction, 1 only an epoch, 0 nothing. The rules assume that every voter has
+// joined once. -DN=3 -DSTART=0 shows why: a voter that has never joined and one that has lost its disk start a new ensemble.
+//
+// With APACHE_LEADS the leader counts every promise, as Apache's does, so only the new disk's own rules protect the writes. They do
+// not cover copies, so no disk is copied then.
 //
 // check: -DN=3 -DSTART=2 -DELECTIONS=3 -DWRITES=3
 // check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3
-// check: -DN=5 -DSTART=2 -DELECTIONS=1 -DWRITES=1
-// rule: new-disk-waits -DN=3 -DSTART=1
-// rule: new-disk-supports-best -DN=3 -DSTART=1
+// check: -DN=5 -DSTART=1 -DELECTIONS=1 -DWRITES=1
+// check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3 -DAPACHE_LEADS
+// rule: new-disk-waits -DN=3 -DSTART=1 -DAPACHE_LEADS
+// rule: new-disk-supports-best -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: promises-cover-quorums -DN=3 -DSTART=2
 // rule: copied-disk-is-new -DN=3 -DSTART=2
 
@@ -100,7 +102,7 @@ inline collectPromises() {
     :: HAS(present, i) && counts && RANK(i) <= RANK(one) ->
       promised = promised | ONLY(i);
       if
-      :: RANK(i) == 0 && txns[one] > 0 -> newcomers = newcomers | ONLY(i)
+      :: RANK(i) == 0 && RANK(one) > 0 -> newcomers = newcomers | ONLY(i)
 #ifndef WITHOUT_COPIED_DISK_IS_NEW
       :: HAS(copied, i) && RANK(one) > 0 -> newcomers = newcomers | ONLY(i)
 #endif
@@ -110,7 +112,7 @@ inline collectPromises() {
     fi
   }
   counts = HAS(promised, one) && IS_QUORUM(promised);
-#ifndef WITHOUT_PROMISES_COVER_QUORUMS
+#if !defined(WITHOUT_PROMISES_COVER_QUORUMS) && !defined(APACHE_LEADS)
   counts = counts && (newcomers == 0 || promised == ALL || !IS_QUORUM((ALL & ~promised) | newcomers));
 #endif
 }
@@ -175,9 +177,11 @@ inline replaceDisk() {
     replaced = replaced | ONLY(one);
     serving = serving & ~ONLY(one);
     if
+#ifndef APACHE_LEADS
     // A copy of a copy may be the server's own old disk, which it cannot detect.
     :: other != one && !HAS(copied, other) && RANK(other) > 0 ->
       epoch[one] = epoch[other]; txns[one] = txns[other]; copied = copied | ONLY(one)
+#endif
     :: epoch[one] = 0; txns[one] = 0; copied = copied & ~ONLY(one)
     fi
   :: else

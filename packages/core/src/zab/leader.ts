@@ -468,8 +468,9 @@ export class Leader<Link extends object> {
       return
     }
     if (lastZxid === -1 || learner.sid === null) return
-    // An ensemble without any transaction is still being set up, so a member that starts late has not lost a disk.
-    const isNewDisk = currentEpoch === 0 && lastZxid === 0 && this.options.hasTransactions
+    // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
+    // servers wait for the other voters in any case, because an absent one may have the first writes.
+    const isNewDisk = currentEpoch === 0 && lastZxid === 0 && (this.options.hasTransactions || lineage.knowsFingerprints)
     // Rule copied-disk-is-new.
     if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory())
       this.disks.addNewcomer(learner.sid)

@@ -921,7 +921,29 @@ test('a member with a new disk does not complete a quorum while another member i
   expect(bench.take()).toEqual([])
 })
 
-test('a new disk completes a quorum if the ensemble has had a leader but never a transaction', () => {
+test('a leader that missed the first writes does not count a new disk (rule promises-cover-quorums)', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5], hasTransactions: false })
+  const [newDisk, old] = [bench.greet(2, 0), bench.greet(3)]
+
+  bench.send(newDisk, Packet.ackEpoch, 0, ackEpochBytes(0, []))
+  bench.promise(old, 1, 0)
+  expect(bench.leader.phase).toBe('promises')
+
+  bench.promise(bench.greet(4), 1, 0)
+  expect(bench.leader.phase).toBe('newLeader')
+})
+
+test("a member with a copy of another member's disk does not complete a quorum (rule copied-disk-is-new)", () => {
+  const bench = new Bench()
+
+  bench.send(bench.greet(2), Packet.ackEpoch, zxidOf(1, 5), ackEpochBytes(1, [], false, 0, true))
+  expect(bench.leader.phase).toBe('promises')
+
+  bench.promise(bench.greet(3), 1, zxidOf(1, 5))
+  expect(bench.leader.phase).toBe('newLeader')
+})
+
+test("an Apache server's new disk completes a quorum if the ensemble has had a leader but never a transaction", () => {
   const bench = new Bench({ hasTransactions: false })
 
   bench.promise(bench.greet(2, 0), 0, 0)
