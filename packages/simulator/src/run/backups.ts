@@ -12,7 +12,7 @@ export interface BackupsParts {
 }
 
 /** The data operations of the admin commands `snapshot` and `restore`. */
-interface DataCommands {
+export interface DataCommands {
   takeSnapshot(): Promise<{ readonly zxid: number; read(): AsyncIterable<Uint8Array> }>
   restore(pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number>
 }
@@ -87,6 +87,6 @@ async function* inTurn(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array
   yield* pieces
 }
 
-function dataCommandsOf(server: RunningServer): DataCommands {
+export function dataCommandsOf(server: RunningServer): DataCommands {
   return (server as unknown as { readonly endpoints: { readonly data: DataCommands } }).endpoints.data
 }

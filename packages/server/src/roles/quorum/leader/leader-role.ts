@@ -127,7 +127,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   }
 
   get leaderReadings(): LeaderReadings | null {
-    if (this.serving === null) return null
+    if (this.serving === null || this.isOver) return null
     const { committed, forwarding, observing } = this.leader
     let syncedFollowerCount = 0
     for (const link of forwarding) {
@@ -283,6 +283,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   endAfter(reason: string, act: () => void): void {
     const { serving } = this
     if (this.isOver || serving === null) return
+    this.parts.metrics.stateObserver?.roleEnded(reason)
     this.parts.logger.warn(`LEADING is over: ${reason}`)
     this.stopServing()
     for (const link of this.links.keys()) link.hold()
