@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
+import { EXTRAS, extrasOf, withExtras } from '../scenario/extras-plan.ts'
 import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
 import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
 import { withOperators } from '../scenario/operator-plan.ts'
@@ -14,7 +15,7 @@ import type { Scenario } from '../scenario/scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
 import { hasStalls, stallingScenario } from '../scenario/stall-plan.ts'
 import { unsettled } from '../scenario/unsettled.ts'
-import { checkNumbers, parseOptions } from './command-options.ts'
+import { checkNumbers, parseOptions, refuse } from './command-options.ts'
 import { runSeries, serveSeries } from './seed-series.ts'
 import { summaryOf } from './summary.ts'
 
@@ -29,6 +30,8 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --retries                             clients use retryWrites in every run, instead of every fifth
              --keeper                              clients use Keeper's extensions in every run, instead of every seventh
              --roaming                             clients restart their xids on each connection in every run, instead of every eleventh
+             --extras any|none|NAME,...            adds random, no or these rare settings and faults to every run:
+                                                   ${EXTRAS.join(', ')}
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)`
 
 /** The maximum number of runs while shrinking a scenario. */
@@ -44,6 +47,7 @@ const options = parseOptions({
     from: { type: 'string' },
     minutes: { type: 'string' },
     changes: { type: 'string' },
+    extras: { type: 'string' },
     operators: { type: 'boolean', default: false },
     retries: { type: 'boolean', default: false },
     keeper: { type: 'boolean', default: false },
@@ -60,6 +64,9 @@ const options = parseOptions({
 })
 
 checkNumbers(options, { seed: 0, seeds: 1, races: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
+const namedExtras = options.extras === 'any' ? undefined : options.extras?.split(',')
+if (namedExtras?.some((name) => name !== 'none' && !EXTRAS.includes(name)))
+  refuse(`--extras ${options.extras}: any, none or some of ${EXTRAS.join(', ')} are expected`)
 
 process.on('unhandledRejection', (error) => {
   console.log(`unhandled promise rejection: ${error instanceof Error ? error.stack : String(error)}`)
@@ -91,7 +98,8 @@ function scenarioOf(seed: number): Scenario {
   const plain = plainScenario(seed)
   const roaming = options.roaming || hasRoaming(seed) ? withRoaming(plain) : plain
   const scenario = options.keeper || hasKeeper(seed) ? withKeeper(roaming) : roaming
-  return options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
+  const retrying = options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
+  return withExtras(retrying, namedExtras ?? extrasOf(seed, options.extras === 'any'))
 }
 
 function plainScenario(seed: number): Scenario {
@@ -105,6 +113,7 @@ function scenarioWords(): string[] {
   const changes = options.changes === undefined ? [] : ['--changes', options.changes]
   return [
     ...changes,
+    ...(options.extras === undefined ? [] : ['--extras', options.extras]),
     ...(['operators', 'retries', 'keeper', 'roaming'] as const).filter((name) => options[name]).map((name) => `--${name}`),
   ]
 }

@@ -46,8 +46,11 @@ export class CallLedger {
   private readonly nodes: NodeHistory
   /** In the order of the calls. */
   private readonly calls: Call[] = []
+  /** The codes with which a server may refuse any write. */
+  private readonly refusals: readonly string[]
 
-  constructor(nodes: NodeHistory) {
+  constructor(nodes: NodeHistory, mayLackMemory = false) {
+    this.refusals = mayLackMemory ? ['SYSTEM_ERROR'] : []
     this.nodes = nodes
   }
 
@@ -58,7 +61,7 @@ export class CallLedger {
   }
 
   begin(session: SessionView, mark: string, codes: readonly string[]): Call {
-    const call = { session, mark, codes, isInterrupted: false, outcome: null }
+    const call = { session, mark, codes: [...codes, ...this.refusals], isInterrupted: false, outcome: null }
     this.calls.push(call)
     return call
   }

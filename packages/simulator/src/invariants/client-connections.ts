@@ -15,6 +15,8 @@ import {
 } from '@tskeeper/protocol/server'
 import type { ServerNode } from '../world/server-node.ts'
 import type { ConnectionTap } from '../world/virtual-network.ts'
+import type { AuditWatch } from './audit-watch.ts'
+import type { ConnectionFacts } from './closing-reasons.ts'
 import type { KeptConnections } from './kept-connections.ts'
 import { checkRead, READ_NAMES } from './model-comparison.ts'
 import type { NodeHistory } from './node-history.ts'
@@ -40,6 +42,8 @@ interface Request {
 }
 
 export class ClientConnections {
+  /** Null if the servers keep no audit logs. */
+  audit: AuditWatch | null = null
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
   private readonly kept: KeptConnections
@@ -67,11 +71,8 @@ export class ClientConnections {
   opened(node: ServerNode, clientPort: number): ConnectionTap {
     const { kept } = this
     const facts = kept.opened(node, clientPort)
-    const connection = new Connection(node.machine.name, this.history, this.nodes, this.lifetimes)
+    const connection = new Connection(facts, this.history, this.nodes, this.lifetimes, this.audit)
     connection.onResuming = (sessionId) => kept.asksToResume(facts, sessionId)
-    connection.onAccepted = (sessionId) => {
-      facts.sessionId = sessionId
-    }
     this.byClientPort.set(clientPort, connection)
     return {
       clientSent: (bytes) => this.check(() => connection.clientSent(bytes)),
@@ -106,12 +107,12 @@ export class ClientConnections {
 
 class Connection {
   onResuming: (sessionId: bigint) => void = () => {}
-  onAccepted: (sessionId: bigint) => void = () => {}
+  private readonly facts: ConnectionFacts
+  private readonly audit: AuditWatch | null
   private readonly server: string
   private readonly history: ReplicatedHistory
   private readonly nodes: NodeHistory
   private readonly lifetimes: SessionLifetimes
-  private readonly openedMs: number
   private readonly events: OwedEvents
   private readonly fromClient = new Frames()
   private readonly fromServer = new Frames()
@@ -128,9 +129,17 @@ class Connection {
   /** The client has asked for Keeper's extensions. `KeeperModel` checks the content of its reads. */
   private isKeeper = false
 
-  constructor(server: string, history: ReplicatedHistory, nodes: NodeHistory, lifetimes: SessionLifetimes) {
+  constructor(
+    facts: ConnectionFacts,
+    history: ReplicatedHistory,
+    nodes: NodeHistory,
+    lifetimes: SessionLifetimes,
+    audit: AuditWatch | null,
+  ) {
+    const server = facts.node.machine.name
+    this.facts = facts
+    this.audit = audit
     this.lifetimes = lifetimes
-    this.openedMs = lifetimes.world.nowMs
     this.history = history
     this.events = new OwedEvents(server, nodes.changes)
     this.server = server
@@ -139,6 +148,7 @@ class Connection {
 
   clientSent(bytes: Uint8Array): void {
     for (const body of this.fromClient.add(bytes)) {
+      this.facts.longestRequestBytes = Math.max(this.facts.longestRequestBytes, body.remaining())
       if (this.expiredBefore === null) this.connecting(readConnectRequest(body).sessionId)
       else
         this.unanswered.push({
@@ -184,8 +194,9 @@ class Connection {
     this.sessionId = sessionId
     this.isReadOnly = readOnly === true
     if (timeoutMs <= 0 || this.isReadOnly) return
-    this.onAccepted(sessionId)
-    this.lifetimes.accepted(this, sessionId, timeoutMs, this.openedMs)
+    this.facts.sessionId = sessionId
+    this.facts.timeoutMs = timeoutMs
+    this.lifetimes.accepted(this, sessionId, timeoutMs, this.facts.openedMs)
     this.checkSession('connect request', sessionId, this.expiredBefore ?? 0)
   }
 
@@ -204,6 +215,7 @@ class Connection {
     // Skip the checks for a read-only server, because its clients accept stale data.
     if (this.isReadOnly) return
     if (!REFUSALS.has(code)) this.lifetimes.answered(this, sessionId, askedMs)
+    if (code === ErrorCode.OK) this.succeeded(op, zxid, askedMs)
     const name = op === Op.ping ? 'ping' : READ_NAMES.get(op)
     if (name !== undefined && (code === ErrorCode.OK || code === ErrorCode.NO_NODE)) {
       // An I/O thread sends its own replies at once.
@@ -215,6 +227,12 @@ class Connection {
       checkRead(nodes.model, { server, sessionId, op, request: new ByteReader(body), zxid, code, reply })
     events.replySent(zxid)
     events.answered(op, new ByteReader(body), zxid, code)
+  }
+
+  private succeeded(op: number, zxid: number, askedMs: number): void {
+    this.facts.heardMs = askedMs
+    if (op === Op.ping || READ_NAMES.has(op)) this.facts.leasedMs = askedMs
+    this.audit?.succeeded(this.server, op, zxid)
   }
 
   private takeRequest(xid: number): Request {

@@ -3,10 +3,11 @@
 import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
-import type { Backup, Probe, TransactionBytes } from '../probe/probe.ts'
+import type { AuditLine, Backup, Probe, TransactionBytes } from '../probe/probe.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import type { World } from '../world/world.ts'
+import { AuditWatch } from './audit-watch.ts'
 import { ClientConnections } from './client-connections.ts'
 import { type DiskChange, DiskLedger } from './disk-ledger.ts'
 import { holdsTransactions, isDurable, lastDurable } from './durable-log.ts'
@@ -51,6 +52,7 @@ export class Invariants implements Probe {
   readonly connections: ClientConnections
   readonly disks: DiskLedger
   private readonly kept: KeptConnections
+  private readonly audit = new AuditWatch(this.history)
   private readonly epochs = new EpochPromises()
   private readonly readable: ReadableProposals
   /** The time at which the last leader got its quorum. */
@@ -59,9 +61,10 @@ export class Invariants implements Probe {
 
   constructor(parts: InvariantParts) {
     this.parts = parts
-    this.kept = new KeptConnections(parts.world, parts.scenario, this.nodes)
+    this.kept = new KeptConnections(parts.world, parts.scenario, this.nodes, this.history)
     const lifetimes = new SessionLifetimes(parts.world, parts.scenario, this.nodes)
     this.connections = new ClientConnections(this.history, this.nodes, this.kept, lifetimes, (action) => this.check(action))
+    if (parts.scenario.settings?.isAudited === true) this.connections.audit = this.audit
     this.readable = new ReadableProposals(parts.requestBytesMax)
     this.disks = new DiskLedger({ ...parts, history: this.history })
     this.history.onCommitted = (transaction) => {
@@ -99,6 +102,14 @@ export class Invariants implements Probe {
     this.fail(new Violation('histories are kept', `${server} removes ${path}, which holds transactions`))
   }
 
+  started(server: string): void {
+    this.kept.reasons.started(server)
+  }
+
+  audited(server: string, line: AuditLine): void {
+    this.check(() => this.audit.written(server, line, this.parts.scenario.traits.requestBytesMax !== null))
+  }
+
   proposed(server: string, epoch: number, transaction: TransactionBytes): void {
     this.check(() => {
       this.readable.proposed(epoch, transaction)
@@ -109,7 +120,6 @@ export class Invariants implements Probe {
   established(server: string, epoch: number, lastZxid: number): void {
     this.parts.note(server, `leads epoch ${epoch} from ${hexText(lastZxid)} on`)
     this.establishedMs = this.parts.nowMs()
-    this.kept.serving(server)
     this.check(() => {
       if (this.disks.isForeign(server)) {
         throw new Violation(
@@ -119,6 +129,7 @@ export class Invariants implements Probe {
       }
       this.epochs.look(server, this.parts.diskOf(server))
       this.history.established(server, epoch, lastZxid)
+      this.kept.reasons.serving(server, epoch)
       // The new leader's initial history is committed now.
       if (this.history.lastCommitted > 0) this.checkQuorum(server, this.history.lastCommitted)
     })
@@ -146,6 +157,7 @@ export class Invariants implements Probe {
   }
 
   applied(server: string, before: number, transaction: TransactionBytes, mismatches: number): void {
+    this.audit.applied(server, transaction.zxid)
     // Until the server has a leader's data, its own data do not belong to this ensemble.
     if (this.disks.isForeign(server)) return
     this.check(() => {
@@ -175,6 +187,7 @@ export class Invariants implements Probe {
 
   adopted(server: string, leaderEpoch: number, lastZxid: number): void {
     this.disks.adopted(server)
+    this.kept.reasons.adopted(server, leaderEpoch)
     this.check(() => this.checkHistory(server, leaderEpoch, lastZxid))
   }
 
@@ -205,7 +218,7 @@ export class Invariants implements Probe {
   serving(server: string, epoch: number): void {
     this.parts.note(server, `serves in epoch ${epoch}`)
     this.readable.serving(server, epoch)
-    this.kept.serving(server)
+    this.kept.reasons.serving(server, epoch)
   }
 
   closing(clientPort: number, reason: string): void {
@@ -219,6 +232,7 @@ export class Invariants implements Probe {
   roleEnded(server: string, reason: string): void {
     this.parts.note(server, `its role ends: ${reason}`)
     this.readable.ended(server)
+    this.kept.reasons.roleEnded(server)
     const [, id, epoch] = /^server ([0-9]+) has promised epoch .* cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
     const isSettled = this.parts.nowMs() - this.establishedMs >= SETTLED_MS

@@ -1,42 +1,25 @@
 // Checks that a member closes a session's connection only for one of the documented reasons. Most of them are facts that the simulator can
-// see for itself. For the others the server must name the reason, and the reason must be possible.
+// see for itself. For the others the server must name the reason, and the reason must be true (closing-reasons.ts).
 
-import { LEADERLESS_MS } from '@tskeeper/server/internals'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'
 import type { World } from '../world/world.ts'
+import { ClosingReasons, ConnectionFacts } from './closing-reasons.ts'
 import type { NodeHistory } from './node-history.ts'
+import type { ReplicatedHistory } from './replicated-history.ts'
 import { Violation } from './violation.ts'
 
-/** The fastest clock of a server, compared with virtual time. */
-const CLOCK_RATE_MAX = 1.02
-
-/** What the check knows about one client connection. */
-export class ConnectionFacts {
-  readonly node: ServerNode
-  readonly openedMs: number
-  /** The session of a connection that the server has accepted. Null before that, and in read-only mode. */
-  sessionId: bigint | null = null
-  closedMs: number = Number.POSITIVE_INFINITY
-  claimedReason: string | null = null
-
-  constructor(node: ServerNode, openedMs: number) {
-    this.node = node
-    this.openedMs = openedMs
-  }
-}
-
 export class KeptConnections {
+  readonly reasons: ClosingReasons
   private readonly world: World
   private readonly scenario: Scenario
   private readonly nodes: NodeHistory
   private readonly byClientPort = new Map<number, ConnectionFacts>()
   /** For each session, the connections that have asked to resume it. */
   private readonly resumptions = new Map<bigint, ConnectionFacts[]>()
-  /** The time at which each server last began to serve. */
-  private readonly servingMs = new Map<string, number>()
 
-  constructor(world: World, scenario: Scenario, nodes: NodeHistory) {
+  constructor(world: World, scenario: Scenario, nodes: NodeHistory, history: ReplicatedHistory) {
+    this.reasons = new ClosingReasons(world, scenario, history)
     this.world = world
     this.scenario = scenario
     this.nodes = nodes
@@ -52,25 +35,14 @@ export class KeptConnections {
     this.resumptions.set(sessionId, [...(this.resumptions.get(sessionId) ?? []), connection])
   }
 
-  serving(server: string): void {
-    this.servingMs.set(server, this.world.nowMs)
-  }
-
   claimed(clientPort: number, reason: string): void {
     const connection = this.byClientPort.get(clientPort)
-    if (connection !== undefined) connection.claimedReason ??= this.isPossible(connection, reason) ? reason : `${reason}, wrongly`
-  }
-
-  private isPossible({ node }: ConnectionFacts, reason: string): boolean {
-    const { traits, mustKeepConnections } = this.scenario
-    const servedForMs = this.world.nowMs - (this.servingMs.get(node.machine.name) ?? 0)
-    if (mustKeepConnections === true) return false
-    if (reason === 'leaderless') return servedForMs * CLOCK_RATE_MAX >= LEADERLESS_MS
-    if (reason === 'opening' || reason === 'local') return traits.areSessionsLocal
-    if (reason === 'master') return traits.hasObserverMasters
-    if (reason === 'readOnly') return traits.isReadOnlyServed
-    // A leader that has just started does not know whether the leaders before it have logged resumptions.
-    return ['expiring', 'replaced', 'unlogged', 'refused', 'silent'].includes(reason)
+    if (connection === undefined || connection.hasReason) return
+    connection.hasReason = true
+    const { sessionId } = connection
+    if (sessionId === null) return
+    const isTrue = reason === 'moved' ? this.mayHaveMoved(connection, sessionId) : this.reasons.isTrue(connection, reason)
+    if (!isTrue) this.fail(connection, sessionId, `${reason}, wrongly`)
   }
 
   closed(connection: ConnectionFacts): void {
@@ -79,19 +51,22 @@ export class KeptConnections {
 
   /** The server closes the connection. */
   closes(connection: ConnectionFacts): void {
-    const { node, sessionId, claimedReason } = connection
-    const { voterCount, traits } = this.scenario
+    const { node, sessionId, hasReason } = connection
+    const { voterCount, faults } = this.scenario
     // A standalone server also closes its connections for a restore.
-    if (voterCount === 1 || traits.growsAtMs !== null) return
+    if (hasReason || ((voterCount === 1 || node.isAlone) && faults.some(({ kind }) => kind === 'restore'))) return
     if (sessionId === null || node.isStopping || !this.nodes.isAlive(sessionId) || this.mayHaveMoved(connection, sessionId))
       return
-    if (claimedReason !== null && !claimedReason.endsWith('wrongly')) return
+    this.fail(connection, sessionId, 'none')
+  }
+
+  private fail({ node }: ConnectionFacts, sessionId: bigint, reason: string): void {
     const { incarnation, name } = node.machine
     // A server that fails closes its connections, and exits in the same event.
     this.world.after(0, () => {
       if (!incarnation.isAlive) return
       const what = `${name} closes the connection of the session ${BigInt.asUintN(64, sessionId).toString(16)}`
-      this.world.fail(new Violation('connections are kept', `${what}; its reason: ${claimedReason ?? 'none'}`))
+      this.world.fail(new Violation('connections are kept', `${what}; its reason: ${reason}`))
     })
   }
 

@@ -11,6 +11,7 @@ import {
   SessionService,
 } from '@tskeeper/server/internals'
 import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { withExtras } from '../scenario/extras-plan.ts'
 import { abandoningScenario, countingScenario, shortEpochsScenario, smoothScenario } from '../scenario/make-scenario.ts'
 import type { Fault, Operation, Scenario } from '../scenario/scenario.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -115,6 +116,26 @@ const WITHOUT_LEADER: readonly Mutant[] = [
 ]
 
 export const LEADER_CHANGES: readonly Mutant[] = [
+  mutant(
+    'closes-on-a-pretext',
+    'a member that loses its leader takes all sessions for expiring ones',
+    ClientSide,
+    'reasonToClose',
+    () => () => 'expiring',
+  ),
+  {
+    ...mutant(
+      'resends-without-login',
+      'a write that is sent again lacks the users of its client',
+      ForwardedRequests,
+      'cursorAt',
+      (own) =>
+        function (this: ForwardedRequests, request: object): unknown {
+          return own.call(this, { ...request, identities: [] })
+        },
+    ),
+    scenarioOf: (seed) => withExtras(smoothScenario(seed), ['logins']),
+  },
   ...IN_SMOOTH_CHANGES.map((one) => ({ ...one, scenarioOf: smoothScenario })),
   ...WITHOUT_LEADER.map((one) => ({ ...one, scenarioOf: withLeaderlessFollower })),
   {

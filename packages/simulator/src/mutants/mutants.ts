@@ -17,6 +17,7 @@ import { SILENCE } from './silence.ts'
 import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
+import { UNCOMMITTED } from './uncommitted.ts'
 import { UNUSUAL } from './unusual.ts'
 import { WATCHES } from './watches.ts'
 
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...WATCHES,
   ...SILENCE,
   ...SLICES,
+  ...UNCOMMITTED,
   ...RETRIES,
   ...KEEPER,
   ...ROAMING,

@@ -3,8 +3,9 @@
 
 import type { Database } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import type { ObservedReplica, StateObserver } from '@tskeeper/server/internals'
+import { AuditLog, type ObservedReplica, type StateObserver } from '@tskeeper/server/internals'
 import type { World } from '../world/world.ts'
+import { insteadOf } from './instead-of.ts'
 import type { Probe } from './probe.ts'
 
 interface Run {
@@ -21,6 +22,20 @@ let run: Run | null = null
 /** Sends the events of the machines named in `members` to `probe` from now on. */
 export function listenTo(world: World, probe: Probe, members: readonly string[]): void {
   run = { world, probe, members: new Set(members), replicas: new Map() }
+}
+
+/** Also reports the lines of audit logs, whose files lose their ends in a crash. Returns a function that undoes this. */
+export function listenToAudits(): () => void {
+  return insteadOf(
+    AuditLog,
+    'write',
+    (own) =>
+      function (this: AuditLog, ...args: Parameters<AuditLog['write']>): void {
+        const [{ session }, { operation }, path, result] = args
+        report((probe, server) => probe.audited(server, { session, operation, path, result }))
+        own.apply(this, args)
+      },
+  )
 }
 
 /** Discards all events until the next call of `listenTo`. */

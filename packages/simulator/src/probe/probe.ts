@@ -17,6 +17,14 @@ export interface Backup {
   readonly database: Database
 }
 
+export interface AuditLine {
+  /** The session id in hexadecimal; null for the start or stop of a server. */
+  readonly session: string | null
+  readonly operation: string
+  readonly path: string | null
+  readonly result: string
+}
+
 /** The events of the servers that the simulator checks. `server` is the name of the machine. */
 export interface Probe {
   /** A leader proposes a transaction. */
@@ -53,6 +61,8 @@ export interface Probe {
   answering(clientPort: number, xid: number): void
   /** A server closes a client's connection, and claims this reason. */
   closing(clientPort: number, reason: string): void
+  /** A server writes a line to its audit log. */
+  audited(server: string, line: AuditLine): void
   /** A server's role has ended. */
   roleEnded(server: string, reason: string): void
 }

@@ -1,6 +1,7 @@
 // Creates the servers of a run.
 
-import type { Logger } from '@tskeeper/server'
+import type { Logger, Runtime } from '@tskeeper/server'
+import { reserveOf } from '@tskeeper/server/internals'
 import { usesKeeper } from '../scenario/keeper-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { CLIENT_PORT, ServerNode, serverAddress } from '../world/server-node.ts'
@@ -11,6 +12,8 @@ import { RECENT_PAGE_KIB } from './small-limits.ts'
 export const QUORUM_PORT = 2888
 export const ELECTION_PORT = 3888
 const OBSERVER_MASTER_PORT = 2191
+/** So small that the window's share holds only about ten transactions. */
+const MEMORY_LIMIT_BYTES = 128 * 1024
 /** Makes the reaper check often but delete slowly, so that clients can act between two deletions. */
 const QUICK_REAPER: readonly (readonly [string, string])[] = [
   ['znode.container.checkIntervalMs', '150'],
@@ -19,11 +22,14 @@ const QUICK_REAPER: readonly (readonly [string, string])[] = [
 
 export class Ensemble {
   readonly nodes: readonly ServerNode[]
+  /** The ids of the servers that are at their memory limit. */
+  readonly outOfMemory: Set<number> = new Set()
   private readonly byName: ReadonlyMap<string, ServerNode>
 
   constructor(world: World, network: VirtualNetwork, scenario: Scenario, loggerOf: (server: string) => Logger) {
     const count = scenario.voterCount + scenario.observerCount
-    const properties = serverProperties(scenario)
+    const properties = new Map([...serverProperties(scenario), ...rareProperties(scenario)])
+    const { closingServer, freeMemoryBytes } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
       // Only the super user may reconfigure, and the runs have none, so ACLs are skipped.
@@ -36,6 +42,7 @@ export class Ensemble {
       const id = index + 1
       const own = new Map(properties)
       if (id > scenario.voterCount) own.set('peerType', 'observer')
+      if (id === closingServer) own.set('keepConnections', 'false')
       const requestBytesMax = scenario.traits.requestBytesMax?.[index]
       if (requestBytesMax !== undefined) own.set('jute.maxbuffer', String(requestBytesMax))
       const logger = loggerOf(`server ${id}`)
@@ -50,6 +57,7 @@ export class Ensemble {
         logger,
       })
       node.machine.clockRate = scenario.clockRates[index] ?? 1
+      if (freeMemoryBytes !== undefined) node.runtimeExtras = memoryMeter(() => (this.outOfMemory.has(id) ? 0 : freeMemoryBytes))
       return node
     })
     this.byName = new Map(this.nodes.map((node) => [node.machine.name, node]))
@@ -72,6 +80,7 @@ function serverProperties(scenario: Scenario): Map<string, string> {
   const { voterCount, observerCount, snapCount, isReconfigEnabled, traits } = scenario
   const properties = new Map([
     ['tickTime', String(traits.tickMs)],
+    ['maxSessionTimeout', String(Math.max(20 * traits.tickMs, traits.sessionTimeoutMs))],
     ['initLimit', '10'],
     ['syncLimit', '5'],
     ['admin.enableServer', 'false'],
@@ -94,6 +103,22 @@ function serverProperties(scenario: Scenario): Map<string, string> {
     properties.set(`server.${id}`, serverLine(id, id > voterCount ? 'observer' : 'participant'))
   }
   return properties
+}
+
+function rareProperties({ settings = {} }: Scenario): Map<string, string> {
+  const properties = new Map<string, string>()
+  if (settings.outstandingLimit !== undefined) properties.set('globalOutstandingLimit', String(settings.outstandingLimit))
+  if (settings.throttleLimit !== undefined) properties.set('requestThrottleLimit', String(settings.throttleLimit))
+  if (settings.freeMemoryBytes !== undefined) properties.set('memoryLimit', String(MEMORY_LIMIT_BYTES))
+  if (settings.isAudited === true) properties.set('audit.enable', 'true').set('log.dir', '/audit')
+  if (settings.isLeaderIdle === true) properties.set('leaderServes', 'no')
+  return properties
+}
+
+function memoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
+  const limitBytes = MEMORY_LIMIT_BYTES
+  const dataBytesMax = limitBytes - reserveOf(limitBytes)
+  return { memory: { read: () => ({ usedBytes: dataBytesMax - freeBytes(), limitBytes, limitedBy: 'memoryLimit' }) } }
 }
 
 /** The server's line in the configuration, without its key. */

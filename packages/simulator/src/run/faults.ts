@@ -197,6 +197,9 @@ export class Faults {
       case 'clock-jump':
         node.machine.wallOffsetMs += fault.jumpMs
         return null
+      case 'full-memory':
+        this.parts.ensemble.outOfMemory.add(node.id)
+        return () => this.parts.ensemble.outOfMemory.delete(node.id)
       case 'slow-disk':
         pace.syncMaxMs = fault.syncMs
         return () => {

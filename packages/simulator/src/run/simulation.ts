@@ -9,7 +9,7 @@ import { LockWatch } from '../invariants/lock-watch.ts'
 import { QueueWatch } from '../invariants/queue-watch.ts'
 import { ServiceWatch } from '../invariants/service-watch.ts'
 import { Violation } from '../invariants/violation.ts'
-import { databaseOf, listenTo, stopListening } from '../probe/observer.ts'
+import { databaseOf, listenTo, listenToAudits, stopListening } from '../probe/observer.ts'
 import { usesKeeper } from '../scenario/keeper-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { Administrator } from '../workload/administrator.ts'
@@ -23,7 +23,7 @@ import { DiskSteps } from './disk-steps.ts'
 import { Ensemble } from './ensemble.ts'
 import { Faults } from './faults.ts'
 import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
-import { hasSmallLimits, shortenEpochs, shrinkLimits, shrinkRecentPages } from './small-limits.ts'
+import { hasSmallLimits, shortenEpochs, shrinkLimits, shrinkRecentPages, shrinkWindow, slowSnapshots } from './small-limits.ts'
 import { Transcript } from './transcript.ts'
 import { comparePastTrees, compareTrees } from './tree-checks.ts'
 
@@ -70,11 +70,16 @@ export interface SimulationOptions {
 export async function simulate(scenario: Scenario, options: SimulationOptions = {}): Promise<Outcome> {
   const isForeignNeeded = scenario.faults.some(({ kind }) => kind === 'foreign-disk')
   const simulation = new Simulation(scenario, options, isForeignNeeded ? await foreignDisks() : [])
-  const { seed, traits } = scenario
+  const { seed, traits, settings = {} } = scenario
   const restoreLimits = hasSmallLimits(seed) ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
   if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
+  if (settings.snapshotPauseMs !== undefined) slowSnapshots(simulation.world, settings.snapshotPauseMs)
+  const restoreWindow = settings.windowLength === undefined ? null : shrinkWindow(settings.windowLength)
+  const restoreAudits = settings.isAudited === true ? listenToAudits() : null
   const failure = await simulation.run(options)
+  restoreAudits?.()
+  restoreWindow?.()
   restorePages?.()
   restoreLimits?.()
   return simulation.outcome(failure)
@@ -114,6 +119,8 @@ class Simulation {
     this.transcript = new Transcript(options.isTranscriptKept === true)
     const note = (who: string, what: string): void => this.transcript.note(world.nowMs, who, what)
     const network = new VirtualNetwork(world)
+    const { sendBufferBytes, hasLogins = false } = scenario.settings ?? {}
+    if (sendBufferBytes !== undefined) network.weather.sendBufferBytes = sendBufferBytes
     const logger = (server: string): Logger => transcriptLogger(server, options.areLogsKept === true ? note : null)
     this.ensemble = new Ensemble(world, network, scenario, logger)
     const onViolation = (error: unknown): void => world.fail(error)
@@ -139,11 +146,17 @@ class Simulation {
       const node = serverPort === CLIENT_PORT ? this.ensemble.named(name) : null
       return node === null ? null : this.invariants.connections.opened(node, clientPort)
     }
-    for (const node of this.ensemble.nodes) node.onRemoving = (path) => this.invariants.removing(node.machine.name, path)
+    for (const node of this.ensemble.nodes) {
+      node.onRemoving = (path) => this.invariants.removing(node.machine.name, path)
+      node.onStart = () => this.invariants.started(node.machine.name)
+    }
     this.promises = new ClientPromises(this.invariants.nodes)
     const locks = new LockWatch()
     this.queue = new QueueWatch(this.invariants.nodes)
-    this.calls = new CallLedger(this.invariants.nodes)
+    this.calls = new CallLedger(
+      this.invariants.nodes,
+      scenario.faults.some(({ kind }) => kind === 'full-memory'),
+    )
     const { queue, promises, calls } = this
     const { history, nodes, keeper } = this.invariants
     const { connectString } = this.ensemble
@@ -162,6 +175,7 @@ class Simulation {
         sessionTimeoutMs,
         areWatchesSplit,
         areWritesRetried,
+        hasLogins,
         calls,
         knowsOutcomes: this.knowsOutcomes.bind(this),
         promises,

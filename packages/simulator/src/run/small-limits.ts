@@ -1,6 +1,6 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
-import { RecentChanges, TreeReader } from '@tskeeper/core'
+import { CommittedWindow, RecentChanges, TreeReader } from '@tskeeper/core'
 import { DEFAULT_LIMITS, Replica } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import type { World } from '../world/world.ts'
@@ -66,6 +66,24 @@ export function shrinkRecentPages(): () => void {
         return own.call(this, isFull ? RECENT_PAGE_KIB * 1024 : size)
       },
   )
+}
+
+/** Makes members keep only `length` committed transactions in memory. Returns a function that undoes this. */
+export function shrinkWindow(length: number): () => void {
+  return insteadOf(
+    CommittedWindow,
+    'commit',
+    (own) =>
+      function (this: { readonly committedCount: number; evictOldest(): void }, ...args: unknown[]): void {
+        own.apply(this, args)
+        while (this.committedCount > length) this.evictOldest()
+      },
+  )
+}
+
+/** Makes a snapshot take seconds, so that it lasts across elections. */
+export function slowSnapshots(world: World, snapshotPauseMs: number): void {
+  world.limits = { ...world.limits, snapshotPauseMs, snapshotSliceBytes: 1 }
 }
 
 /** Ends each epoch before the counter reaches `counterMax`, instead of after four billion transactions. */

@@ -55,6 +55,8 @@ export type Fault = { readonly atMs: number; readonly durationMs: number } & (
   | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number }
   | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
   | { readonly kind: 'full-disk'; readonly server: number; readonly spareBytes: number }
+  /** The server is at its memory limit. This needs `Settings.freeMemoryBytes`. */
+  | { readonly kind: 'full-memory'; readonly server: number }
   /** Another program occupies the server's quorum port. The server cannot become the leader, unless it already listens there. */
   | { readonly kind: 'taken-port'; readonly server: number; readonly isLasting: boolean }
   /** No server can resolve the server's name, itself included. */
@@ -156,6 +158,28 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
 )
 
+/** The rare settings of `extras-plan.ts`. A missing one has the servers' default. */
+export interface Settings {
+  /** The number of committed transactions that a member keeps in memory. */
+  readonly windowLength?: number
+  /** `globalOutstandingLimit` and `requestThrottleLimit`. */
+  readonly outstandingLimit?: number
+  readonly throttleLimit?: number
+  /** The size of each socket's send buffer. */
+  readonly sendBufferBytes?: number
+  /** The servers have a `memoryLimit`, and each measurement finds this much room for data. */
+  readonly freeMemoryBytes?: number
+  /** Each client logs in, and creates nodes that only its user may change. */
+  readonly hasLogins?: boolean
+  readonly isAudited?: boolean
+  /** The server with `keepConnections=false`. */
+  readonly closingServer?: number
+  /** All servers have `leaderServes=no`. */
+  readonly isLeaderIdle?: boolean
+  /** A snapshot that nobody waits for sleeps this long after each node. */
+  readonly snapshotPauseMs?: number
+}
+
 export interface Scenario {
   readonly seed: number
   /** Servers 1 to `voterCount` vote, the others observe. One voter without observers is a standalone server. */
@@ -169,6 +193,7 @@ export interface Scenario {
   /** The servers have configuration files of their own, and their members may change. */
   readonly isReconfigEnabled: boolean
   readonly traits: Traits
+  readonly settings?: Settings
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */

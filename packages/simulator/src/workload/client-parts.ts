@@ -15,6 +15,7 @@ export interface ClientParts extends CountingParts {
   readonly sessionTimeoutMs: number
   readonly areWatchesSplit: boolean
   readonly areWritesRetried: boolean
+  readonly hasLogins: boolean
   readonly promises: ClientPromises
   readonly locks: LockWatch
   readonly queue: QueueWatch

@@ -21,6 +21,11 @@ const DEADLINE_MS = 20_000
 const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
 const [SPLIT_REQUEST_BYTES, SPLIT_PATH_LENGTH] = [300, 60]
+/** The leader replaces the scheme `auth` with the users that come with the request, and refuses it if there is none. */
+const OWNER_ACL = [
+  { perms: 1, scheme: 'world', id: 'anyone' },
+  { perms: 31, scheme: 'auth', id: '' },
+]
 
 interface ReadManner {
   readonly isWatched?: boolean
@@ -135,6 +140,7 @@ export class WorkloadClient {
       sessionTimeoutMs: parts.sessionTimeoutMs,
       requestTimeoutMs: DEADLINE_MS,
       retryWrites: parts.areWritesRetried,
+      auth: parts.hasLogins ? [{ scheme: 'digest', auth: `${this.name}:secret` }] : [],
       ...(parts.areWatchesSplit ? { maxPacketBytes: SPLIT_REQUEST_BYTES } : {}),
     })
     const session = { zk, view: new SessionView(who) }
@@ -248,10 +254,22 @@ export class WorkloadClient {
     const data = value.padEnd(length, '.')
     const path = `${isEphemeral ? '/e' : '/k'}-${value.slice(1)}`
     const asked = this.parts.promises.asks(view, true)
-    const { stat } = await zk.createWithStat(path, data, { mode: isEphemeral ? 'ephemeral' : 'persistent' })
+    const options = { mode: isEphemeral ? 'ephemeral' : 'persistent' } as const
+    const { stat } = await (this.parts.hasLogins
+      ? this.createOwned(zk, path, data, options)
+      : zk.createWithStat(path, data, options))
     this.wrote(asked, data, stat.czxid)
     if (!isEphemeral) this.created.push(path)
     return path
+  }
+
+  private async createOwned(zk: ZooKeeper, path: string, data: string, options: CreateOptions): Promise<{ readonly stat: Stat }> {
+    const lost = (): Violation => new Violation('logins are kept', `${this.name} creates ${path} without its user`)
+    const created = await zk.createWithStat(path, data, { ...options, acl: OWNER_ACL }).catch((error: unknown) => {
+      throw isZooKeeperError(error, 'INVALID_ACL') ? lost() : error
+    })
+    if (this.parts.nodes.model.at(path, Number(created.stat.czxid))?.acl.includes(`digest:${this.name}:`) === false) throw lost()
+    return created
   }
 
   private async set({ zk, view }: Session, path: string, version: number): Promise<string> {

@@ -56,6 +56,7 @@ export class ServerNode {
   runtimeExtras: Partial<Runtime> = {}
   /** The configuration names no other server yet. */
   isAlone = false
+  onStart: () => void = () => {}
   /** Called before the server removes a file. */
   onRemoving: (path: string) => void = () => {}
   /** The configuration omits `dataLogDir`. */
@@ -169,6 +170,7 @@ export class ServerNode {
     const runtime = machineRuntime(machine, this.network, this.disk.disk, options.hasFanOut === true)
     this.ending = null
     this.isStopping = false
+    this.onStart()
     const sources = { disk: runtime.disk, logger: options.logger, workingDirectory: '/', properties: options.systemProperties }
     const { logger } = options
     this.load(sources)

@@ -1,0 +1,192 @@
+// Decides whether the reason that a server gives for closing a connection is true, from what the simulator has seen of the members
+// and of the connection.
+
+import type { Database } from '@tskeeper/core'
+import { Op } from '@tskeeper/protocol/server'
+import { LEADERLESS_MS } from '@tskeeper/server/internals'
+import { databaseOf } from '../probe/observer.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import type { ServerNode } from '../world/server-node.ts'
+import type { World } from '../world/world.ts'
+import type { ReplicatedHistory } from './replicated-history.ts'
+
+/** The fastest clock of a server, compared with virtual time. */
+const CLOCK_RATE_MAX = 1.02
+/** The shortest search for a leader before read-only mode. */
+const READ_ONLY_AFTER_MS = 2000
+/** The reasons that follow from a member's settings, so that they are allowed even if a scenario must keep connections. */
+const CONFIGURED: readonly string[] = ['off', 'unlogged', 'notServing']
+
+/** What the checks know about one client connection. */
+export class ConnectionFacts {
+  readonly node: ServerNode
+  readonly openedMs: number
+  /** The session of a connection that the server has accepted. Null before that, and in read-only mode. */
+  sessionId: bigint | null = null
+  timeoutMs = 0
+  longestRequestBytes = 0
+  /** When the client sent the latest request that has succeeded, and the latest such read or ping. */
+  heardMs: number
+  leasedMs: number
+  closedMs: number = Number.POSITIVE_INFINITY
+  hasReason = false
+
+  constructor(node: ServerNode, openedMs: number) {
+    this.node = node
+    this.openedMs = openedMs
+    this.heardMs = openedMs
+    this.leasedMs = openedMs
+  }
+}
+
+class MemberFacts {
+  isServing = false
+  adoptedEpoch = 0
+  servedEpoch = 0
+  /** The times at which it lost a leader under which it served. */
+  readonly losses: { readonly epoch: number; readonly atMs: number }[] = []
+  /** The database with which it last served. Its memory may lack the transactions up to `loadedZxid`. */
+  database: Database | null = null
+  loadedZxid = 0
+}
+
+export class ClosingReasons {
+  private readonly world: World
+  private readonly scenario: Scenario
+  private readonly history: ReplicatedHistory
+  private readonly members = new Map<string, MemberFacts>()
+  /** The last time at which any role ended. */
+  private roleEndedMs = Number.NEGATIVE_INFINITY
+
+  constructor(world: World, scenario: Scenario, history: ReplicatedHistory) {
+    this.world = world
+    this.scenario = scenario
+    this.history = history
+  }
+
+  private member(server: string): MemberFacts {
+    const member = this.members.get(server) ?? new MemberFacts()
+    this.members.set(server, member)
+    return member
+  }
+
+  adopted(server: string, epoch: number): void {
+    this.member(server).adoptedEpoch = epoch
+  }
+
+  serving(server: string, epoch: number): void {
+    const member = this.member(server)
+    const database = databaseOf(server)
+    if (database !== member.database) member.loadedZxid = this.history.lastCommitted
+    member.database = database
+    member.isServing = true
+    member.servedEpoch = epoch
+    member.adoptedEpoch = epoch
+  }
+
+  started(server: string): void {
+    const member = this.member(server)
+    member.isServing = false
+    member.database = null
+  }
+
+  roleEnded(server: string): void {
+    const member = this.member(server)
+    this.roleEndedMs = this.world.nowMs
+    if (member.isServing) member.losses.push({ epoch: member.servedEpoch, atMs: this.world.nowMs })
+    member.isServing = false
+  }
+
+  /** `reason` is that of `StateObserver.closing`, for a connection that the server has accepted. */
+  isTrue(connection: ConnectionFacts, reason: string): boolean {
+    const { mustKeepConnections, settings = {} } = this.scenario
+    const member = this.member(connection.node.machine.name)
+    const hasLostLeader = member.losses.some(({ atMs }) => atMs >= connection.openedMs)
+    if (reason === 'replaced' && hasLostLeader && (settings.windowLength ?? settings.freeMemoryBytes) !== undefined) return true
+    if (reason === 'backlog') return hasLostLeader && settings.freeMemoryBytes !== undefined && this.isBehind(member)
+    if (mustKeepConnections === true && (!CONFIGURED.includes(reason) || this.scenario.settings === undefined)) return false
+    if (reason === 'silent') return this.isSilent(connection)
+    if (reason === 'refused') return this.isTooLong(connection) || this.hasLostLease(connection)
+    return hasLostLeader && this.isTrueAfterLoss(connection, member, reason)
+  }
+
+  private isTrueAfterLoss(connection: ConnectionFacts, member: MemberFacts, reason: string): boolean {
+    const { traits, voterCount, isReconfigEnabled, settings = {} } = this.scenario
+    const { id, machine } = connection.node
+    const hasLed = this.history.leaderOf(member.servedEpoch) === machine.name
+    switch (reason) {
+      case 'opening':
+      case 'local':
+        return traits.areSessionsLocal && member.database?.sessions.has(connection.sessionId ?? 0n) === false
+      case 'expiring':
+        return this.isEndProposed(connection) || (hasLed && this.isSilent(connection))
+      case 'leaderless':
+        return this.isLeaderless(connection, member)
+      case 'readOnly':
+        return traits.isReadOnlyServed && !member.isServing && this.hasPassed(READ_ONLY_AFTER_MS, member.losses.at(-1)?.atMs ?? 0)
+      case 'master':
+        return traits.hasObserverMasters && (id > voterCount || isReconfigEnabled) && member.adoptedEpoch === member.servedEpoch
+      case 'off':
+        return id === settings.closingServer
+      case 'notServing':
+        return settings.isLeaderIdle === true && member.isServing && hasLed
+      case 'unlogged':
+        return this.mayLackResumptions(member)
+      case 'replaced':
+        return !member.isServing && this.mayNeedSnapshot(member)
+      default:
+        return false
+    }
+  }
+
+  private hasPassed(durationMs: number, sinceMs: number): boolean {
+    return (this.world.nowMs - sinceMs) * CLOCK_RATE_MAX >= durationMs
+  }
+
+  private isSilent({ timeoutMs, heardMs }: ConnectionFacts): boolean {
+    return this.hasPassed(timeoutMs, heardMs)
+  }
+
+  private isTooLong({ node, longestRequestBytes }: ConnectionFacts): boolean {
+    return longestRequestBytes > (this.scenario.traits.requestBytesMax?.[node.id - 1] ?? Number.POSITIVE_INFINITY)
+  }
+
+  /** The lease must have ended a third of the timeout ago, and that needs a recent fault or change of leader. */
+  private hasLostLease({ timeoutMs, leasedMs }: ConnectionFacts): boolean {
+    const { nowMs } = this.world
+    const ends = this.scenario.faults.filter(({ atMs }) => atMs <= nowMs).map(({ atMs, durationMs }) => atMs + durationMs)
+    return this.hasPassed(timeoutMs / 3, leasedMs) && !this.hasPassed(3 * timeoutMs, Math.max(this.roleEndedMs, ...ends))
+  }
+
+  private isBehind({ isServing, database }: MemberFacts): boolean {
+    return !isServing && [...this.history.transactions.keys()].some((zxid) => zxid > (database?.lastTransactionZxid ?? 0))
+  }
+
+  private isEndProposed({ sessionId }: ConnectionFacts): boolean {
+    return [...this.history.transactions.values()].some((one) => one.type === Op.closeSession && one.sessionId === sessionId)
+  }
+
+  /** A member that rejoins its leader serves its clients only after a sync, so the time may count from an earlier loss in the epoch. */
+  private isLeaderless({ openedMs }: ConnectionFacts, { losses, servedEpoch }: MemberFacts): boolean {
+    return losses.some(({ epoch, atMs }) => epoch === servedEpoch && atMs >= openedMs && this.hasPassed(LEADERLESS_MS, atMs))
+  }
+
+  private mayLackResumptions({ servedEpoch, adoptedEpoch }: MemberFacts): boolean {
+    // A leader that has just started does not know whether the leaders of the missed epochs have logged resumptions.
+    if (adoptedEpoch > servedEpoch + 1) return true
+    const closing = this.scenario.settings?.closingServer
+    // A learner may adopt an epoch before its leader has a quorum.
+    const leaders = [servedEpoch, adoptedEpoch].map((epoch) => this.history.leaderOf(epoch))
+    return closing !== undefined && leaders.some((leader) => leader === null || leader === `server ${closing}`)
+  }
+
+  /** Unless a snapshot is forced, some member must have loaded a tree that is at least as new as this member's. */
+  private mayNeedSnapshot({ database }: MemberFacts): boolean {
+    const zxid = database?.lastTransactionZxid ?? 0
+    if (this.scenario.isSnapshotForced) return true
+    if ([...this.history.transactions.values()].some((one) => one.restored !== null && one.zxid > zxid)) return true
+    return [...this.members].some(
+      ([server, other]) => other.database === null || other.database !== databaseOf(server) || other.loadedZxid >= zxid,
+    )
+  }
+}

@@ -1,0 +1,52 @@
+// Bugs that leave traces of writes that were never committed.
+
+import type { Runtime } from '@tskeeper/server'
+import { ClientSide, Replica } from '@tskeeper/server/internals'
+import { withExtras } from '../scenario/extras-plan.ts'
+import { countingScenario } from '../scenario/make-scenario.ts'
+import type { Scenario } from '../scenario/scenario.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+/** Three servers with only the client and the fault of the extra `stranded`, with its longest sessions and slowest snapshots. */
+function strandedScenario(seed: number): Scenario {
+  const scenario = withExtras({ ...countingScenario(seed), isSnapshotForced: false, faults: [], clients: [] }, ['stranded'])
+  return {
+    ...scenario,
+    traits: { ...scenario.traits, sessionTimeoutMs: 7000 },
+    settings: { isAudited: true, snapshotPauseMs: 900 },
+  }
+}
+
+export const UNCOMMITTED: readonly Mutant[] = [
+  mutant(
+    'truncates-by-name',
+    'a truncation keeps a snapshot that began before its zxid, although the snapshot holds later writes',
+    Replica,
+    'truncate',
+    (own) =>
+      function (this: Replica, zxid: number): unknown {
+        const { disk } = (this as unknown as { parts: { runtime: Runtime } }).parts.runtime
+        const directory = this.directories.snapshotDirectory
+        const kept = disk
+          .list(directory)
+          .filter((name) => Number.parseInt(/^snapshot\.(\w+)$/.exec(name)?.[1] ?? '', 16) <= zxid)
+          .map((name) => ({ path: `${directory}/${name}`, bytes: disk.readFile(`${directory}/${name}`) }))
+        this.reload = () => {
+          for (const { path, bytes } of kept.splice(0)) if (!disk.exists(path)) disk.writeFile(path, bytes)
+          return Replica.prototype.reload.call(this)
+        }
+        return own.call(this, zxid)
+      },
+  ),
+  mutant(
+    'audits-uncommitted',
+    'a member that enters read-only mode audits the end of its log as if it were committed',
+    ClientSide,
+    'closeAll',
+    (own) =>
+      function (this: ClientSide, reason: string): void {
+        own.call(this, reason)
+        if (reason === 'readOnly') this.applyUnapplied()
+      },
+  ),
+].map((bug) => ({ ...bug, scenarioOf: strandedScenario }))
