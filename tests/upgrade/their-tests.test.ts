@@ -34,14 +34,15 @@ const PARTS = {
 
 /**
  * The release's Vitest configuration without its build step, which would compile today's sources with the old settings. The JSON
- * report omits unhandled errors, so a second reporter writes those.
+ * report omits unhandled errors, so a second reporter writes those. Since 0.4.0, the settings are in the project `main`.
  */
 const CONFIG = `import { writeFileSync } from 'node:fs'
 import theirs from './vitest.config.ts'
 const onTestRunEnd = (_, errors) =>
   writeFileSync('unhandled.json', JSON.stringify(errors.map(({ VITEST_TEST_PATH, stack }) => [VITEST_TEST_PATH ?? '.', stack])))
 const reporters = [['json', { outputFile: 'report.json' }], { onTestRunEnd }]
-export default { ...theirs, test: { ...theirs.test, globalSetup: [], reporters, chaiConfig: { truncateThreshold: 0 } } }
+const main = theirs.test.projects?.find(({ test }) => test.name === 'main') ?? theirs
+export default { ...main, test: { ...main.test, globalSetup: [], reporters, chaiConfig: { truncateThreshold: 0 } } }
 `
 
 interface Report {
