@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { searchesOf } from '../models/spin.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const MODELS = ['requests.pml', 'disks.pml']
+const MODELS = readdirSync(join(ROOT, 'models')).filter((file) => file.endsWith('.pml'))
 
 const read = (...path: string[]): string => readFileSync(join(ROOT, ...path), 'utf8')
 
