@@ -1,7 +1,7 @@
 // The events that the simulator needs to check its invariants. A server in production has no observer, and then pays one comparison
 // with null for each event.
 
-import type { Database, DatabaseObserver } from '@tskeeper/core'
+import type { CommittedWindow, Database, DatabaseObserver } from '@tskeeper/core'
 import type { Runtime } from '../runtime/runtime.ts'
 
 /** Transactions with consecutive zxids. Transaction `i` is `entries.bytes[starts[i], ends[i])`, which is valid during the call only. */
@@ -16,6 +16,7 @@ export interface ProposedBatch {
 /** A server's replica. Its database is replaced when the server loads a snapshot. */
 export interface ObservedReplica {
   readonly database: Database
+  readonly window: Pick<CommittedWindow, 'bytes' | 'countProposedBytes'>
   /** The end of the log, which may be ahead of the database. */
   readonly lastZxid: number
 }

@@ -16,6 +16,10 @@ const SEEDS_MAX = 500
 const FINDERS: ReadonlyMap<string, number> = new Map([
   ['wrong-vote-order', 3],
   ['no-truncate', 57],
+  ['diff-at-once', 1],
+  ['holds-whole-diff', 1],
+  ['window-ignores-limit', 1],
+  ['roots-not-compared', 22],
   ['learner-forgets-logged', 23],
   ['cut-events', 20],
   ['local-sync', 32],

@@ -104,6 +104,8 @@ export class ClosingReasons {
     const hasLostLeader = member.losses.some(({ atMs }) => atMs >= connection.openedMs)
     if (reason === 'replaced' && hasLostLeader && (settings.windowLength ?? settings.freeMemoryBytes) !== undefined) return true
     if (reason === 'backlog') return hasLostLeader && settings.freeMemoryBytes !== undefined && this.isBehind(member)
+    if (this.scenario.memoryLimits !== undefined && ['backlog', 'replaced'].includes(reason))
+      return hasLostLeader && !member.isServing
     if (mustKeepConnections === true && (!CONFIGURED.includes(reason) || this.scenario.settings === undefined)) return false
     if (reason === 'silent') return this.isSilent(connection)
     if (reason === 'refused') return this.isTooLong(connection) || this.hasLostLease(connection)

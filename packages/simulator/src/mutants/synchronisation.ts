@@ -1,6 +1,8 @@
 // Bugs in the synchronisation of a learner with its leader.
 
-import { LearnerRole, Replica, SyncSender } from '@tskeeper/server/internals'
+import { type LearnerLineage, LearnerSync } from '@tskeeper/core'
+import { LeaderRole, LearnerRole, MemoryGuard, Replica, SyncSender } from '@tskeeper/server/internals'
+import { catchUpScenario, firstRootScenario } from '../scenario/joining-plan.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LearnerRoleFields {
@@ -74,4 +76,50 @@ export const SYNCHRONISATION: readonly Mutant[] = [
         })
       },
   ),
+  {
+    ...mutant(
+      'diff-at-once',
+      'a leader copies the whole difference into its link',
+      LearnerSync,
+      'endOfPiece',
+      () =>
+        function (this: { readonly window: { readonly committedCount: number } }): number {
+          return this.window.committedCount
+        },
+    ),
+    scenarioOf: catchUpScenario,
+  },
+  {
+    ...mutant(
+      'holds-whole-diff',
+      'a learner keeps the whole difference in memory',
+      LearnerRole,
+      'backlogBytesMax',
+      () => () => Number.POSITIVE_INFINITY,
+    ),
+    scenarioOf: catchUpScenario,
+  },
+  {
+    ...mutant(
+      'window-ignores-limit',
+      'the window does not count as memory',
+      MemoryGuard,
+      'windowRoom',
+      () => () => Number.POSITIVE_INFINITY,
+    ),
+    scenarioOf: catchUpScenario,
+  },
+  {
+    ...mutant(
+      'roots-not-compared',
+      'a leader assumes that each learner began with the open root',
+      LeaderRole,
+      'synchronise',
+      (own) =>
+        function (this: object, link: object, learner: LearnerLineage): void {
+          own.call(this, link, { ...learner, firstRoot: 'open' })
+        },
+    ),
+    scenarioOf: firstRootScenario,
+  },
 ]

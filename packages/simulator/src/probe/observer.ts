@@ -48,6 +48,12 @@ export function databaseOf(server: string): Database | null {
   return run?.replicas.get(server)?.database ?? null
 }
 
+/** The size of the transactions that a server has in memory; 0 if it has not served yet. */
+export function windowBytesOf(server: string, areProposalsCounted = true): number {
+  const window = run?.replicas.get(server)?.window
+  return window === undefined ? 0 : window.bytes - (areProposalsCounted ? 0 : window.countProposedBytes())
+}
+
 /** Reports an event of the running process. A killed process runs to the end of its current event, but its reports are ignored. */
 function report(send: (probe: Probe, server: string) => void): void {
   const active = run?.world.active ?? null

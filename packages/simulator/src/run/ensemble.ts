@@ -32,8 +32,8 @@ export class Ensemble {
     const { closingServer, freeMemoryBytes } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
-      // Only the super user may reconfigure, and the runs have none, so ACLs are skipped.
-      ['zookeeper.skipACL', scenario.isReconfigEnabled ? 'yes' : 'no'],
+      // Only the super user may reconfigure or write below a closed root, and the runs have none, so ACLs are skipped.
+      ['zookeeper.skipACL', scenario.isReconfigEnabled || scenario.closedRoots !== undefined ? 'yes' : 'no'],
       ['zookeeper.enforceQuota', 'true'],
       ['readonlymode.enabled', String(scenario.traits.isReadOnlyServed)],
       ...(scenario.traits.isReaperQuick ? QUICK_REAPER : []),

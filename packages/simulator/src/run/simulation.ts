@@ -3,6 +3,7 @@
 
 import type { Logger } from '@tskeeper/server'
 import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
+import { limitMemory } from '../invariants/catch-up-memory.ts'
 import { ClientPromises } from '../invariants/client-promises.ts'
 import { Invariants } from '../invariants/invariants.ts'
 import { LockWatch } from '../invariants/lock-watch.ts'
@@ -19,6 +20,7 @@ import { CLIENT_PORT, type ServerNode } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
 import { Backups } from './backups.ts'
+import { putClosedRoot } from './closed-root.ts'
 import { DiskSteps } from './disk-steps.ts'
 import { Ensemble } from './ensemble.ts'
 import { Faults } from './faults.ts'
@@ -194,6 +196,8 @@ class Simulation {
     const { ensemble, administrator, invariants } = this
     this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, note })
     this.backups = new Backups({ history, note, onError: onViolation })
+    if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
+    for (const id of scenario.closedRoots ?? []) putClosedRoot(ensemble.node(id))
     const service = new ServiceWatch(network, ensemble.nodes, scenario)
     service.start()
     this.faults = new Faults({

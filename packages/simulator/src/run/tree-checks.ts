@@ -1,5 +1,6 @@
 // The checks of the servers' trees at the end of a run.
 
+import { NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, readTransaction } from '@tskeeper/protocol/server'
 import { OutOfReachError, openHistory, PastTree } from '@tskeeper/server/history'
@@ -37,7 +38,7 @@ export async function comparePastTrees(node: ServerNode, history: ReplicatedHist
   return count
 }
 
-/** Checks that all servers have the same nodes, digests, ephemeral nodes of each session, and sessions. */
+/** Checks that all servers have the same ACL of the root, nodes, digests, ephemeral nodes of each session, and sessions. */
 export function compareTrees(servers: readonly string[]): void {
   const [first, ...others] = servers.map((server) => ({ server, contents: describe(server) }))
   for (const other of others) {
@@ -55,5 +56,6 @@ function describe(server: string): string {
     .map(([owner, nodes]) => `${owner.toString(16)}:${nodes.size}`)
   const ids = [...sessions].map(([id, timeoutMs]) => `${id.toString(16)}:${timeoutMs}`)
   const digest = tree.digest.toBigInt()
-  return `${tree.nodeCount} nodes with digest ${digest}, ephemerals ${ephemerals.sort().join(' ')}, sessions ${ids.sort().join(' ')}`
+  const rootPerms = database.acls.list(tree.nodes.getInt(tree.root, NodeField.ACL_ID)).map(({ perms }) => perms)
+  return `a root with permissions ${rootPerms.join()}, ${tree.nodeCount} nodes with digest ${digest}, ephemerals ${ephemerals.sort().join(' ')}, sessions ${ids.sort().join(' ')}`
 }

@@ -202,6 +202,10 @@ export interface Scenario {
   readonly silenceMsMax?: number
   /** The duration of the idle time at the end, in which no session may end. */
   readonly idleMs: number
+  /** The memory limit of each server, against which its buffers for catching up are checked. */
+  readonly memoryLimits?: readonly number[]
+  /** The servers that begin with the closed root of `tskeeper init`. */
+  readonly closedRoots?: readonly number[]
   /** The time at which all faults are over. */
   readonly calmMs: number
 }

@@ -1,0 +1,45 @@
+// Checks that catching up stays within the memory limit. All servers share one process, so the check looks at their buffers instead of
+// measuring it. A learner's window also holds each transaction that it has received but not applied.
+
+import { QuorumPacketType } from '@tskeeper/protocol/server'
+import { windowBytesOf } from '../probe/observer.ts'
+import type { ServerNode } from '../world/server-node.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+import { Violation } from './violation.ts'
+
+/** The documented tenth of the limit, and as much again for proposals in flight and the last chunk from the network. */
+const WINDOW_SHARE_MAX = 0.2
+/** The most bytes that a sender may have collected when its DIFF packet leaves. */
+const FIRST_PIECE_BYTES_MAX = 300_000
+
+/** Gives each server its limit, and checks all of them every millisecond. */
+export function limitMemory(network: VirtualNetwork, nodes: readonly ServerNode[], limits: readonly number[]): void {
+  const { world, tap } = network
+  const check = (what: string, bytes: number, bytesMax: number): void => {
+    if (bytes > bytesMax)
+      world.fail(new Violation('catching up fits into memory', `${what} has ${bytes} bytes, more than ${bytesMax}`))
+  }
+  for (const [index, node] of nodes.entries()) {
+    const { name } = node.machine
+    const limitBytes = limits[index] ?? 0
+    node.runtimeExtras = { memory: { read: () => ({ usedBytes: windowBytesOf(name), limitBytes, limitedBy: 'memoryLimit' }) } }
+    const look = (): void => {
+      // While a member serves, the limits for requests bound its uncommitted proposals.
+      check(`the window of ${name}`, windowBytesOf(name, node.server?.mode === null), limitBytes * WINDOW_SHARE_MAX)
+      world.after(1, look)
+    }
+    world.after(1, look)
+  }
+  network.tap = (server, ...ports) =>
+    tap(server, ...ports) ?? {
+      serverSent(bytes): void {
+        const isDiff = bytes.length >= 4 && new DataView(bytes.buffer, bytes.byteOffset).getInt32(0) === QuorumPacketType.diff
+        if (isDiff) check(`one write of ${server.name}`, bytes.length, FIRST_PIECE_BYTES_MAX)
+      },
+      clientSent() {},
+      clientReceived() {},
+      clientClosed() {},
+      serverCloses() {},
+      serverClosed() {},
+    }
+}
