@@ -140,7 +140,8 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   /** The bytes that the window of recent transactions may have, if it now has `heldBytes`. */
   windowRoom(heldBytes: number): number {
     if (this.parts.meter === undefined || this.parts.limitBytes < 0) return Number.POSITIVE_INFINITY
-    const { bytes, level } = this.measure(({ freeBytes }) => (freeBytes + heldBytes) * WINDOW_FREE_SHARE, 0)
+    const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
+    const bytes = (level.freeBytes - (level.mappedBytes ?? 0) + heldBytes) * WINDOW_FREE_SHARE
     return Math.max(level.limitBytes * WINDOW_SHARE_MIN, Math.min(level.limitBytes * WINDOW_SHARE_MAX, bytes))
   }
 

@@ -545,6 +545,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (!this.parts.isObserver) this.parts.metrics.quorum.learnerProposalsReceived++
+    // The buffers of a long difference are too many to be reused.
+    if (!this.isServing) this.parts.replica.memory.dropped(end - start)
     const unknownType = unknownTypeOf(bytes, start, end)
     if (unknownType === null) this.serving?.pipeline.receive(zxid, bytes, start, end)
     else this.refuse(zxid, unknownType)
