@@ -26,7 +26,7 @@ export function unsettled(scenario: Scenario, changeCount: number): Scenario {
   const calmMs = Math.max(scenario.calmMs, ...faults.map((fault) => fault.atMs + fault.durationMs))
   // Drop the hierarchy, because members that leave and return would belong to no group.
   const traits = { ...scenario.traits, hierarchy: null }
-  return { ...scenario, isReconfigEnabled: true, traits, faults, calmMs }
+  return { ...scenario, isReconfigEnabled: true, mustKeepConnections: false, traits, faults, calmMs }
 }
 
 function changeInSlot(random: SeededRandom, { voterCount }: Scenario, fromMs: number, slotMs: number): Fault[] {
