@@ -328,6 +328,8 @@ export class Learner {
   private applyUnlogged(zxid: number): void {
     this.backlogBytes = 0
     if (zxid <= this.operationZxid) this.effects.skip(zxid)
+    // A new leader sends COMMIT for its whole history, before a quorum has it.
+    else if (epochOf(zxid) < this.epoch) this.effects.applyUnobserved(zxid)
     else this.effects.apply(zxid)
   }
 

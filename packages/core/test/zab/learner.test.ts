@@ -208,7 +208,7 @@ test('the snapshot of a SNAP is on disk before the epoch is written and NEWLEADE
   bench.propose(1, 9)
   bench.commit(1, 9)
   bench.newLeader()
-  expect(bench.take()).toEqual(['receive 1.9 of 36 bytes', 'apply 1.9', 'write snapshot'])
+  expect(bench.take()).toEqual(['receive 1.9 of 36 bytes', 'apply unobserved 1.9', 'write snapshot'])
 
   bench.learner.snapshotWritten()
   expect(bench.take()).toEqual(['flush log'])
@@ -257,7 +257,7 @@ test('transactions that a snapshot already contains are matched with their commi
   bench.propose(1, 9)
   bench.commit(1, 9)
 
-  expect(bench.take().filter((line) => !line.startsWith('receive'))).toEqual(['skip 1.7', 'skip 1.8', 'apply 1.9'])
+  expect(bench.take().filter((line) => !line.startsWith('receive'))).toEqual(['skip 1.7', 'skip 1.8', 'apply unobserved 1.9'])
 })
 
 test('transactions after a TRUNC are logged, so that the log has no gap', () => {

@@ -118,7 +118,7 @@ export class CommitStage {
 
   private applyAtOnce({ bytes, view, start, end, hints, firstHint, hintEnd }: CommittedTransaction): void {
     const { audit, database, metrics } = this.parts
-    if (audit !== null) audit.applying(bytes, view, start, end)
+    if (audit !== null && this.isAuditing) audit.applying(bytes, view, start, end)
     database.apply(bytes, view, start, end, hints, firstHint, hintEnd)
     if (database.code === ErrorCode.OK) recordWriteTraffic(metrics.requests.writeTraffic, database.type, view, start)
   }
@@ -127,7 +127,7 @@ export class CommitStage {
   private applyInSteps(bytes: Uint8Array, transaction: CommittedTransaction): Steps {
     const { audit, database } = this.parts
     const { view } = byteAreaOf(bytes)
-    const before = audit?.applyingInSteps(bytes, view, 0, bytes.length) ?? null
+    const before = audit !== null && this.isAuditing ? audit.applyingInSteps(bytes, view, 0, bytes.length) : null
     return this.finishAfter(database.applyInSteps(bytes, view, 0, bytes.length, before), view, transaction)
   }
 
