@@ -26,7 +26,7 @@ test.each([
       loggerOf: (id) => ({ ...silentLogger, warn: (text) => text.includes('The root is open') && warnings.add(id) }),
     })
     network.weather.splitRate = 0
-    const node = (id: number): ServerNode => nodes[id - 1] as ServerNode
+    const node = (id: number): ServerNode => nodes.at(id - 1) as ServerNode
     const until = async (isDone: () => boolean): Promise<void> => {
       expect(await world.runUntil(world.nowMs + 20_000, isDone)).toBe(true)
     }

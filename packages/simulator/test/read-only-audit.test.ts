@@ -18,7 +18,7 @@ test('read-only mode audits none of the uncommitted writes that it applies', asy
   // The audit log's module is loaded in real time, so virtual time must stand still until then.
   await vi.waitUntil(() => nodes.every(({ disk }) => disk.disk.exists(`${DATA_DIRECTORY}/version-2`)), { timeout: 15_000 })
   await until(() => inMode('follower').length === 2 && inMode('leader').length === 1)
-  const leader = inMode('leader')[0] as ServerNode
+  const leader = inMode('leader').at(0) as ServerNode
   const followers = inMode('follower')
   const client = new RawClient(network, clientMachine, leader.id, 0n, [create(1, '/committed')])
   await until(() => client.replies.length === 1)
