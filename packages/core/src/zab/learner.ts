@@ -35,7 +35,7 @@ const EXIT_UNEXPECTED_PACKET = 13
  *                                                                  -> UPTODATE -> history applied -> proposals logged -> their ACKs
  *
  * The leader's history is committed only when a quorum has acknowledged NEWLEADER. So a learner with clients applies it at UPTODATE.
- * If it does not fit into memory until then, the learner gives its clients up, and logs, syncs and applies it in parts.
+ * If it does not fit into memory until then, the learner gives its clients up, and logs and applies it in parts.
  */
 export class Learner {
   private readonly options: LearnerOptions
@@ -72,8 +72,8 @@ export class Learner {
   private silentBeats = 0
   /** Bytes of the synchronisation's transactions that have arrived since the learner last applied any. */
   private backlogBytes = 0
-  /** The last zxid that `applyBacklog` has applied. */
-  private lastOfBacklog = 0
+  /** The last zxid that was synced between the ACK of NEWLEADER and UPTODATE. */
+  private lastSyncedEarly = 0
 
   constructor(options: LearnerOptions, effects: LearnerEffects) {
     this.options = options
@@ -153,11 +153,12 @@ export class Learner {
   logFlushed(): void {
     if (!this.endWait('logFlushed')) return
     if (this.state === 'adopting') this.adoptEpoch()
-    else this.applyBacklog()
+    else this.applyBacklog(false)
   }
 
   /** The log is synced up to `zxid`. Of several syncs the shell may report only the last one. */
   logged(zxid: number): void {
+    if (this.state === 'adopted') this.lastSyncedEarly = zxid
     if (this.state !== 'broadcast' || this.options.isObserver || zxid <= this.lastAcknowledged) return
     this.effects.acknowledge(this.lastAcknowledged, zxid)
     this.lastAcknowledged = zxid
@@ -306,7 +307,9 @@ export class Learner {
       this.committedCount++
       if (this.backlogBytes > this.effects.backlogBytesMax()) {
         this.logCommitted()
-        this.flush()
+        // A commit in the leader's own epoch proves that a quorum has its history. To wait for each sync, the disk may be too slow.
+        if (epochOf(zxid) === this.epoch) this.applyBacklog(true)
+        else this.flush()
       }
       return
     }
@@ -314,13 +317,10 @@ export class Learner {
     this.applyUnlogged(zxid)
   }
 
-  /** Frees the memory of the synced transactions. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
-  private applyBacklog(): void {
+  /** Frees the memory of the logged transactions. The disk has a prefix of the leader's history, as after a crash at NEWLEADER. */
+  private applyBacklog(isCommitted: boolean): void {
     // Whether the clients may stay under this leader is decided only when its epoch is adopted.
     if (this.state === 'syncing') this.effects.dropClients()
-    this.lastOfBacklog = this.lastUnapplied ?? 0
-    // A commit in the leader's own epoch proves that a quorum has its history.
-    const isCommitted = this.state === 'adopted' || epochOf(this.lastOfBacklog) === this.epoch
     while (!isCommitted && this.history.size > 0) this.effects.applyUnobserved(this.history.shift())
     this.applyHistory()
   }
@@ -406,7 +406,7 @@ export class Learner {
     this.effects.sendAck(epochStart(this.epoch))
     this.effects.serve()
     // The ACK of NEWLEADER does not cover the proposals that came after it.
-    this.logged(this.lastOfBacklog)
+    this.logged(this.lastSyncedEarly)
     for (let index = 0; index < this.pending.size; index++) this.effects.log(this.pending.at(index) ?? 0)
     for (; this.committedCount > 0; this.committedCount--) this.effects.apply(this.pending.shift())
   }

@@ -616,27 +616,28 @@ function overfill(bench: Bench, epoch: number, first: number): void {
     bench.take()
     bench.commit(epoch, counter)
   }
-  expect(bench.take()).toEqual([`log ${epoch}.${first}`, `log ${epoch}.${first + 1}`, 'flush log'])
-  bench.learner.logFlushed()
 }
 
 test('a history that does not fit into memory is applied in parts, unobserved until it is known to be committed', () => {
   const bench = new Bench().diff()
 
   overfill(bench, 1, 4)
+  expect(bench.take()).toEqual(['log 1.4', 'log 1.5', 'flush log'])
+  bench.learner.logFlushed()
   expect(bench.take()).toEqual(['drop clients', 'apply unobserved 1.4', 'apply unobserved 1.5'])
 
   overfill(bench, 2, 1)
-  expect(bench.take()).toEqual(['drop clients', 'apply 2.1', 'apply 2.2'])
+  expect(bench.take()).toEqual(['log 2.1', 'log 2.2', 'drop clients', 'apply 2.1', 'apply 2.2'])
 })
 
-test('a backlog after NEWLEADER costs no connection, and is acknowledged after UPTODATE', () => {
+test('a backlog after NEWLEADER costs no connection, waits for no sync, and is acknowledged after UPTODATE as far as it is synced', () => {
   const bench = new Bench().diff()
   bench.newLeader()
   bench.learner.logFlushed()
 
   overfill(bench, 2, 1)
+  bench.learner.logged(0x2_0000_0001)
   bench.bare(Packet.upToDate, -1)
 
-  expect(bench.take()).toEqual(['apply 2.1', 'apply 2.2', 'send ack 2.0', 'serve', 'send acks (1.3, 2.2]'])
+  expect(bench.take()).toEqual(['log 2.1', 'log 2.2', 'apply 2.1', 'apply 2.2', 'send ack 2.0', 'serve', 'send acks (1.3, 2.1]'])
 })
