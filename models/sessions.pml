@@ -52,14 +52,15 @@ byte trust = TIMEOUT;        // ticks for which the client trusts its last answe
 byte anyAnswer = TIMEOUT;    // the same for an answer on any connection
 byte promised = TIMEOUT;     // ticks for which a confirmation has promised that the session lives
 byte servedQuiet;            // ticks with a serving leader since the last report of activity
-byte watchedQuiet;           // those during which `current` had a link, while nothing excused a full timeout
+byte watchedQuiet;           // those during which `current` had a link, while nothing excused a full timeout or the extra third
+byte epochQuiet;             // those under the present leader
 bool isExcused;
 
 inline own(m) { owner = m; isOwnerUnheard = false }
 
 inline touch() {
   ticksLeft = TIMEOUT; isExtended = false; isCarried = false;
-  promised = TIMEOUT; servedQuiet = 0; watchedQuiet = 0
+  promised = TIMEOUT; servedQuiet = 0; watchedQuiet = 0; epochQuiet = 0
 }
 
 inline endSilence(m) {
@@ -123,7 +124,7 @@ inline resume(m, other) {
 }
 
 #ifndef WITHOUT_ONLY_UNOWNED
-#define MAY_CARRY(m) (owner == NOBODY || owner == m)
+#define MAY_CARRY(m) (owner == NOBODY || (owner == m && !isOwnerUnheard))
 #else
 #define MAY_CARRY(m) true
 #endif
@@ -171,7 +172,10 @@ inline tick() {
   age(0); age(1);
   DOWN(trust); DOWN(anyAnswer); DOWN(promised);
   if :: isServing -> DOWN(ticksLeft); UP(servedQuiet, TIMEOUT) :: else fi;
-  if :: isLinked[current] && !isExcused && !isExpired -> watchedQuiet++ :: else fi;
+  if :: isLinked[current] && !isExcused && !isExpired && (owner == NOBODY || !isOwnerUnheard) -> watchedQuiet++ :: else fi;
+  if :: isServing && !isExpired -> epochQuiet++ :: else fi;
+  // A dead session ends under one leader, however often its member rejoins.
+  assert(epochQuiet <= TIMEOUT + 2 * THIRD);
   // A dead session ends, however often the leader changes.
   assert(watchedQuiet <= 2 * TIMEOUT)
 }
@@ -228,7 +232,7 @@ end:
   do
   :: d_step { IS_CALM && !IS_EXPIRY_DUE -> tick() }
   :: d_step { IS_CALM && IS_EXPIRY_DUE -> expire() }
-  :: d_step { isServing && !isExpired -> isServing = false; isLinked[0] = false; isLinked[1] = false; owner = NOBODY; isOwnerUnheard = true }
+  :: d_step { isServing && !isExpired -> isServing = false; epochQuiet = 0; isLinked[0] = false; isLinked[1] = false; owner = NOBODY; isOwnerUnheard = true }
   :: atomic {
       !isServing ->
       isServing = true; ticksLeft = TIMEOUT; isExtended = false; isCarried = false;

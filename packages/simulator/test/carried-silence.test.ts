@@ -107,3 +107,15 @@ test('answer-within-lease, extra-third: a member that is cut off answers for a t
   expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS - 200)
   expect(old.replies.map(({ xid }) => xid)).toEqual([1])
 })
+
+test('only-unowned: a member that keeps rejoining its leader does not prolong a session', async () => {
+  const ensemble = await Trio.start(SETTINGS)
+  const { sessionId } = await ensemble.openSession(1, TIMEOUT_MS)
+  const dueMs = ensemble.world.nowMs + (TIMEOUT_MS * 4) / 3 + 1000
+  await ensemble.pass(2000)
+  while (ensemble.world.nowMs < dueMs) {
+    await ensemble.followAgain(1)
+    await ensemble.pass(50)
+  }
+  expect(isExpired(ensemble, sessionId)).toBe(true)
+})

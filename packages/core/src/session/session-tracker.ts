@@ -106,16 +106,11 @@ export class SessionTracker<Attachment extends object = object> {
 
   /**
    * Brings a session's expiry forward by the silence that its last member has proved to this leader. The rule `only-unowned`: the proof
-   * may be out of date if another member has spoken for the session since the election.
+   * may be out of date if anything was said about the session over another link. A member that keeps rejoining could also prolong it.
    */
-  carry(
-    [id, silentMs]: Silence,
-    member: SessionOwner,
-    nowMs: number,
-    isSameMember: (one: SessionOwner, other: SessionOwner) => boolean = Object.is,
-  ): void {
+  carry([id, silentMs]: Silence, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
-    if (session === null || (session.owner !== null && !isSameMember(session.owner, member))) return
+    if (session === null || (session.owner !== null && session.owner !== member)) return
     const extraMs = session.isExpiryExtended ? 0 : session.timeoutMs / 3
     if (nowMs - silentMs + session.timeoutMs >= this.expiryMs(session) + extraMs) return
     session.owner = member

@@ -156,8 +156,7 @@ export class LearnerRequests {
   private carried(link: QuorumLink): void {
     const { reader, parts } = this
     const nowMs = parts.clock.monotonicMs()
-    while (reader.remaining() >= SILENCE_SIZE)
-      parts.tracker.carry([reader.readLong(), reader.readNumber()], link, nowMs, isSameLearner)
+    while (reader.remaining() >= SILENCE_SIZE) parts.tracker.carry([reader.readLong(), reader.readNumber()], link, nowMs)
     parts.onTouched()
   }
 
@@ -185,11 +184,8 @@ export class LearnerRequests {
 function claim(session: Session<ClientConnection>, link: SessionOwner): void {
   const { owner } = session
   if (owner === link) return
-  if (owner === null || isSameLearner(owner, link)) session.owner = link
-}
-
-function isSameLearner(one: SessionOwner, other: SessionOwner): boolean {
-  return one instanceof QuorumLink && other instanceof QuorumLink && one.learnerId === other.learnerId
+  if (owner === null || (owner instanceof QuorumLink && link instanceof QuorumLink && owner.learnerId === link.learnerId))
+    session.owner = link
 }
 
 /** Converts a `SessionCheck` to an error code. A leader knows all global sessions, so an unknown session has expired. */
