@@ -103,9 +103,11 @@ export type { LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
 export {
   fingerprintOf,
+  type Joining,
   type LearnerLineage,
   mayDifferInRoot,
   type OwnTransaction,
+  reportedZxidOf,
   SNAPSHOT_REQUEST_ZXID,
 } from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'

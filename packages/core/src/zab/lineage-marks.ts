@@ -44,6 +44,23 @@ export interface LearnerLineage {
  */
 export const SNAPSHOT_REQUEST_ZXID = -2
 
+/** Like `SNAPSHOT_REQUEST_ZXID`, from a learner that has transactions. */
+const REPLACEMENT_REQUEST_ZXID = -3
+
+/** A leader, and the epoch of a learner's history when it joins that leader. */
+export interface Joining {
+  readonly leaderId: number
+  readonly currentEpoch: number
+}
+
+/**
+ * The last zxid that a learner reports. One that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
+ * That hides whether it is ahead, which is safe only towards the leader that has already decided against the end of this history.
+ */
+export function reportedZxidOf(lastZxid: number, now: Joining, refused: Joining | null): number {
+  return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch ? REPLACEMENT_REQUEST_ZXID : lastZxid
+}
+
 /** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
 export function mayDifferInRoot(learner: LearnerLineage, ownRoot: FirstRoot | undefined, lastZxid: number): boolean {
   if (ownRoot === undefined) return false
@@ -100,8 +117,9 @@ export function readLearnerLineage(reportedZxid: number, data: ByteReader, own: 
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
   const relation = compareLineages(facts, own)
+  const hasTransactions = zxid > 0 || zxid === REPLACEMENT_REQUEST_ZXID
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
-  const hasNothingInCommon = relation === 'unknown' && zxid > 0 && facts.historyId === 0 && own.historyId() !== 0
+  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && own.historyId() !== 0
   return {
     zxid,
     relation,

@@ -411,7 +411,7 @@ export class Replica {
 
   /**
    * Moves all data of this server to `set-aside`, atomically and durably, and continues with an empty database. Call this if the
-   * data belong to another lineage, or if `truncate` has returned false. No role may be running. `reason` is shown to operators
+   * data belong to another lineage. No role may be running. `reason` is shown to operators
    * after the word "because".
    *
    * The data directory is then marked as awaiting a leader. The mark survives restarts, regardless of `zookeeper.db.autocreate`.

@@ -1,7 +1,7 @@
 // Looks up this server's transactions, to check that other servers have the same lineage. Recent ones come from memory, older
 // ones from the log. A mark is a transaction's zxid and fingerprint.
 
-import { type CommittedWindow, fingerprintOf, type OwnTransaction } from '@tskeeper/core'
+import { type CommittedWindow, fingerprintOf, type Joining, type OwnTransaction } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -31,6 +31,8 @@ export interface OwnLineageParts {
 }
 
 export class OwnLineage {
+  /** Set from a truncation that the files do not allow until the snapshot that replaces them. */
+  refusedTruncation: Joining | null = null
   /** The lineage id; 0 if the ensemble has none. */
   id: number
   private readonly parts: OwnLineageParts

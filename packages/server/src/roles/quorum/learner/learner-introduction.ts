@@ -1,4 +1,4 @@
-import { firstRootOf, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
+import { firstRootOf, type Joining, reportedZxidOf, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
 import type { ByteWriter, Extension, FirstRoot, TransactionMark } from '@tskeeper/protocol/server'
 import { writeAckEpoch } from '../link/learner-packets.ts'
 import type { RoleParts } from '../role-parts.ts'
@@ -10,13 +10,15 @@ const UNCOUNTED_ZXID = -1
 export class LearnerIntroduction {
   /** The root of this server before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
+  readonly joining: Joining
   private readonly parts: RoleParts
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare lineages. */
   private comparesHistories = false
 
-  constructor(parts: RoleParts) {
+  constructor(parts: RoleParts, leaderId: number) {
+    this.joining = { leaderId, currentEpoch: parts.epochs.current }
     this.parts = parts
     this.firstRoot = firstRootOf(parts.replica.database)
   }
@@ -41,7 +43,7 @@ export class LearnerIntroduction {
       isFromElsewhere: isDiskFromElsewhere || (asksForSnapshot && epochs.current === 0),
       marks: lineage.latestMarks(),
     }
-    const zxid = asksForSnapshot ? SNAPSHOT_REQUEST_ZXID : lastZxid
+    const zxid = asksForSnapshot ? SNAPSHOT_REQUEST_ZXID : reportedZxidOf(lastZxid, this.joining, lineage.refusedTruncation)
     writeAckEpoch(out, this.isDiskCounted() ? zxid : UNCOUNTED_ZXID, epoch, facts)
   }
 

@@ -86,7 +86,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.name = parts.isObserver ? 'OBSERVING' : 'FOLLOWING'
     const { config, epochs, replica } = parts
     this.upstream = new LeaderUpstream(this, config.silentReadableBytes, replica.tooLongReports)
-    this.introduction = new LearnerIntroduction(parts)
+    this.introduction = new LearnerIntroduction(parts, parts.leaderId)
     this.search = new MasterSearch(parts, this.name, {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
@@ -418,6 +418,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- LearnerEffects: what takes time ---------------------------------------------------------
 
   loadSnapshot(zxid: number): void {
+    this.parts.lineage.refusedTruncation = null
     if (!this.isOver) this.parts.replica.makeRoomForTree()
     const { database, target } = this.parts.replica.newDatabaseToRestore()
     this.receiver = new SnapshotReceiver(database, target, zxid)
@@ -443,7 +444,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private cut(zxid: number, isCut: boolean): void {
     this.isCutting = false
     if (!isCut) {
-      this.replaceHistory(
+      this.parts.lineage.refusedTruncation = this.introduction.joining
+      this.leaveForSnapshot(
         `the leader requested a truncation after 0x${zxid.toString(16)}, but the remaining files cannot reproduce that state`,
       )
       return
@@ -466,6 +468,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
    */
   private replaceHistory(reason: string): void {
     this.parts.onForeignData({ kind: 'replaced', reason })
+    this.leaveForSnapshot(reason)
+  }
+
+  private leaveForSnapshot(reason: string): void {
     if (this.isOver) {
       this.isDatabaseBroken = false
       this.settle()
