@@ -42,6 +42,8 @@ export class CommittedWindow {
   private byteCount = 0
   /** The newest transaction that has left the window; 0 if none has since it was cleared. */
   lastEvicted = 0
+  /** Bytes of all entries that were ever appended. */
+  appendedBytes = 0
   /** Members with clients are away, and should find all that they miss in memory. The size limit still applies. */
   isExtended = false
   /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
@@ -121,6 +123,7 @@ export class CommittedWindow {
     this.ends[slot] = this.memory.lastStart + end - start
     this.count++
     this.byteCount += end - start
+    this.appendedBytes += end - start
     this.bytesUntilReview -= end - start
   }
 

@@ -57,6 +57,7 @@ export class LearnerSync {
   private readonly learnerZxid: number
   private readonly sink: SyncSink
   private readonly window: CommittedWindow
+  private readonly appendedBytesAtStart: number
   private lastProcessed = 0
   private begun: SyncKind | null = null
   /** Last zxid that the learner has or was sent. */
@@ -76,6 +77,7 @@ export class LearnerSync {
     this.window = window
     this.learnerZxid = learnerZxid
     this.sink = sink
+    this.appendedBytesAtStart = window.appendedBytes
     this.queued = learnerZxid
     this.lastPlanned = learnerZxid
   }
@@ -149,20 +151,23 @@ export class LearnerSync {
   /** Whether the remaining committed transactions are so few that `handOver` can send them at once. */
   get isCaughtUp(): boolean {
     const { window } = this
-    // Under a load of large writes, more than one piece may be committed in each turn.
+    // Under a heavy load, a stream may never gain on the commits. So it may leave as much to the link's buffer as has been proposed
+    // meanwhile, which a learner in the broadcast would have got in the same way. The window limits that amount.
     const isNear = window.indexAfter(this.queued) >= window.extraCount
-    return !this.isBehindWindow && this.endOfPiece(isNear ? window.limitBytes : PIECE_BYTES_MAX) >= window.committedCount
+    const loadBytes = isNear ? window.appendedBytes - this.appendedBytesAtStart : 0
+    return !this.isBehindWindow && this.endOfPiece(loadBytes) >= window.committedCount
   }
 
   /** Sends the next committed transactions to a learner that is not behind the window. */
   sendPiece(): void {
-    this.sendCommitted(this.endOfPiece(PIECE_BYTES_MAX))
+    this.sendCommitted(this.endOfPiece(0))
   }
 
-  private endOfPiece(bytesMax: number): number {
+  private endOfPiece(extraBytes: number): number {
     const { window } = this
     let index = window.indexAfter(this.queued)
-    for (let left = Math.min(bytesMax, window.limitBytes * PIECE_SHARE); left >= 0 && index < window.committedCount; index++)
+    const pieceBytes = Math.min(PIECE_BYTES_MAX, window.limitBytes * PIECE_SHARE)
+    for (let left = pieceBytes + extraBytes; left >= 0 && index < window.committedCount; index++)
       left -= window.endAt(index) - window.startAt(index)
     return index
   }

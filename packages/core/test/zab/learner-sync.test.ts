@@ -246,3 +246,30 @@ test('a synchronisation fails if the end of an epoch is purged after the plan', 
   expect(sync.kind).toBe('diff')
   expect(sync.offerFollowing(zxidOf(2, 1), BYTES, 0, 4)).toBe(false)
 })
+
+test('a learner is handed over although the leader commits as fast as the stream sends', () => {
+  const window = new CommittedWindow()
+  const entry = new Uint8Array(300_000)
+  let lastZxid = 0
+  const commit = (): void => {
+    window.append(++lastZxid, entry, 0, entry.length)
+    window.commit(lastZxid)
+  }
+  while (lastZxid < 21) commit()
+  const ignore = (): void => {}
+  const sync = new LearnerSync(window, 1, {
+    begin: ignore,
+    planned: ignore,
+    committed: ignore,
+    proposed: ignore,
+    discard: ignore,
+  })
+  sync.start({ lastProcessed: lastZxid, isSnapshotForced: false, isLogAllowed: false })
+
+  while (!sync.isCaughtUp && lastZxid < 100) {
+    sync.sendPiece()
+    commit()
+  }
+
+  expect([sync.lastQueued, lastZxid]).toEqual([20, 40])
+})

@@ -12,7 +12,7 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 /** The polling interval for a new log file, which becomes visible only when its first sync renames it. */
 const LOOK_AGAIN_MS = 20
 /** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
-const PIECES_PER_TURN = 8
+const PIECES_PER_TURN = 32
 /** The most slices of the log that are skipped in one turn, because the learner has their transactions. */
 const SKIPPED_SLICES_MAX = 8
 

@@ -75,6 +75,8 @@ export class QuorumLink implements ConnectionHandler {
   private lengthMax: number
   /** This many bytes may always wait. */
   private readonly waitingBytesMin: number
+  /** The most bytes of uncommitted proposals that this link has met while it had a backlog. */
+  private burstBytes = 0
   private readonly span = new QuorumPacketSpan()
   /** The buffer of the last write, which the connection uses until it has drained. */
   private sent: ByteWriter | null = null
@@ -326,8 +328,10 @@ export class QuorumLink implements ConnectionHandler {
     if (out.position > this.waitingBytesMax) return true
     if (window === null) return false
     const excessBytes = out.position - Math.max(this.waitingBytesMin, WAITING_WINDOWS_MAX * window.limitBytes)
-    // Uncommitted proposals do not count, because the quorum may need this learner for them.
-    return excessBytes > 0 && excessBytes > window.countProposedBytes()
+    if (excessBytes <= this.burstBytes) return false
+    // The quorum may need this learner for uncommitted proposals. Even a healthy learner can trail the quorum by a whole burst of them.
+    this.burstBytes = Math.max(this.burstBytes, window.countProposedBytes())
+    return excessBytes > 2 * this.burstBytes
   }
 
   /** Sends only `piecesPerTurn`, so that other links and clients are served in between. */

@@ -164,13 +164,15 @@ test('a link closes when its output buffer overflows, and tells its host in a la
   expect(link.out.position).toBe(0)
 })
 
-test("the backlog of a learner is limited to twice the window's limit, plus the uncommitted proposals", () => {
+test("the backlog of a learner is limited to twice the window's limit, plus twice a burst of proposals, also after their commit", () => {
   const { connection, world } = linkToSleeper(new RecordingHost())
   const link = new QuorumLink(connection, new RecordingHost(), world.time, 10)
   link.window = new CommittedWindow(10, 100)
   link.window.append(1, new Uint8Array(50), 0, 50)
   writeBytes(link, 500)
   writeBytes(link, 250)
+  link.window.commit(1)
+  writeBytes(link, 50)
   expect(link.isOpen).toBe(true)
   writeBytes(link, 1)
   expect(link.isOpen).toBe(false)
