@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.5.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "7264b63532af37ed9c0430596006cbb75b281fdd2b2220f27ea6986919fe3943"
+        checksum/settings: "0ed34a956dd4582f559bfd652a6dc8db4b5e177419f35ea2866fba4a3a1922e2"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.

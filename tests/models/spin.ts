@@ -68,7 +68,7 @@ export function search(model: string, { flags, rule }: Search): Verdict {
 
 function run(cwd: string, program: string, words: readonly string[]): string {
   const { error, status, signal, stdout, stderr } = spawnSync(program, words, { cwd, encoding: 'utf8', timeout: TIME_MAX_MS })
-  const code = error?.code
+  const code = error !== undefined && 'code' in error ? error.code : null
   if (code === 'ENOENT') throw new Error(`${program} is missing: install the Debian packages spin, gcc and libc6-dev`)
   if (code === 'ETIMEDOUT') throw new Error(`the search was cut short after ${TIME_MAX_MS / 1000} s`)
   if (error !== undefined) throw error

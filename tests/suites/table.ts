@@ -115,7 +115,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
-  { stage: 3, lane: 5, name: 'planted bugs', command: 'nice -n 10 npm run --silent sim:mutants -- --quick' },
+  { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick' },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm test`: see `rare-schedules.test.ts`.
   { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 300 --from "$TSKEEPER_SEED"' },

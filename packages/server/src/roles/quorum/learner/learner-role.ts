@@ -403,7 +403,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAck(zxid: number): void {
-    this.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
+    // The ACK of UPTODATE promises nothing. The tree may by then have later commits that are not synced here.
+    if (this.learner.stage !== 'broadcast') this.stateObserver?.historyAcknowledged(this.learner.leaderEpoch, this.historyEnd)
     writeBarePacket(this.out(), QuorumPacketType.ack, zxid)
     this.link?.flushLater()
   }
