@@ -215,6 +215,7 @@ const OUR_NAMES: ReadonlySet<string> = new Set([
   'connections_not_kept',
   'connection_rejected_open_files',
   'disk_pending_time',
+  'failed_side_jobs',
   'log_disk_free_bytes',
 ])
 /** Names that exist only since 3.9 or later. */

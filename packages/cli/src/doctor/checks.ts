@@ -13,6 +13,7 @@ import { checkQuorum } from './checks/quorum.ts'
 import { checkConnections, checkResources } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
 import { checkSetAside } from './checks/set-aside.ts'
+import { checkSideJobs } from './checks/side-jobs.ts'
 import { checkVersions } from './checks/versions.ts'
 import { checkVoters } from './checks/voters.ts'
 import type { Check } from './finding.ts'
@@ -25,6 +26,7 @@ export const CHECKS: readonly Check[] = [
   { name: 'ports', needsDiagnosis: false, run: checkPorts },
   { name: 'configuration file', needsDiagnosis: false, run: checkFiles },
   { name: 'room on disks', needsDiagnosis: true, run: checkDiskRoom },
+  { name: 'side jobs', needsDiagnosis: true, run: checkSideJobs },
   { name: 'purging', needsDiagnosis: true, run: checkPurging },
   { name: 'speed of disks', needsDiagnosis: true, run: checkDiskSpeed },
   { name: 'certificates', needsDiagnosis: true, run: checkCertificates },

@@ -75,6 +75,8 @@ export interface Diagnosis {
   /** Days until each certificate expires, keyed by its use. */
   readonly certificates: Readonly<Record<string, number>>
   readonly set_aside: readonly string[]
+  /** The problem of each side job whose last run has failed. Missing in earlier releases. */
+  readonly failed_side_jobs?: Readonly<Record<string, string>>
   /** Missing in earlier releases. */
   readonly security?: Partial<SecurityChecklist>
   /** Counters that have used more than half of their range. Missing in earlier releases. */

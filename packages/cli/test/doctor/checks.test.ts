@@ -14,6 +14,7 @@ import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
 import { checkResources } from '../../src/doctor/checks/resources.ts'
 import { checkSequences } from '../../src/doctor/checks/sequences.ts'
 import { checkSetAside } from '../../src/doctor/checks/set-aside.ts'
+import { checkSideJobs } from '../../src/doctor/checks/side-jobs.ts'
 import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
@@ -133,6 +134,11 @@ test('different releases are a note', () => {
   expect(told(checkVersions(exampleFacts([exampleMember(1), exampleMember(2, {}, { version })])))).toEqual([
     'note: The members run different releases: tskeeper 0.1.0 (server 1); tskeeper 0.2.0 (server 2).',
   ])
+})
+
+test('a failed side job is a warning with its cause', () => {
+  const members = [exampleMember(1), exampleMember(2, {}, { failed_side_jobs: { snapshot: 'no room' } })]
+  expect(told(checkSideJobs(exampleFacts(members)))).toEqual(['warning: Server 2 has a failed side job (snapshot): no room'])
 })
 
 test('set-aside data is reported as a note that lists its folders', () => {

@@ -128,6 +128,12 @@ export const GAUGES: readonly GaugeDefinition[] = [
     'open connections without mutual TLS from other hosts',
     (m) => m.connections.plainRemoteOpen,
   ),
+  gauge(
+    'failed_side_jobs',
+    'machine',
+    'side jobs, such as snapshots, whose last run has failed; `tskeeper doctor` names them',
+    (m) => m.sideJobs.failures.size,
+  ),
   gauge('outstanding_tls_handshake', 'TLS', 'TLS handshakes in progress', (m) => m.security.tlsHandshakesOutstanding),
   gauge('quorum_size', 'ensemble', 'number of voters (3 for three servers, not the majority)', (_, r) => r.quorumSize),
   gauge('leader_uptime', 'leader', 'time since this server became leader, ms', (_, r) => r.leader?.uptimeMs ?? null),

@@ -5,6 +5,7 @@
 // fractional, and sizes are in bytes.
 
 import { EventType } from '@tskeeper/protocol/server'
+import { SideJobs } from '../../runtime/side-jobs.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
 import type { SlowRequests } from '../tracing/slow-requests.ts'
@@ -296,6 +297,7 @@ export class ServerMetrics {
   readonly watches: WatchMetrics = new WatchMetrics()
   readonly failures: FailureMetrics = new FailureMetrics()
   readonly quorum: QuorumMetrics = new QuorumMetrics()
+  readonly sideJobs: SideJobs = new SideJobs()
   /** Null unless the server traces requests. */
   readonly slowRequests: SlowRequests | null
   /** Null except in the simulator. */

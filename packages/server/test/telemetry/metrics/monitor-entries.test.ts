@@ -18,6 +18,7 @@ const OWN_KEYS = [
   'connections_not_kept',
   'connection_rejected_open_files',
   'disk_pending_time',
+  'failed_side_jobs',
   ...['memory_used', 'memory_limit', 'memory_refused_writes'],
   ...NEWER_KEYS,
 ]

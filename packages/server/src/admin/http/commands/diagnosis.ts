@@ -45,6 +45,7 @@ export const diagnosis: Command = defineCommand(
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
     limits: sharedLimits(config),
     ...filesOf(config, runtime.disk, view),
+    failed_side_jobs: new Map(view.metrics.sideJobs.failures),
     log_sync: syncTimesOf(view.metrics),
     certificates: new Map(Array.from(view.metrics.security.certificateDaysLeft, ([use, daysLeft]) => [use, daysLeft()] as const)),
     sequence_counters: view.readings

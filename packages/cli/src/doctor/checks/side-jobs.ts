@@ -1,0 +1,16 @@
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import type { Finding } from '../finding.ts'
+
+/** Reports work that has failed without ending the server, such as a snapshot. */
+export function checkSideJobs(facts: EnsembleFacts): readonly Finding[] {
+  return diagnosed(facts).flatMap(({ name, diagnosis }) =>
+    Object.entries(diagnosis.failed_side_jobs ?? {}).map(
+      ([job, problem]): Finding => ({
+        severity: 'warning',
+        problem: `${capital(name)} has a failed side job (${job}): ${problem}`,
+        meaning: 'The server keeps running without it. This warning ends when the job succeeds again.',
+        remedy: 'Remove the cause. docs/operating/side-jobs.md says what each job is for, and when it runs again.',
+      }),
+    ),
+  )
+}

@@ -1,0 +1,25 @@
+// A side job is work that Zab does not need, so its failure must not end the server. It is reported here instead, and shows in
+// the log, in the metric `failed_side_jobs` and in `tskeeper doctor` until the job succeeds again.
+
+import type { Logger } from '@tskeeper/protocol/basics'
+
+export type SideJob = 'snapshot' | 'backup' | "leader's snapshot" | 'purge' | 'configuration files'
+
+export class SideJobs {
+  private readonly problems = new Map<SideJob, string>()
+
+  /** The problem of each job whose last run has failed. */
+  get failures(): ReadonlyMap<SideJob, string> {
+    return this.problems
+  }
+
+  /** `problem` says what failed and why. The admin port shows it without a login, so it must hold no secret. */
+  failed(job: SideJob, logger: Logger, problem: string): void {
+    if (this.problems.get(job) !== problem) logger.error(problem)
+    this.problems.set(job, problem)
+  }
+
+  succeeded(job: SideJob, logger: Logger): void {
+    if (this.problems.delete(job)) logger.info(`The side job "${job}" works again`)
+  }
+}

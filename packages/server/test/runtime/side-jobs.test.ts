@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest'
+import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { SideJobs } from '../../src/runtime/side-jobs.ts'
+
+test('a job counts as failed until it succeeds, and only changes are logged', () => {
+  const jobs = new SideJobs()
+  const logger = new RecordingLogger()
+  jobs.succeeded('purge', logger)
+  for (const problem of ['no room', 'no room', 'read-only']) jobs.failed('snapshot', logger, problem)
+  jobs.failed('purge', logger, 'no descriptor')
+  jobs.succeeded('purge', logger)
+  expect([...jobs.failures]).toEqual([['snapshot', 'read-only']])
+  expect(logger.lines).toEqual([
+    'error no room',
+    'error read-only',
+    'error no descriptor',
+    'info The side job "purge" works again',
+  ])
+})
