@@ -396,7 +396,9 @@ export class FastLeaderElection {
       return
     }
     if (this.phase !== 'gathering') return
-    if (this.passedOver.expire(this.electorate.committed, (id) => this.mayElectAnother(id), nowMs)) this.reconsider(nowMs)
+    const isLooking = (id: number): boolean => this.ballots.voteOf(id)?.state === PeerState.looking
+    if (this.passedOver.expire(this.electorate.committed, (id) => this.mayElectAnother(id), isLooking, nowMs))
+      this.reconsider(nowMs)
     if (hasDelivered) this.sendProposal(nowMs)
     else this.openLinks(nowMs)
     this.intervalMs = Math.min(this.intervalMs * 2, this.maxIntervalMs)

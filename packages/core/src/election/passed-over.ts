@@ -7,6 +7,8 @@ const PASS_OVER_MS = 3000
 /** Replaces `PASS_OVER_MS` if no quorum can be formed without the passed-over voters and their supporters. */
 const PASS_OVER_ALONE_MS = 500
 
+type VoterTest = (serverId: number) => boolean
+
 /**
  * Voters that were elected but failed to lead, or that a quorum has abandoned. They still have the best vote and would win again.
  * Until this server serves, each of its searches therefore begins by excluding them: it neither votes for them nor follows them.
@@ -69,9 +71,12 @@ export class PassedOver {
   }
 
   /** Returns true if the search includes all voters again from now on. `isAvailable`: the voter may elect another leader. */
-  expire(verifier: QuorumVerifier, isAvailable: (serverId: number) => boolean, nowMs: number): boolean {
+  expire(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest, nowMs: number): boolean {
     if (this.sinceMs === null) return false
     const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.ids.has(id)))
+    // A voter abandons its silent leader once it hears that a quorum has none. If it stays, it cannot hear, and will elect nobody.
+    if (verifier.containsQuorum(new Set([...others].filter((id) => isLooking(id) || this.missedBy.has(id)))))
+      for (const id of this.missedBy.keys()) others.delete(id)
     if (nowMs - this.sinceMs < (verifier.containsQuorum(others) ? PASS_OVER_MS : PASS_OVER_ALONE_MS)) return false
     this.sinceMs = null
     return true

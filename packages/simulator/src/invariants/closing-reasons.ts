@@ -48,6 +48,8 @@ class MemberFacts {
   /** The database with which it last served. Its memory may lack the transactions up to `loadedZxid`. */
   database: Database | null = null
   loadedZxid = 0
+  /** The lowest zxid of any serving member when this one's role last ended. */
+  laggingZxid = Number.POSITIVE_INFINITY
 }
 
 export class ClosingReasons {
@@ -93,6 +95,8 @@ export class ClosingReasons {
   roleEnded(server: string): void {
     const member = this.member(server)
     this.roleEndedMs = this.world.nowMs
+    const serving = [...this.members.values()].filter(({ isServing }) => isServing)
+    member.laggingZxid = Math.min(...serving.map(({ database }) => database?.lastTransactionZxid ?? 0))
     if (member.isServing) member.losses.push({ epoch: member.servedEpoch, atMs: this.world.nowMs })
     member.isServing = false
   }
@@ -116,6 +120,7 @@ export class ClosingReasons {
     const { traits, voterCount, isReconfigEnabled, settings = {} } = this.scenario
     const { id, machine } = connection.node
     const hasLed = this.history.leaderOf(member.servedEpoch) === machine.name
+    const mayHaveMaster = traits.hasObserverMasters && (id > voterCount || isReconfigEnabled)
     switch (reason) {
       case 'opening':
       case 'local':
@@ -127,7 +132,7 @@ export class ClosingReasons {
       case 'readOnly':
         return traits.isReadOnlyServed && !member.isServing && this.hasPassed(READ_ONLY_AFTER_MS, member.losses.at(-1)?.atMs ?? 0)
       case 'master':
-        return traits.hasObserverMasters && (id > voterCount || isReconfigEnabled) && member.adoptedEpoch === member.servedEpoch
+        return mayHaveMaster && member.adoptedEpoch === member.servedEpoch
       case 'off':
         return id === settings.closingServer
       case 'notServing':
@@ -135,7 +140,7 @@ export class ClosingReasons {
       case 'unlogged':
         return this.mayLackResumptions(member)
       case 'replaced':
-        return !member.isServing && this.mayNeedSnapshot(member)
+        return !member.isServing && (this.mayNeedSnapshot(member) || (mayHaveMaster && this.isAhead(member)))
       default:
         return false
     }
@@ -162,6 +167,11 @@ export class ClosingReasons {
 
   private isBehind({ isServing, database }: MemberFacts): boolean {
     return !isServing && [...this.history.transactions.keys()].some((zxid) => zxid > (database?.lastTransactionZxid ?? 0))
+  }
+
+  /** An observer that is ahead of its new master must truncate its log. */
+  private isAhead({ database, laggingZxid }: MemberFacts): boolean {
+    return (database?.lastTransactionZxid ?? 0) > laggingZxid
   }
 
   private isEndProposed({ sessionId }: ConnectionFacts): boolean {

@@ -32,10 +32,15 @@ export function lastDurable(disk: MemoryDisk): number {
   return Math.max(0, ...filesOn(copy).map(({ path, isLog, zxid }) => (isLog ? lastIn(copy, path) : zxid)))
 }
 
+/** The first leader names its snapshot of the empty tree after this zxid. */
+const FIRST_EPOCH_START = 2 ** 32
+
 /** Whether this is a log or a snapshot with transactions. */
 export function holdsTransactions(disk: MemoryDisk, path: string): boolean {
   const [, kind, digits] = FILE_NAME.exec(path) ?? []
-  return kind === 'log' ? lastIn(disk, path) > 0 : digits !== undefined && Number.parseInt(digits, 16) > 0
+  return kind === 'log'
+    ? lastIn(disk, path) > 0
+    : digits !== undefined && ![0, FIRST_EPOCH_START].includes(Number.parseInt(digits, 16))
 }
 
 function filesOn(disk: MemoryDisk): HistoryFile[] {

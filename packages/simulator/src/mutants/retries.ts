@@ -84,7 +84,8 @@ function lateHandshakes(seed: number): Scenario {
   const faults = Array.from({ length: 8 }, (_, index): Fault => {
     return { kind: 'late-bytes', atMs: 500 + index * 450, durationMs: 700, client: index % 2, silentMs: 250, handshakeCount: 3 }
   })
-  return { ...scenario, faults }
+  // This leader logs no resumptions. Their records would close the old connection first.
+  return { ...scenario, faults, settings: { closingServer: scenario.voterCount } }
 }
 
 /** The rewriters below expect clients without watches. With an odd seed, one client would watch the whole tree. */

@@ -28,7 +28,7 @@ const PLANS: Readonly<Record<string, Plan>> = {
   logins: (_, scenario) => withSettings(scenario, { hasLogins: true }),
   audit: (_, scenario) => withSettings(scenario, { isAudited: true }),
   closing: withClosingServer,
-  'idle-leader': (_, scenario) => withSettings(scenario, { isLeaderIdle: true }),
+  'idle-leader': withIdleLeader,
   snapshots: withSlowSnapshots,
   stranded: withStrandedLeader,
   handovers: withHandovers,
@@ -67,6 +67,12 @@ function withClosingServer(random: SeededRandom, scenario: Scenario): Scenario {
   // Such a leader logs no resumptions. As under Apache's, an abandoned connection can then get the reply to another write with its xid.
   const areXidsReused = scenario.clients.some((plan) => plan.some(({ kind }) => kind === 'roam-late-set'))
   return areXidsReused ? scenario : withSettings(scenario, { closingServer: anyServer(random, scenario) })
+}
+
+function withIdleLeader(_: SeededRandom, scenario: Scenario): Scenario {
+  // As with Apache's, a restarted member that reaches only the leader does not join. Clients then depend on the leader.
+  const staysUnreachable = scenario.faults.some((fault) => fault.kind === 'unknown-name' && fault.isLasting)
+  return staysUnreachable ? scenario : withSettings(scenario, { isLeaderIdle: true })
 }
 
 function withSlowSnapshots(random: SeededRandom, scenario: Scenario): Scenario {

@@ -39,7 +39,8 @@ export function withRoaming(scenario: Scenario): Scenario {
     return { atMs, from, to: 1 + ((from - 1 + distance) % serverCount), key: random.below(SHARED_KEYS) }
   })
   const plans = [moverSteps, readerSteps].map((stepsOf) => planOf(moves.flatMap((move) => stepsOf(random, move))))
-  const mayCut = serverCount > 1 && scenario.mustKeepConnections !== true
+  // A standalone server that grows into an ensemble has the only copy of the data, so the others must reach it.
+  const mayCut = serverCount > 1 && scenario.traits.growsAtMs === null && scenario.mustKeepConnections !== true
   const added = mayCut ? moves.flatMap((move) => lossOfLeader(random, move, serverCount)) : []
   return {
     ...scenario,

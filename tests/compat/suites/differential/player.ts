@@ -12,6 +12,8 @@ import type { BytesStep, ConnectStep, RequestFrame, Schedule, SendStep, Step } f
 
 /** After this time a request counts as unanswered. */
 const SILENCE_MS = 4_000
+/** Apache's server logs a malformed request byte by byte before it answers. For a megabyte, a busy machine needs many seconds. */
+const SILENCE_MS_PER_BYTE = 0.02
 const XID_EVENT = -1
 const XID_PING = -2
 /** After these requests a server may close the connection. */
@@ -197,8 +199,9 @@ class Link {
     const step = this.#currentStep()
     for (const frame of frames) this.#expected.push({ frame, step })
     const repliesBefore = this.#stream.length
-    this.#connection.sendBytes(Buffer.concat(frames.map((frame) => framed(frame.payload))))
-    await this.#until(() => this.#expected.length === 0)
+    const bytes = Buffer.concat(frames.map((frame) => framed(frame.payload)))
+    this.#connection.sendBytes(bytes)
+    await this.#until(() => this.#expected.length === 0, SILENCE_MS + bytes.length * SILENCE_MS_PER_BYTE)
     if (this.#expected.length > 0) this.#note('silence', `${this.#expected.splice(0).length} requests are not answered`)
     const mayClose = frames.some((frame) => frame.opcode === RawOp.closeSession) || this.#sawClosingError(repliesBefore)
     if (mayClose) await this.settle()
@@ -237,8 +240,8 @@ class Link {
     return this.#stream.slice(from).some((observation) => observation.err !== null && AFTER_WHICH_CLOSED.has(observation.err))
   }
 
-  async #until(isDone: () => boolean): Promise<void> {
-    const deadlineMs = performance.now() + SILENCE_MS
+  async #until(isDone: () => boolean, limitMs: number = SILENCE_MS): Promise<void> {
+    const deadlineMs = performance.now() + limitMs
     while (!this.isOver && !isDone()) {
       const leftMs = deadlineMs - performance.now()
       if (leftMs <= 0) return

@@ -9,7 +9,7 @@ import type { Runtime, TimerHandle } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ConnectionService } from './client-connection.ts'
-import { ClientConnection } from './client-connection.ts'
+import { ClientConnection, ConnectionState } from './client-connection.ts'
 import { ConnectionList } from './connection-list.ts'
 import type { DescriptorBudget } from './descriptor-budget.ts'
 
@@ -264,6 +264,11 @@ export class ClientListener {
     for (const connection of this.connections) {
       const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
       if (nowMs - connection.lastHeardMs < allowedMs) continue
+      if (connection.state === ConnectionState.CLOSING) {
+        // It is closed for another reason already, and may have lost its session with that.
+        connection.destroy()
+        continue
+      }
       if (connection.session === null) metrics.connections.sessionlessExpired++
       logger.info(`Closing ${connection.name}: the client has been silent for ${Math.round(nowMs - connection.lastHeardMs)} ms`)
       metrics.stateObserver?.closing(connection.socket.remotePort, 'silent')
