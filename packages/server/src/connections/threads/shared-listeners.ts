@@ -6,6 +6,8 @@ import type { ListenOrder, MainMessage } from './thread-messages.ts'
 interface SharedListener {
   readonly accept: (connection: NetworkConnection) => void
   readonly ready: (error: Error | null, port: number) => void
+  readonly options: Omit<ListenOrder, 'listener'>
+  id: number
   port: number
   /** The number of threads that have not yet reported whether they are listening. */
   missingCount: number
@@ -33,19 +35,24 @@ export class SharedListeners {
     ready: SharedListener['ready'],
     encryption: ListenOrder['encryption'],
   ): Listener {
-    const id = this.nextId++
-    const listener = { accept, ready, port: 0, missingCount: this.threadCount }
-    this.listeners.set(id, listener)
-    const probe = (): void => this.probe({ ...options, listener: id, encryption })
-    // A server that moves to another address may keep its port, so the old sockets must close first.
-    if (this.closingCount > 0) this.afterClosing.push(probe)
-    else probe()
+    const listener = { accept, ready, options: { ...options, encryption }, id: 0, port: 0, missingCount: 0 }
+    this.open(listener)
     return {
       get port(): number {
         return listener.port
       },
-      close: (done) => this.close(id, done),
+      close: (done) => this.close(listener.id, done),
     }
+  }
+
+  private open(listener: SharedListener): void {
+    listener.id = this.nextId++
+    listener.missingCount = this.threadCount
+    this.listeners.set(listener.id, listener)
+    const probe = (): void => this.probe({ ...listener.options, listener: listener.id })
+    // A server that moves to another address may keep its port, so the old sockets must close first.
+    if (this.closingCount > 0) this.afterClosing.push(probe)
+    else probe()
   }
 
   /**
@@ -57,7 +64,7 @@ export class SharedListeners {
       order,
       (connection) => connection.destroy(),
       (error, port) => {
-        if (error !== null) this.answered(order.listener, 0, error)
+        if (error !== null) this.fail(order.listener, error)
         else
           probe.close(() => {
             if (this.listeners.has(order.listener)) this.tellAll({ kind: 'listen', order: { ...order, port } })
@@ -71,8 +78,17 @@ export class SharedListeners {
     const listener = this.listeners.get(id)
     if (listener === undefined) return
     listener.port = port
-    if (error !== null) this.close(id, () => listener.ready(error, 0))
+    // Another program can take a chosen port after the probe. An error from a thread keeps only its message, not its code.
+    if (listener.options.port === 0 && error?.message.includes('EADDRINUSE') === true) {
+      this.close(id, () => {})
+      this.open(listener)
+    } else if (error !== null) this.fail(id, error)
     else if (--listener.missingCount === 0) listener.ready(null, port)
+  }
+
+  private fail(id: number, error: Error): void {
+    const listener = this.listeners.get(id)
+    if (listener !== undefined) this.close(id, () => listener.ready(error, 0))
   }
 
   accept(id: number, connection: NetworkConnection): void {
