@@ -43,6 +43,8 @@ export interface JournalParts {
 }
 
 export class Journal {
+  /** Why the journal is off, or null. */
+  problem: string | null = null
   private readonly parts: JournalParts
   private lines: string[] = []
   private waitingBytes = 0
@@ -236,7 +238,8 @@ export class Journal {
 
   private fail(error: Error): void {
     if (this.state === 'over') return
-    this.parts.logger.warn(`The session journal is off until the next start: ${error.message}`)
+    this.problem = `The session journal is off until the next start: ${error.message}`
+    this.parts.logger.warn(this.problem)
     this.end()
   }
 

@@ -21,6 +21,7 @@ function request(fields: Partial<ReconfigRequest>): ReconfigRequest {
 
 interface Situation extends Partial<ReconfigRules> {
   readonly committed?: string
+  readonly isDiskFull?: boolean
   readonly lastSeen?: string
   /** Voters that are up to date, the leader among them. */
   readonly synced?: readonly number[]
@@ -33,6 +34,7 @@ function authority(situation: Situation = {}): LeaderReconfigAuthority {
     {
       committed,
       lastSeen: situation.lastSeen === undefined ? committed : verifier(situation.lastSeen),
+      isDiskFull: () => situation.isDiskFull === true,
       isQuorumSynced: (next) => next.containsQuorum(synced),
     },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false, ...situation },
@@ -159,4 +161,21 @@ test('a configuration is refused when too few of its voters are up to date', () 
   const joiningServers = `server.4=${FOUR},server.5=10.0.0.5:2888:3888;2181`
   expect(plan({ joiningServers, leavingServers: '1,2' })).toBe(ErrorCode.NEW_CONFIG_NO_QUORUM)
   expect(plan({ joiningServers })).toContain('server.5=')
+})
+
+test.each(['10.0.0.3:2888:3888;2181', '10.0.0.4:2888:3888;2888', '10.0.0.4:2888:3888;10.0.0.4:3888'])(
+  'the line %s claims a port twice, and is refused in both forms',
+  (line) => {
+    expect(plan({ joiningServers: `server.4=${line}` })).toBe(ErrorCode.BAD_ARGUMENTS)
+    expect(plan({ newMembers: `server.4=${line}\n${THREE}` })).toBe(ErrorCode.BAD_ARGUMENTS)
+  },
+)
+
+test('a committed clash does not block other changes', () => {
+  const committed = `server.4=10.0.0.3:2888:3888\nserver.5=10.0.0.3:2888:3888\n${THREE}`
+  expect(plan({ leavingServers: '5' }, { committed })).toContain('server.4=')
+})
+
+test('a leader with a full disk refuses a change', () => {
+  expect(plan({ leavingServers: '3' }, { isDiskFull: true })).toBe(ErrorCode.SYSTEM_ERROR)
 })

@@ -1,6 +1,7 @@
 // Validates the settings of an ensemble member before any port or file is opened.
 
 import { ConfigError, isAnyAddress, type Membership } from '@tskeeper/core'
+import type { Logger } from '@tskeeper/protocol/basics'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 
 export interface EnsembleFacts {
@@ -18,13 +19,19 @@ export interface EnsembleFacts {
 const EXTENDED_SERVER_ID_MAX = 254
 
 /** Throws `ConfigError` for the first missing or conflicting setting. */
-export function checkEnsemble(facts: EnsembleFacts): void {
+export function checkEnsemble(facts: EnsembleFacts, logger: Logger): void {
   if (facts.initLimit <= 0)
     throw new ConfigError('initLimit is not set', 'an ensemble needs it, for example initLimit=10 (ticks)')
   if (facts.syncLimit <= 0) throw new ConfigError('syncLimit is not set', 'an ensemble needs it, for example syncLimit=5 (ticks)')
   checkId(facts)
-  checkPortsOfMembers(facts.membership)
-  checkOwnPorts(facts)
+  try {
+    checkPortsOfMembers(facts.membership)
+    checkOwnPorts(facts)
+  } catch (error) {
+    // Only a running ensemble can correct a list that it has committed.
+    if (!(error instanceof ConfigError) || facts.membership.version === 0) throw error
+    logger.warn(`The committed list of members needs a reconfig: ${error.message}`)
+  }
 }
 
 function checkId({ myId, dataDir, areExtendedTypesEnabled }: EnsembleFacts): void {

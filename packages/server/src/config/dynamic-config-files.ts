@@ -7,13 +7,12 @@
 // Each write is atomic and durable. The main file is rewritten last, so after a crash it still points to the old membership,
 // and the next leader completes the change from the proposal.
 //
-// The files may be read-only, for example in a container. The server then keeps running, as Apache's does. After a restart it
-// uses the old membership until another member sends it the new one.
+// All methods throw if a file cannot be written: see `membership-store.ts`.
 
 import { type Member, membershipLines, type QuorumVerifier } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
-import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import type { Disk } from '@tskeeper/storage/disk/disk'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readTextAsBytes } from '@tskeeper/storage/disk/text-file'
 import { mayHoldSecret } from './hidden-secrets.ts'
@@ -32,6 +31,8 @@ export interface DynamicConfigFilesOptions {
 export class DynamicConfigFiles {
   private readonly options: DynamicConfigFilesOptions
   private readonly nextPath: string
+  /** The durable text of each file, so that a retry repeats only the write that failed. */
+  private readonly written = new Map<string, string>()
 
   constructor(options: DynamicConfigFilesOptions) {
     this.options = options
@@ -41,15 +42,13 @@ export class DynamicConfigFiles {
   /** Backs up a main file that lists the members inline, because the first reconfiguration moves them out. Called at startup. */
   backUpMainFile(): void {
     const { disk, configPath, logger } = this.options
-    this.unlessReadOnly(`${configPath}.bak`, () => {
-      // The copy keeps comments and overridden lines, which may hold passwords.
-      writeFileAtomically(disk, `${configPath}.bak`, disk.readFile(configPath), { like: configPath, isSecret: true })
-      logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
-    })
+    // The copy keeps comments and overridden lines, which may hold passwords.
+    writeFileAtomically(disk, `${configPath}.bak`, disk.readFile(configPath), { like: configPath, isSecret: true })
+    logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
   }
 
   /** Records a proposed configuration that is not active yet. */
-  proposed({ membership }: QuorumVerifier): void {
+  proposed({ membership }: Pick<QuorumVerifier, 'membership'>): void {
     const lines = [...membershipLines(membership), `version=${membership.version.toString(16)}`]
     this.write(this.nextPath, fileText(lines))
   }
@@ -58,18 +57,16 @@ export class DynamicConfigFiles {
   nextDone(): void {
     const { disk } = this.options
     if (!disk.exists(this.nextPath)) return
-    this.unlessReadOnly(this.nextPath, () => {
-      disk.remove(this.nextPath)
-      disk.syncDirectory(directoryOf(this.nextPath))
-    })
+    disk.remove(this.nextPath)
+    disk.syncDirectory(directoryOf(this.nextPath))
   }
 
   /** Writes the dynamic file of the newly active configuration, and points the main file to it. */
-  activated({ membership }: QuorumVerifier): void {
+  activated({ membership }: Pick<QuorumVerifier, 'membership'>): void {
     const { configPath, serverId } = this.options
     const path = `${configPath}.dynamic.${membership.version.toString(16)}`
-    const isWritten = this.write(path, fileText(membershipLines(membership)))
-    if (isWritten) this.rewriteMainFile(path, membership.members.get(serverId) ?? null)
+    this.write(path, fileText(membershipLines(membership)))
+    this.rewriteMainFile(path, membership.members.get(serverId) ?? null)
   }
 
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
@@ -83,32 +80,16 @@ export class DynamicConfigFiles {
     this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
   }
 
-  private write(path: string, text: string, isSecret = false): boolean {
+  private write(path: string, text: string, isSecret = false): void {
     const { disk, logger, configPath } = this.options
-    return this.unlessReadOnly(path, () => {
-      writeFileAtomically(disk, path, Buffer.from(text, 'latin1'), { like: configPath, isSecret })
-      logger.info(`Wrote ${path}`)
-    })
-  }
-
-  /** Runs `write`. Logs an error and returns false if the location is read-only. */
-  private unlessReadOnly(path: string, write: () => void): boolean {
-    try {
-      write()
-      return true
-    } catch (error) {
-      if (!(error instanceof DiskError) || !READ_ONLY_CODES.has(error.code)) throw error
-      this.options.logger.error(
-        `${path} cannot be written (${error.code}). The server keeps running. When members change, change them in ${this.options.configPath} as well, ` +
-          'or let the server write there',
-      )
-      return false
-    }
+    const bytes = Buffer.from(text, 'latin1')
+    if (this.written.get(path) === text && disk.exists(path) && bytes.equals(disk.readFile(path))) return
+    this.written.delete(path)
+    writeFileAtomically(disk, path, bytes, { like: configPath, isSecret })
+    this.written.set(path, text)
+    logger.info(`Wrote ${path}`)
   }
 }
-
-/** The directory is read-only or not ours, or the file is a mount point and cannot be replaced (EBUSY). */
-const READ_ONLY_CODES: ReadonlySet<string> = new Set(['EROFS', 'EACCES', 'EPERM', 'EBUSY'])
 
 /** Formats lines as Apache's server does: sorted as strings, with no final newline. */
 function fileText(lines: readonly string[]): string {

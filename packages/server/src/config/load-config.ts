@@ -11,6 +11,7 @@ import {
   isIpv4,
   type Member,
   type MemberRole,
+  type Membership,
   parseRole,
 } from '@tskeeper/core'
 import { type Logger } from '@tskeeper/protocol/basics'
@@ -28,6 +29,7 @@ import { formerMember } from './former-member.ts'
 import { shownLine } from './hidden-secrets.ts'
 import { refuseIgnoredProtections } from './ignored-protections.ts'
 import { logFormatOf } from './log-format.ts'
+import { isInForce, type MembershipRecord, readRecord, recordPath } from './membership-record.ts'
 import { lastOfEach, type Property, readLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { checkDistributed, readMembership } from './read-membership.ts'
@@ -91,7 +93,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   warnOfRepeatedLines(origin.repeated, origin.name, logger)
   checkKeysOfEnsemble(settings)
   const directories = readDirectories(settings, sources)
-  const listener = readListener(settings, logger)
+  const configured = readListener(settings, logger)
   const times = readTimes(settings)
   const metricsEndpoint = readMetricsEndpoint(settings)
   logger.info(`metricsProvider.className is ${settings.textOrDefault('metricsProvider.className')}`)
@@ -100,7 +102,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const standaloneEnabled = settings.boolean('standaloneEnabled')
   const quorum = readQuorumSettings(settings, workingDirectory)
   const dynamicConfigFile = emptyAsNull(settings.text('dynamicConfigFile'))
-  const { membership, lastSeen, repeated } = readMembership({
+  const listed = readMembership({
     disk,
     workingDirectory,
     configPath: origin.path,
@@ -110,13 +112,26 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     isStandaloneEnabled: standaloneEnabled,
     logger,
   })
-  refuseLoneServer([...origin.repeated, ...repeated], membership)
+  const record = recordInForce(listed.membership, directories.dataDir, sources)
+  const membership = record?.committed ?? listed.membership
+  const lastSeen = record === null ? listed.lastSeen : record.proposed
+  refuseLoneServer([...origin.repeated, ...listed.repeated], membership)
   const isDistributed = checkDistributed(membership, standaloneEnabled, logger)
   const myId = readMyId(disk, directories.dataDir)
   const ownMember = myId === null ? null : (membership?.members.get(myId) ?? null)
-  const former = ownMember === null ? findFormerMember(sources, origin, settings, myId, dynamicConfigFile) : null
+  const inFiles = myId === null ? undefined : listed.membership?.members.get(myId)
+  const removed: Member | null = inFiles === undefined ? null : { ...inFiles, role: 'participant' }
+  const former = ownMember === null ? (removed ?? findFormerMember(sources, origin, settings, myId, dynamicConfigFile)) : null
+  const listener = record === null ? configured : withoutAddressesOf(ownMember, configured)
   const named = agreeOnClientAddress(listener, ownMember ?? (listener.port === null ? former : null))
-  const secure = agreeOnSecureAddress(listener, ownMember)
+  const isCommitted = membership !== null && membership.version > 0
+  const lacksKeys =
+    isCommitted &&
+    Boolean(ownMember?.secureClient) &&
+    configured.securePort === null &&
+    readClientTls(settings, false).keyStore.path === null
+  if (lacksKeys) logger.warn(`The TLS port of the committed line server.${myId} stays closed: ssl.keyStore.location is not set`)
+  const secure = agreeOnSecureAddress(listener, lacksKeys ? null : ownMember)
   const isLineForTls = listener.port === null && overlaps(named, secure)
   if (isLineForTls) logger.info(`The line server.${myId} names the TLS port ${secure.port}, so there is no plain client port`)
   const client = isLineForTls ? listener : named
@@ -126,7 +141,10 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const areExtendedTypesEnabled = settings.boolean('extendedTypesEnabled')
   if (isDistributed && membership !== null) {
     const clientPorts = { clientPort: client.port, secureClientPort: secure.port }
-    checkEnsemble({ membership, myId, dataDir: directories.dataDir, initLimit, syncLimit, areExtendedTypesEnabled, clientPorts })
+    checkEnsemble(
+      { membership, myId, dataDir: directories.dataDir, initLimit, syncLimit, areExtendedTypesEnabled, clientPorts },
+      logger,
+    )
   }
 
   const config: ServerConfig = {
@@ -225,6 +243,28 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   settings.checkUnread()
   refuseIgnoredProtections(settings, config)
   return config
+}
+
+/** The change of members that the configuration files lack, unless an operator has edited their list since. */
+function recordInForce(listed: Membership | null, dataDir: string, { disk, logger }: ConfigSources): MembershipRecord | null {
+  if (listed === null) return null
+  const record = readRecord(disk, dataDir)
+  if (record === null) return null
+  if (isInForce(record, listed)) {
+    logger.warn(`The members are read from ${recordPath(dataDir)}, because the configuration could not be written`)
+    return record
+  }
+  logger.warn(`${recordPath(dataDir)} is ignored, because the members in the configuration have been edited since`)
+  return null
+}
+
+/** Drops the addresses that a rewrite of the main file would have removed. */
+function withoutAddressesOf(own: Member | null, listener: ListenerAddresses): ListenerAddresses {
+  return {
+    ...listener,
+    ...(own?.client ? { port: null, host: '' } : {}),
+    ...(own?.secureClient ? { securePort: null, secureHost: '' } : {}),
+  }
 }
 
 /** Invalid ensemble settings also stop a standalone server, because they show that the configuration is not as intended. */

@@ -25,6 +25,8 @@ const STANDALONE_SERVER_ID = 1
 
 export async function startStandaloneServer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
+  metrics.sideJobs.watch('audit log', options.auditLog)
+  metrics.sideJobs.watch('session journal', options.journal)
   const onFailure = (error: Error): void => server?.fail(error)
   const { replica, recovery } = await Replica.open({ config, ...options, metrics, onFailure })
   numberHistory(options.runtime, replica.directories.snapshotDirectory)

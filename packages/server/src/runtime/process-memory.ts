@@ -155,9 +155,18 @@ function readUse(): Readonly<Record<'residentBytes' | 'mappedBytes' | 'dataBytes
   const text = readSystemFile('/proc/self/status')
   const bytesOf = (name: string): number => 1024 * Number(new RegExp(`^${name}:\\s+(\\d+) kB$`, 'm').exec(text)?.[1] ?? 0)
   return {
-    residentBytes: text === '' ? process.memoryUsage.rss() : bytesOf('RssAnon'),
+    residentBytes: text === '' ? residentSetBytes() : bytesOf('RssAnon'),
     mappedBytes: bytesOf('RssFile'),
     dataBytes: bytesOf('VmData'),
     virtualBytes: bytesOf('VmSize'),
+  }
+}
+
+/** Returns 0 while the size is unknown. Linux reports it in a file, which a process without free descriptors cannot open. */
+export function residentSetBytes(): number {
+  try {
+    return process.memoryUsage.rss()
+  } catch {
+    return 0
   }
 }

@@ -3,14 +3,37 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 
-export type SideJob = 'snapshot' | 'backup' | "leader's snapshot" | 'purge' | 'configuration files'
+export type SideJob =
+  | 'snapshot'
+  | 'backup'
+  | "leader's snapshot"
+  | 'purge'
+  | 'configuration files'
+  | 'audit log'
+  | 'session journal'
+  | 'client port'
+  | 'TLS client port'
+  | `keys for ${string}`
+
+/** A job that logs its own failures. `problem` is null while it works. */
+interface WatchedJob {
+  readonly problem: string | null
+}
 
 export class SideJobs {
   private readonly problems = new Map<SideJob, string>()
+  private readonly watched = new Map<SideJob, WatchedJob>()
 
   /** The problem of each job whose last run has failed. */
   get failures(): ReadonlyMap<SideJob, string> {
-    return this.problems
+    const failures = new Map(this.problems)
+    for (const [job, { problem }] of this.watched) if (problem !== null) failures.set(job, problem)
+    return failures
+  }
+
+  /** `source` is null for a job that is turned off. */
+  watch(job: SideJob, source: WatchedJob | null): void {
+    if (source !== null) this.watched.set(job, source)
   }
 
   /** `problem` says what failed and why. The admin port shows it without a login, so it must hold no secret. */

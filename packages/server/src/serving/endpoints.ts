@@ -3,6 +3,7 @@
 
 import { bracketedHost, type ClientAddress, formatClient, isAnyAddress } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 import { type ConsoleAccess, consoleUrl, makeSecret } from '../admin/console/console-access.ts'
 import { answer, extraByteCount, lookupWord } from '../admin/four-letter-words.ts'
 import { AdminPorts, httpPortCount } from '../admin/http/admin-ports.ts'
@@ -235,10 +236,21 @@ export class Endpoints implements WordService {
   /** Moves the client port to the address that a reconfiguration has assigned. */
   moveListener(host: string, port: number): void {
     const { config, logger } = this.parts
-    if (config.clientPort === null || (port === this.listener.port && host === config.clientPortAddress)) return
+    if (config.clientPort === null || (port === this.listener.port && host === config.clientPortAddress)) {
+      this.parts.metrics.sideJobs.succeeded('client port', logger)
+      return
+    }
     this.listener.move(host === ANY_ADDRESS ? '' : host, port).then(
-      () => logger.info(`Clients are served on ${host}:${port} from now on`),
-      (error: unknown) => logger.error(`Cannot listen for clients on ${host}:${port}`, { error }),
+      () => {
+        logger.info(`Clients are served on ${host}:${port} from now on`)
+        this.parts.metrics.sideJobs.succeeded('client port', logger)
+      },
+      (error: unknown) =>
+        this.parts.metrics.sideJobs.failed(
+          'client port',
+          logger,
+          `Cannot listen for clients on ${host}:${port}: ${String(error)}`,
+        ),
     )
   }
 
@@ -253,8 +265,16 @@ export class Endpoints implements WordService {
       return
     }
     this.listener.moveSecurely(isAnyAddress(host) ? '' : host, port, this.tls.network).then(
-      () => logger.info(`TLS clients are served on ${name} from now on`),
-      (error: unknown) => logger.error(`Cannot listen for TLS clients on ${name}`, { error }),
+      () => {
+        logger.info(`TLS clients are served on ${name} from now on`)
+        this.parts.metrics.sideJobs.succeeded('TLS client port', logger)
+      },
+      (error: unknown) =>
+        this.parts.metrics.sideJobs.failed(
+          'TLS client port',
+          logger,
+          `Cannot listen for TLS clients on ${name}: ${String(error)}`,
+        ),
     )
   }
 
@@ -320,11 +340,19 @@ export class Endpoints implements WordService {
     this.parts.logger.debug(`Processing ${word.name} command from ${connection.name}`)
     connection.statistics.isProbe = word.name === 'srvr'
     this.view.asking = connection
-    const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
-    const text = typeof said === 'string' ? said : new SlicedText(said)
-    const whole = text instanceof SlicedText ? text.whole() : text
-    this.view.asking = null
-    return whole ?? text
+    try {
+      const said = answer(word, this.view, rest, this.accessControl.ofClient(connection.identities))
+      if (typeof said === 'string') return said
+      const text = new SlicedText(said)
+      return text.whole() ?? text
+    } catch (error) {
+      // Some words read directories or the system's files. Any other error is a bug.
+      if (!(error instanceof DiskError || (error instanceof Error && 'syscall' in error))) throw error
+      this.warnings.warn('word', connection.socket.remoteAddress, `${word.name} failed: ${error.message}`)
+      return `${word.name} failed: see the server's log\n`
+    } finally {
+      this.view.asking = null
+    }
   }
 
   /** Explains the first four bytes of a connection that are neither a word nor the length of a connect request. */

@@ -276,7 +276,7 @@ export class SnapshotService {
       const spare = (surplus: SurplusFiles): Set<string> => retainedHistory(retention, surplus)
       const retainCount = config.autopurgeSnapRetainCount
       const common = { disk, snapshotDirectory, logDirectory, retainCount, logger }
-      purge(config.historyRetainHours > 0 ? { ...common, spare } : common)
+      const { failed } = purge(config.historyRetainHours > 0 ? { ...common, spare } : common)
       removeExpiredHistory({
         disk: runtime.disk,
         directories,
@@ -285,8 +285,11 @@ export class SnapshotService {
         retainDays: config.setAsideRetainDays,
         historyRetainHours: config.historyRetainHours,
       })
+      if (failed[0] !== undefined) throw failed[0].error
+      this.parts.metrics.sideJobs.succeeded('purge', logger)
     } catch (error) {
-      logger.error('The purge of old files failed; it is tried again at the next interval', { error })
+      const problem = `The purge of old files failed; it is tried again at the next interval: ${String(error)}`
+      this.parts.metrics.sideJobs.failed('purge', logger, problem)
     }
     logger.info('Purge task completed.')
     this.purgeTimer = runtime.timers.after(config.autopurgePurgeIntervalHours * HOUR_MS, () => this.purge())

@@ -5,7 +5,9 @@ import { expect, test } from 'vitest'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DynamicConfigFiles } from '../../src/config/dynamic-config-files.ts'
 import { loadConfig } from '../../src/config/load-config.ts'
+import { MembershipStore } from '../../src/config/membership-store.ts'
 import type { ServerConfig } from '../../src/config/server-config.ts'
+import { SideJobs } from '../../src/runtime/side-jobs.ts'
 
 const PATH = '/srv/conf/zoo.cfg'
 const MAIN =
@@ -98,7 +100,7 @@ test('an active configuration is read at the next start with its version and cli
 
 test('the TLS client port also moves into the member line, with or without a plain port', () => {
   for (const clients of ['0.0.0.0:2181;127.0.0.1:2281', ';127.0.0.1:2281']) {
-    const { disk, files } = machine(`${MAIN}secureClientPort=2280\n${MEMBERS}\n`)
+    const { disk, files } = machine(`${MAIN}ssl.keyStore.location=/keys.pem\nsecureClientPort=2280\n${MEMBERS}\n`)
     files.activated(verifier(CHANGED.replace('0.0.0.0:2181', clients)))
     expect(textOf(disk, `${PATH}.dynamic.100000003`)).toContain(`server.1=a:2888:3888:participant;${clients}\n`)
     expect(textOf(disk, PATH)).not.toContain('secureClientPort')
@@ -165,43 +167,110 @@ test('after a power failure at any point, the server has the old or the new memb
   expect([...outcomes].sort()).toEqual(['0 100000003', '100000003 none'])
 })
 
-test.each(['EROFS', 'EACCES'])(
-  'an unwritable directory (%s) leaves the main file unchanged, and the server logs an error and continues',
-  (code) => {
-    const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+function storeOn(disk: MemoryDisk) {
+  const sideJobs = new SideJobs()
+  let due = (): void => {}
+  const after = (_ms: number, action: () => void) => {
+    due = action
+    return { cancel() {} }
+  }
+  const parts = {
+    disk,
+    logger: new RecordingLogger(),
+    configPath: PATH,
+    serverId: 1,
+    dataDir: '/data',
+    sideJobs,
+    timers: { after },
+  }
+  const { lastSeenMembership, dynamicConfigFile } = loadOn(disk)
+  const store = new MembershipStore(parts, membersOf(disk), lastSeenMembership)
+  store.start(dynamicConfigFile === null)
+  return { store, sideJobs, retry: () => due() }
+}
+
+function unwritable(code = 'ENOSPC') {
+  const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+  const open = disk.open.bind(disk)
+  disk.open = refusing(disk, code)
+  const edit = (): void => {
+    disk.open = open
+    disk.writeFile(PATH, Buffer.from(`${MAIN}${MEMBERS}\nserver.7=g:2888:3888\n`))
     disk.open = refusing(disk, code)
-    const logger = new RecordingLogger()
-    const files = new DynamicConfigFiles({ disk, logger, configPath: PATH, serverId: 1 })
-    files.backUpMainFile()
-    files.proposed(verifier(CHANGED))
-    files.activated(verifier(CHANGED))
-    files.nextDone()
+  }
+  return { disk, edit, mend: () => Object.assign(disk, { open }), ...storeOn(disk) }
+}
+
+test.each(['EROFS', 'EACCES', 'ENOSPC', 'ENOENT', 'EIO'])(
+  'after %s, the data directory holds a change until the files can be written',
+  (code) => {
+    const { disk, store, sideJobs, mend, retry } = unwritable(code)
+    store.proposed(verifier(CHANGED))
+    expect(loadOn(disk)).toMatchObject({ membership: { version: 0 }, lastSeenMembership: { version: 0x100000003 } })
+    store.activated(verifier(CHANGED))
+    store.nextDone()
+    retry()
+    expect(loadOn(disk)).toMatchObject({ membership: { version: 0x100000003 }, lastSeenMembership: null })
     expect(disk.list('/srv/conf')).toEqual(['zoo.cfg'])
-    expect(textOf(disk, PATH)).toBe(`${MAIN}${MEMBERS}\n`)
-    expect(logger.text('error')).toMatch(
-      /zoo\.cfg\.dynamic\.next cannot be written .*change them in \/srv\/conf\/zoo\.cfg as well/,
-    )
+    expect(sideJobs.failures.get('configuration files')).toContain(code)
+    mend()
+    retry()
+    expect(disk.list('/data')).toEqual(['myid'])
+    expect(membersOf(disk).version).toBe(0x100000003)
+    expect(textOf(disk, `${PATH}.bak`)).toBe(`${MAIN}${MEMBERS}\n`)
+    expect(sideJobs.failures.size).toBe(0)
   },
 )
 
-test('a main file that cannot be replaced, such as a mount point, still refers to a valid membership', () => {
-  const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
-  disk.failNext({ operation: 'rename', code: 'EBUSY', pathPart: 'zoo.cfg.tmp' })
-  files.activated(verifier(CHANGED))
-  expect(textOf(disk, PATH)).toBe(`${MAIN}${MEMBERS}\n`)
-  expect(membersOf(disk).members.size).toBe(3)
+test('a later edit wins, also over a retry and over the same change learned again', () => {
+  const { disk, store, edit, mend, retry } = unwritable()
+  store.activated(verifier(CHANGED))
+  edit()
+  storeOn(disk).store.activated(verifier(CHANGED))
+  mend()
+  retry()
+  expect([...membersOf(disk).members.keys()]).toEqual([1, 2, 7, 10])
 })
 
-test('a disk error other than a read-only location is thrown', () => {
-  const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
+test('a change wins over an earlier edit, and over the client port of the main file', () => {
+  const { disk, store, edit } = unwritable()
+  edit()
+  store.activated(verifier(CHANGED.replace('2181', '2191')))
+  expect(loadOn(disk)).toMatchObject({ membership: { version: 0x100000003 }, clientPort: 2191 })
+})
+
+test('a removed member with unwritable files still knows its addresses', () => {
+  const { disk, store } = unwritable()
+  store.activated(verifier(CHANGED.replace('server.1', 'server.3')))
+  expect(loadOn(disk).formerMember?.id).toBe(1)
+})
+
+test('a main file that cannot be replaced, such as a mount point, does not lose the change', () => {
+  const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+  disk.failNext({ operation: 'rename', code: 'EBUSY', pathPart: 'zoo.cfg.tmp' })
+  storeOn(disk).store.activated(verifier(CHANGED))
+  expect(textOf(disk, PATH)).toBe(`${MAIN}${MEMBERS}\n`)
+  expect(membersOf(disk).members.size).toBe(2)
+})
+
+test('a change that the data directory cannot store either is thrown', () => {
+  const { disk, store } = unwritable()
   disk.failNext({ operation: 'write', code: 'EIO' })
-  expect(() => files.proposed(verifier(CHANGED))).toThrow('EIO')
+  expect(() => store.proposed(verifier(CHANGED))).toThrow('EIO')
+})
+
+test('a committed list with a port used twice, and a TLS port without keys, only causes warnings', () => {
+  const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
+  files.activated(verifier(CHANGED.replace('=b:', '=a:').replace('2181', '2181;2281')))
+  const logger = new RecordingLogger()
+  expect(loadConfig(PATH, { disk, logger, workingDirectory: '/srv', properties: new Map() }).secureClientPort).toBeNull()
+  expect(logger.text('warn')).toMatch(/stays closed.*port 2888 of a is used twice/s)
 })
 
 function refusing(disk: MemoryDisk, code: string): MemoryDisk['open'] {
   const open = disk.open.bind(disk)
   return (path, mode) => {
-    if (mode !== 'read') throw new DiskError('open', path, Object.assign(new Error(code), { code }))
+    if (mode !== 'read' && path.startsWith(PATH)) throw new DiskError('open', path, Object.assign(new Error(code), { code }))
     return open(path, mode)
   }
 }

@@ -1,5 +1,5 @@
 // The HTTP ports: the admin server and the Prometheus endpoint. They open before the first election and stay open through all
-// roles. Their handlers are loaded on the first request.
+// roles. Their code is loaded before they open.
 
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { listeningPorts } from '../../config/listening-ports.ts'
@@ -11,7 +11,7 @@ import { explainListening } from '../../runtime/node/listen-trouble.ts'
 import type { HttpUse } from '../../security/tls/http-tls.ts'
 import type { AdminContext } from './admin-context.ts'
 import { Router, type RouteTable } from './router.ts'
-import { adminRoutes, metricsRoutes } from './routes.ts'
+import { adminRoutes, loadRouteCode, metricsRoutes } from './routes.ts'
 
 const EXIT_UNEXPECTED = 1
 const EXIT_ADMIN_SERVER = 4
@@ -130,6 +130,7 @@ export class AdminPorts {
     watch.watch(https.options)
     const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
     renewal.start()
+    view.metrics.sideJobs.watch(`keys for ${use}`, renewal)
     this.keyWatches.push(renewal, watch, warnings)
     return network
   }
@@ -138,6 +139,7 @@ export class AdminPorts {
   private async listen(address: string, port: number, tls: HttpTls | null, routes: RouteTable): Promise<HttpListener | null> {
     const { config, runtime, logger, memory } = this.context
     if (runtime.http === undefined) return null
+    await loadRouteCode(this.context)
     const router = new Router(routes)
     const onError = ({ method, path }: { method: string; path: string }, error: unknown): void =>
       logger.error(`${method} ${path} failed`, { error })

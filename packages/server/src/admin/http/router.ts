@@ -1,4 +1,4 @@
-// Routes admin requests by path prefix. Each handler is loaded on its first request.
+// Routes admin requests by path prefix. Each handler is created on its first request.
 
 import type { HttpRequest, HttpResponse } from '../../runtime/http.ts'
 import type { Access } from '../../security/auth/access.ts'

@@ -46,6 +46,19 @@ export function adminRoutes(context: AdminContext): RouteTable {
   return { routes, admission }
 }
 
+/**
+ * Loads the code of all routes. In a serving member that would delay heartbeats, and an import that fails for lack of
+ * descriptors stays failed.
+ */
+export async function loadRouteCode({ console }: AdminContext): Promise<void> {
+  await import('./commands.ts')
+  await import('./history-page.ts')
+  await import('./metrics-page.ts')
+  await import('./health.ts')
+  await import('../load-meter.ts')
+  if (console !== null) await import('../console/console.ts')
+}
+
 function leadToConsole(request: HttpRequest): HttpResponse {
   return request.path === '/' ? { status: 302, headers: { Location: '/console/' } } : notFound(request)
 }

@@ -12,7 +12,7 @@ import type { PeerState } from '@tskeeper/protocol/server'
 import { hasServedAlone, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
-import { DynamicConfigFiles } from '../../config/dynamic-config-files.ts'
+import { MembershipStore } from '../../config/membership-store.ts'
 import { ownMember } from '../../config/own-member.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
@@ -23,7 +23,7 @@ import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { ClientSide } from './client-side.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
-import { type ConfigurationFiles, EnsembleMembership } from './ensemble-membership.ts'
+import { EnsembleMembership } from './ensemble-membership.ts'
 import { JoinState } from './join-state.ts'
 import { KeptEpochs } from './kept-epochs.ts'
 import { LeadingPort } from './leader/leading-port.ts'
@@ -87,6 +87,7 @@ export class PeerParts {
   readonly clients: ClientSide
   readonly moves: LeaderMoves
   readonly membership: EnsembleMembership
+  readonly membershipStore: MembershipStore | null
   readonly epochs: KeptEpochs
   readonly lineage: OwnLineage
   readonly joinState: JoinState
@@ -119,6 +120,7 @@ export class PeerParts {
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberLimits(config)
     this.epochs = new KeptEpochs(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid)
+    this.membershipStore = membershipStoreOf(start, member.id)
     this.membership = this.makeMembership(member.role)
     this.followMembers()
     this.lineage = new OwnLineage({
@@ -244,7 +246,7 @@ export class PeerParts {
         this.followMembers()
         this.election.configure(this.configuration)
       },
-      files: configurationFiles(config, options, serverId),
+      files: this.membershipStore,
     })
   }
 
@@ -352,10 +354,11 @@ export class PeerParts {
 }
 
 /** Returns null, so that no files are written, if reconfiguration is disabled or the configuration did not come from a file. */
-function configurationFiles(config: ServerConfig, { runtime, logger }: ServerParts, serverId: number): ConfigurationFiles | null {
-  const { configPath } = config
-  if (!config.reconfigEnabled || configPath === null) return null
-  const files = new DynamicConfigFiles({ disk: runtime.disk, logger, configPath, serverId })
-  if (config.dynamicConfigFile === null) files.backUpMainFile()
-  return files
+function membershipStoreOf({ config, options, metrics }: PeerStart, serverId: number): MembershipStore | null {
+  const { configPath, dataDir, membership } = config
+  if (!config.reconfigEnabled || configPath === null || membership === null) return null
+  const parts = { ...options.runtime, logger: options.logger, sideJobs: metrics.sideJobs, configPath, dataDir, serverId }
+  const store = new MembershipStore(parts, membership, config.lastSeenMembership)
+  store.start(config.dynamicConfigFile === null)
+  return store
 }

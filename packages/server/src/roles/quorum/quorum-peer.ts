@@ -34,6 +34,8 @@ const STOP_PATIENCE_MS = 2000
 
 export async function startQuorumPeer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
+  metrics.sideJobs.watch('audit log', options.auditLog)
+  metrics.sideJobs.watch('session journal', options.journal)
   const onFailure = (error: Error): void => peer?.fail(error)
   // Check for the file `initialize` now, because writing the first snapshot deletes it. The permission that it grants must last
   // until this server serves clients.
@@ -146,7 +148,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     await this.endpoints.listen()
     this.endpoints.startMeasuring()
     this.replica.snapshots.startPurging()
-    this.options.peerTls?.start(this.metrics.security)
+    this.parts.membershipStore?.retry()
+    this.options.peerTls?.start(this.metrics)
     this.options.logger.info(
       `Server ${serverId} of ${membership.committed.membership.members.size}, clients on port ${this.clientPort}, last zxid 0x${this.replica.database.lastZxid.toString(16)}`,
     )
@@ -433,6 +436,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     joinState.unwatch()
     leadingPort.stop()
     election.stop()
+    this.parts.membershipStore?.stop()
     this.options.peerTls?.stop()
     clients.drop()
     moves.stop()

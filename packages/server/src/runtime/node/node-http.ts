@@ -1,4 +1,4 @@
-// Implements HTTP with `node:http`. That module loads when the first client connects, so an unused port costs only its socket.
+// Implements HTTP with `node:http`.
 
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http'
 import { createServer, type Socket } from 'node:net'
@@ -42,7 +42,7 @@ class NodeHttpListener implements HttpListener {
   private readonly connections: HttpConnections
   private readonly queue = new HttpQueue(1)
   private readonly probeQueue = new HttpQueue(PROBES_PER_TURN)
-  private http: Promise<HttpServer> | null = null
+  private readonly http: HttpServer
   /** Performs the TLS handshakes; null on a plain port. */
   private acceptor: TlsAcceptor | null = null
   renew: (options: TlsOptions) => void = () => {}
@@ -50,6 +50,7 @@ class NodeHttpListener implements HttpListener {
   constructor(options: HttpListenOptions, handle: HttpHandler) {
     this.options = options
     this.handle = handle
+    this.http = this.makeHttp()
     this.connections = new HttpConnections(options.connectionsMax)
     // The options that `node:http` uses for its own sockets.
     const socketOptions = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true }
@@ -88,19 +89,14 @@ class NodeHttpListener implements HttpListener {
   }
 
   private hand(socket: Socket): void {
-    this.http ??= this.loadHttp()
-    this.http.then(
-      (http) => {
-        if (socket.destroyed) return
-        http.emit('connection', socket)
-        socket.resume()
-      },
-      () => socket.destroy(),
-    )
+    if (socket.destroyed) return
+    this.http.emit('connection', socket)
+    socket.resume()
   }
 
-  private async loadHttp(): Promise<HttpServer> {
-    const { createServer: createHttpServer } = await import('node:http')
+  private makeHttp(): HttpServer {
+    // An `import` would evaluate all exports, and so load Node's whole WebSocket client.
+    const { createServer: createHttpServer } = process.getBuiltinModule('node:http')
     const { idleTimeoutMs } = this.options
     const server = createHttpServer({ keepAliveTimeout: idleTimeoutMs }, (message, reply) => this.serve(message, reply, false))
     // With this listener, Node leaves `100 Continue` to us. It is sent only when a handler reads the body.

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { constants, PerformanceObserver } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
+import { residentSetBytes } from '../process-memory.ts'
 import { readMemoryMaxBytes } from './machine.ts'
 import type { GarbageCollectionReading, ProcessReadings } from './process-readings.ts'
 
@@ -49,7 +50,7 @@ class ProcessMonitor implements ProcessReadings {
   }
 
   get residentBytes(): number {
-    return process.memoryUsage.rss()
+    return residentSetBytes()
   }
 
   get memoryMaxBytes(): number {

@@ -23,6 +23,8 @@ const INTERVAL_MS = 10_000
  * which also detects a symbolic link that was switched to another directory.
  */
 export class KeyRenewal {
+  /** Why the present files are not in use, or null. */
+  problem: string | null = null
   private readonly parts: KeyRenewalParts
   private readonly paths: readonly string[]
   private contents: string | null
@@ -59,9 +61,11 @@ export class KeyRenewal {
       network.renew(options)
       logger.info(`Keys and certificates have changed and are used from now on: ${this.paths.join(', ')}`)
       watch.watch(options)
+      this.problem = null
     } catch (error) {
       // The files may be only partly updated. The next change triggers another attempt.
-      logger.warn('Keys or certificates have changed and cannot be used: the server keeps the previous ones', { error })
+      this.problem = 'Keys or certificates have changed and cannot be used: the server keeps the previous ones'
+      logger.warn(this.problem, { error })
     }
   }
 

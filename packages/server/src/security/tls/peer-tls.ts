@@ -13,7 +13,7 @@ import { CountedWarnings } from '../../runtime/counted-warnings.ts'
 import type { Network } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { HandshakeGate, SecureNetwork, TlsOptions } from '../../runtime/tls.ts'
-import type { SecurityMetrics } from '../../telemetry/metrics/server-metrics.ts'
+import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { type CertificateUse, CertificateWatch } from './certificate-watch.ts'
 import { KeyRenewal } from './key-renewal.ts'
 import { openSecureNetwork, type TlsPurpose } from './open-network.ts'
@@ -75,13 +75,14 @@ export class PeerTls {
   }
 
   /** Starts watching for certificate expiry and, if reloading is enabled, for changed files. */
-  start(metrics: SecurityMetrics): void {
+  start({ security: metrics, sideJobs }: ServerMetrics): void {
     const { runtime, logger, sides } = this.parts
     for (const { use, settings, network, options } of sides) {
       const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
       watch.watch(options)
       const renewal = new KeyRenewal({ settings, ...runtime, logger, network, watch })
       renewal.start()
+      sideJobs.watch(`keys for ${use}`, renewal)
       this.running.push(watch, renewal)
     }
   }

@@ -44,6 +44,10 @@ export class AuditLog implements AuditWriter {
     logger.info(`ZooKeeper audit is enabled. It is written to ${path}`)
   }
 
+  get problem(): string | null {
+    return this.file.problem
+  }
+
   write(client: AuditedClient, action: AuditedOperation, znode: string | null, result: AuditResult): void {
     const start = `${this.time.text(this.clock.nowMs())} ${result === 'failure' ? 'ERROR' : 'INFO'} audit.Slf4jAuditLogger: `
     const who = field('session', client.session) + field('user', client.user) + field('ip', client.ip)

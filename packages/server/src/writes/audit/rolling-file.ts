@@ -37,6 +37,8 @@ interface Batch {
 const GATHERED_LENGTH_MAX = 256 * 1024
 
 export class RollingFile {
+  /** Why lines are being lost, or null. */
+  problem: string | null = null
   private readonly options: RollingFileOptions
   private file: DiskFile | null = null
   private waiting: string[] = []
@@ -185,11 +187,13 @@ export class RollingFile {
 
   private lose(lineCount: number, reason: string): void {
     const { logger, path } = this.options
-    if (this.lostLineCount === 0) logger.error(`Lines of ${path} are lost, and the server keeps running: ${reason}`)
+    this.problem = `Lines of ${path} are lost, and the server keeps running: ${reason}`
+    if (this.lostLineCount === 0) logger.error(this.problem)
     this.lostLineCount += lineCount
   }
 
   private recover(): void {
+    this.problem = null
     if (this.lostLineCount === 0) return
     this.options.logger.warn(`${this.options.path} is writable again; ${this.lostLineCount} lines were lost`)
     this.lostLineCount = 0

@@ -8,7 +8,7 @@ import type { ConnectOptions, ListenOptions, Network } from '../../../src/runtim
 import type { Runtime, TimerHandle } from '../../../src/runtime/runtime.ts'
 import type { TlsOptions } from '../../../src/runtime/tls.ts'
 import { PeerTls } from '../../../src/security/tls/peer-tls.ts'
-import { SecurityMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
+import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { configWith } from '../auth/settings.ts'
 
 const golden = (name: string): Uint8Array => readFileSync(new URL(`golden/${name}`, import.meta.url))
@@ -82,7 +82,7 @@ test('new certificates are loaded at runtime if reloading is enabled', async () 
   for (const isReloaded of [true, false]) {
     const world = new NotedWorld()
     const tls = await world.open({ isReloaded })
-    tls.start(new SecurityMetrics())
+    tls.start(new ServerMetrics())
     world.disk.writeFile('/key.pem', golden('renewed.pem'))
     world.ring()
     expect(world.renewed).toHaveLength(isReloaded ? 1 : 0)
@@ -98,9 +98,9 @@ test('the key store for outgoing connections is watched and reloaded, too', asyn
   world.disk.writeFile('/client.pem', golden('client.pem'))
   const { outgoing } = configWith({ 'ssl.client.keyStore.location': '/client.pem' }).clientTls
   const tls = await world.open({ isReloaded: true, outgoing })
-  const metrics = new SecurityMetrics()
+  const metrics = new ServerMetrics()
   tls.start(metrics)
-  expect([...metrics.certificateDaysLeft.keys()]).toEqual(['servers', 'servers_outgoing'])
+  expect([...metrics.security.certificateDaysLeft.keys()]).toEqual(['servers', 'servers_outgoing'])
   world.disk.writeFile('/client.pem', golden('renewed.pem'))
   world.ring()
   expect(world.renewed).toHaveLength(1)

@@ -7,6 +7,7 @@ import {
   type Session,
 } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
+import { hasRoomForRecord } from '../../../config/membership-record.ts'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import { Scheduler } from '../../../runtime/scheduler.ts'
@@ -291,6 +292,7 @@ export class LeaderServing {
           return leader.lastSeen
         },
         isQuorumSynced: (next) => leader.isQuorumSynced(next),
+        isDiskFull: () => !hasRoomForRecord(this.parts.runtime.disk, config.dataDir),
       },
       { isStandaloneEnabled: config.standaloneEnabled, isMultiAddressEnabled: config.quorum.isMultiAddressEnabled },
     )

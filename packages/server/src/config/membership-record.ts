@@ -1,0 +1,62 @@
+// The file `membership.json` in the data directory. It exists only while the configuration files lack a reconfiguration.
+
+import { ConfigError, formatMembership, type Membership, parseMembershipText } from '@tskeeper/core'
+import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import type { Disk } from '@tskeeper/storage/disk/disk'
+
+export interface MembershipRecord {
+  /** The list in the configuration files when the change arrived. Any other list there is an operator's later edit. */
+  readonly inFiles: Membership
+  readonly committed: Membership
+  readonly proposed: Membership | null
+}
+
+export function recordPath(dataDir: string): string {
+  return `${dataDir}/membership.json`
+}
+
+const ROOM_BYTES_MIN = 64 * 1024
+
+/** False also if the directory is out of reach. */
+export function hasRoomForRecord(disk: Disk, dataDir: string): boolean {
+  try {
+    return disk.freeBytes(dataDir) >= ROOM_BYTES_MIN
+  } catch {
+    return false
+  }
+}
+
+export function isSameList(one: Membership, other: Membership): boolean {
+  return formatMembership(one) === formatMembership(other)
+}
+
+/** False if an operator has edited the list. A write that failed halfway may have left the committed list in the files. */
+export function isInForce({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
+  return isSameList(listed, inFiles) || isSameList(listed, committed)
+}
+
+export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): void {
+  const texts = {
+    inFiles: formatMembership(inFiles),
+    committed: formatMembership(committed),
+    proposed: proposed === null ? null : formatMembership(proposed),
+  }
+  writeFileAtomically(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
+}
+
+/** Throws `ConfigError` for a damaged file: a member that ignored it could count the wrong quorum. */
+export function readRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: string): MembershipRecord | null {
+  const path = recordPath(dataDir)
+  if (!disk.exists(path)) return null
+  const text = Buffer.from(disk.readFile(path)).toString()
+  try {
+    const { inFiles, committed, proposed } = JSON.parse(text) as { inFiles: string; committed: string; proposed: string | null }
+    return {
+      inFiles: parseMembershipText(inFiles, true),
+      committed: parseMembershipText(committed, true),
+      proposed: proposed === null ? null : parseMembershipText(proposed, true),
+    }
+  } catch {
+    throw new ConfigError(`${path} is damaged`, 'write the present members into the configuration, then remove this file')
+  }
+}
