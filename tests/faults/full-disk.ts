@@ -1,6 +1,8 @@
 // Disks that are full or fail while the server works. The server must stop acknowledging writes, name the file and the reason,
 // and end with an error. When there is space again, it must start with every acknowledged write.
+// A snapshot that does not fit fails alone.
 
+import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { RawCreateMode } from '../support/raw-records.ts'
 import {
@@ -22,7 +24,7 @@ import { walkTreeOf } from './tree-walk.ts'
 const WRITERS = 3
 const SESSION_TIMEOUT_MS = 10_000
 const TICK_MS = 500
-/** The exit code of a server that cannot write a snapshot. */
+/** The exit code of Apache's server when it cannot write a snapshot. */
 const SNAPSHOT_EXIT_CODE = 10
 /** The longest time between a server's last acknowledgement and its end. */
 const END_MS = 15_000
@@ -31,7 +33,7 @@ export const fullDiskSuite: FaultSuite = {
   name: 'full-disk',
   cases: [
     { name: 'a full log disk stops the server, and nothing acknowledged is lost', run: fullLog },
-    { name: 'a full snapshot disk stops the server, and nothing acknowledged is lost', run: fullSnapshot },
+    { name: 'a full snapshot disk loses nothing acknowledged, and stops only Apache’s server', run: fullSnapshot },
     { name: 'a disk that fails to sync stops the server, and nothing acknowledged is lost', run: failingSync },
   ],
 }
@@ -69,10 +71,13 @@ async function fullSnapshot(context: FaultContext): Promise<string> {
       'snapshot.compression.method': method,
     }
     const run = new DiskRun(context, config, config.dataLogDir, directory)
-    await run.fillUntilEnd(20_000)
-    run.expectComplaint(/ENOSPC|no space left/i, /snapshot\.[0-9a-f]+/)
-    expect(run.endedCode === SNAPSHOT_EXIT_CODE, `the server ended with code ${run.endedCode} instead of ${SNAPSHOT_EXIT_CODE}`)
-    await run.checkStartWhileFull()
+    if (context.target === 'ours') await run.fillPastSnapshots(join(config.dataDir, 'version-2'))
+    else {
+      await run.fillUntilEnd(20_000)
+      run.expectComplaint(/ENOSPC|no space left/i, /snapshot\.[0-9a-f]+/)
+      expect(run.endedCode === SNAPSHOT_EXIT_CODE, `the server ended with code ${run.endedCode} instead of ${SNAPSHOT_EXIT_CODE}`)
+      await run.checkStartWhileFull()
+    }
     disk.resize(128)
     figures.push(`${method === '' ? 'plain' : method}: ${await run.checkStart()}`)
     disk.remove()
@@ -158,6 +163,32 @@ class DiskRun {
     }
   }
 
+  /** Writes more than the snapshot disk holds, before and after a restart. Every write must succeed. */
+  async fillPastSnapshots(folder: string): Promise<void> {
+    for (const count of [400, 10]) {
+      const server = await this.#start()
+      const session = await RecordedSession.open(this.#history, server.port, SESSION_TIMEOUT_MS)
+      const write = async (): Promise<void> => {
+        const data = this.#context.random.bytes(20_000)
+        const outcome = await session.write({ kind: 'create', path: '/fill-', data, flags: RawCreateMode.persistentSequential })
+        expect(outcome?.error === 0, `a write failed:\n${server.logTail()}`)
+      }
+      for (let index = 0; index < count; index++) await write()
+      const deadlineMs = performance.now() + END_MS
+      while (!/A snapshot failed.*no space left/.test(server.log())) {
+        expect(performance.now() < deadlineMs, `no failed snapshot is reported:\n${server.logTail()}`)
+        await write()
+        await delay(20)
+      }
+      await write()
+      await session.close()
+      await server.stop()
+      this.endedCode = server.exitStatus?.code ?? null
+      const rest = readdirSync(folder).filter((name) => /.snapshot\./.test(name))
+      expect(rest.length === 0, `unfinished snapshots remain: ${rest.join()}`)
+    }
+  }
+
   /** The server's log must name the error and the file. */
   expectComplaint(reason: RegExp, file: RegExp): void {
     const line = this.#endedLog.split('\n').find((each) => reason.test(each))
@@ -186,7 +217,8 @@ class DiskRun {
     await session.close()
     await server.stop()
     removeServerDirectory(this.#directory)
-    return `${judgement.acknowledged} acknowledged, ${judgement.unknownPresent} of ${judgement.unknown} unknown present, ended with code ${this.endedCode} after ${Math.round(this.#endedAfterMs)} ms`
+    const after = this.#endedAfterMs > 0 ? ` after ${Math.round(this.#endedAfterMs)} ms` : ''
+    return `${judgement.acknowledged} acknowledged, ${judgement.unknownPresent} of ${judgement.unknown} unknown present, ended with code ${this.endedCode}${after}`
   }
 
   #start(): Promise<ServerProcess> {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
 import { beginSnapshot } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { afterAll, expect, test } from 'vitest'
+import { afterAll, expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { Workbench } from '../../packages/core/test/txn/workbench.ts'
@@ -173,4 +173,20 @@ test('rejects invalid input before sending anything', async () => {
     1,
     expect.stringMatching(/cannot restore anything|The ensemble has no quorum|not restored/),
   ])
+})
+
+test('refuses if a follower has no room for the uncompressed backup, although only the leader is named', async () => {
+  await using ensemble = await EnsembleFixture.start(3, OPTIONS)
+  const leader = await ensemble.whenServing()
+  const client = await ensemble.connect(leader)
+  await client.create('/large', 'x'.repeat(500_000))
+  await saveBackup(ensemble, leader, 'large')
+  writeFileSync(join(FOLDER, 'large.gz'), gzipSync(readFileSync(join(FOLDER, 'large'))))
+  const follower = leader === 1 ? 2 : 1
+  const answer = await fetch(`${ensemble.adminUrl(follower)}/commands/diagnosis`)
+  const [disk] = ((await answer.json()) as { disks: [{ path: string; reserve_bytes: number }] }).disks
+  using freeBytes = vi.spyOn(NodeDisk.prototype, 'freeBytes')
+  freeBytes.mockImplementation((path) => disk.reserve_bytes + (path === disk.path ? 400_000 : 600_000))
+  const { exitCode, stderr } = await restore('large.gz', [ensemble.adminUrl(leader)])
+  expect([exitCode, stderr.match(/Server \d needs/g)]).toEqual([1, [`Server ${follower} needs`]])
 })

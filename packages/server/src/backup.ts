@@ -66,6 +66,8 @@ export interface Backup {
   /** Everybody has all permissions on `/`. */
   readonly isRootOpen: boolean
   readonly sizeBytes: number
+  /** The size without compression. */
+  readonly plainBytes: number
   /** Streams the snapshot, for upload to a server. */
   read(): AsyncIterable<Uint8Array>
 }
@@ -147,8 +149,12 @@ async function save(database: Database, replayedCount: number, directory: string
 async function lookThrough(path: string, replayedCount: number | null): Promise<Backup> {
   const target = new LookingTarget()
   const pieces = piecesOf(path)
+  let plainBytes = 0
+  const count = (bytes: number): void => {
+    plainBytes += bytes
+  }
   // After an error the stream is not exhausted, so its file must be closed here.
-  const { nodeCount } = await loadSnapshotStream(pieces, target, LENGTH_MAX).catch(async (error: unknown) => {
+  const { nodeCount } = await loadSnapshotStream(pieces, target, LENGTH_MAX, count).catch(async (error: unknown) => {
     await pieces.return(undefined)
     throw error
   })
@@ -164,6 +170,7 @@ async function lookThrough(path: string, replayedCount: number | null): Promise<
     pathsWithoutAcl: target.pathsWithoutAcl,
     isRootOpen: target.isRootOpen,
     sizeBytes: new NodeDisk().size(path),
+    plainBytes,
     read: () => piecesOf(path),
   }
 }

@@ -96,6 +96,8 @@ export interface Diagnosis {
 export interface DiskFacts {
   readonly path: string
   readonly free_bytes: number | null
+  /** The free bytes that snapshots leave to the log. Missing in earlier releases. */
+  readonly reserve_bytes?: number
   /** Null if the file system has no fixed number of inodes. Missing in earlier releases. */
   readonly inodes?: { readonly free: number; readonly total: number } | null
 }

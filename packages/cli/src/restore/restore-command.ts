@@ -18,11 +18,13 @@ import { askAdmin, withProgress } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
 import { type Environment, withTextOnStderr } from '../environment.ts'
 import { DOUBT, missingText, pointText } from '../history/past-doubt.ts'
+import { askEnsemble } from '../members/ask-ensemble.ts'
 import { isAgreedTo } from '../question.ts'
 import { comparisonOf } from './comparison.ts'
 import { type Forecast, forecastOf } from './forecast.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
+import { checkRoom } from './room.ts'
 
 const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
@@ -79,6 +81,9 @@ async function restore(
   const { server, forecast } = await chooseServer(given, environment)
   environment.out(replacedText(forecast, backup))
   checkRestorable(forecast)
+  const places = given.servers.map((admin) => ({ id: null, client: null, admin }))
+  const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true })
+  for (const warning of checkRoom(members, backup.plainBytes)) environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')

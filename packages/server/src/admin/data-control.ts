@@ -21,8 +21,11 @@ export interface DataDescription {
 
 export interface DataControl {
   describe(): DataDescription
-  /** Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile. */
-  takeSnapshot(): Promise<SnapshotFile>
+  /**
+   * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.
+   * The file stays in the data directory unless `isKept` is false.
+   */
+  takeSnapshot(isKept?: boolean): Promise<SnapshotFile>
   /**
    * Reads and verifies a whole snapshot, then replaces the data of this server and of its ensemble with it. Resolves with the
    * snapshot's zxid once this server serves the new data.

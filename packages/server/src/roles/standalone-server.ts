@@ -6,6 +6,7 @@ import { noteServingAlone } from '@tskeeper/storage/directory/disk-owner'
 import { newLineageId, readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { RestoreRefusedError } from '../admin/data-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -214,6 +215,7 @@ class StandaloneServer implements RunningServer {
    */
   private async replaceDatabase(database: Database, onPlaced: (restoredAt: number) => void): Promise<void> {
     const { replica, endpoints, options } = this
+    replica.checkRoomToRestore(snapshotBytesOf(database.tree))
     await this.endServing()
     endpoints.closeConnections()
     if (this.stopping !== null) throw new RestoreRefusedError(503, 'this server is stopping')

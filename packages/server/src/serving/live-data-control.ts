@@ -69,10 +69,8 @@ export class LiveDataControl implements DataControl {
     }
   }
 
-  async takeSnapshot(): Promise<SnapshotFile> {
-    const { replica, runtime } = this.parts
-    const { zxid, path } = await replica.snapshots.take()
-    const file = runtime.disk.open(path, 'read')
+  async takeSnapshot(isKept = true): Promise<SnapshotFile> {
+    const { zxid, file } = await this.parts.replica.snapshots.take(isKept)
     const sizeBytes = file.size()
     return {
       zxid,
@@ -82,7 +80,7 @@ export class LiveDataControl implements DataControl {
           for (let position = 0; position < sizeBytes; ) {
             const piece = new Uint8Array(Math.min(PIECE_BYTES, sizeBytes - position))
             const length = file.read(piece, 0, piece.length, position)
-            if (length === 0) throw new Error(`the snapshot ${path} was truncated while it was being read`)
+            if (length === 0) throw new Error(`the snapshot ${file.path} was truncated while it was being read`)
             position += length
             yield piece.subarray(0, length)
           }

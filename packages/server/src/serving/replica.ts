@@ -25,12 +25,17 @@ import {
 } from '@tskeeper/storage/directory/lineage-change'
 import { purge } from '@tskeeper/storage/directory/purge'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
-import { makeRoom } from '@tskeeper/storage/directory/set-aside-removal'
+import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import type { SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles, SNAPSHOT_PREFIX, stagedName } from '@tskeeper/storage/disk/file-names'
+import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
+import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
+import { roomText, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
+import { RestoreRefusedError } from '../admin/data-control.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
@@ -86,6 +91,8 @@ export class Replica {
   private replaced: ReplacedHistory | null = null
   /** The zxid in the name of the last snapshot that was loaded from the disk. */
   private loadedZxid: number
+  /** True while the files are between two lineages, and after a failure there. */
+  private isPublishing = false
   private extensionTimer: TimerHandle | null = null
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
@@ -312,6 +319,63 @@ export class Replica {
     this.replace(database, reason, isStored ? continuationOf(this.parts.runtime.disk, this.directories, ownZxid, database) : null)
   }
 
+  /** Makes the leader's tree durable and calls `done`, or else calls `failed`. The caller must then `reload` before it votes. */
+  storeLeaderSnapshot(done: () => void, failed: () => void): void {
+    const { runtime, metrics, logger } = this.parts
+    const { snapshotDirectory } = this.directories
+    const giveUp = (reason: string): void => {
+      const room = roomText(snapshotBytesOf(this.database.tree), freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
+      const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${room} in ${snapshotDirectory}`
+      metrics.sideJobs.failed("leader's snapshot", logger, problem)
+      failed()
+    }
+    if (!this.mightFit()) giveUp('no space left')
+    else
+      this.snapshots.writeNow(done, (error) => {
+        if (this.isPublishing && !this.repairFiles(error)) return false
+        giveUp(error.message)
+        return true
+      })
+  }
+
+  /** A full disk deletes set-aside data. That must not happen for a snapshot that would not fit even then. */
+  private mightFit(): boolean {
+    const { parts, directories } = this
+    const { disk } = parts.runtime
+    const lackingBytes = (): number => this.snapshots.bytesMin - disk.freeBytes(directories.snapshotDirectory)
+    try {
+      if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
+      giveUpRetained(parts, directories)
+      return lackingBytes() <= removableBytes(this.store())
+    } catch (error) {
+      // The attempt to write reports what is wrong with the disk.
+      if (error instanceof DiskError) return true
+      throw error
+    }
+  }
+
+  /** Completes or undoes a change of lineage that ran out of room, as a start would. Returns false if the files remain in doubt. */
+  private repairFiles(cause: DiskError): boolean {
+    if (!isFullDisk(cause) || this.log.failure !== null) return false
+    try {
+      finishLineageChange(this.store())
+    } catch (error) {
+      if (error instanceof DiskError) return false
+      throw error
+    }
+    this.isPublishing = false
+    return true
+  }
+
+  /** Refuses a restore unless the directories can take a new lineage, with a snapshot of at least this size. */
+  checkRoomToRestore(bytesMin: number): void {
+    try {
+      this.snapshots.checkDisk(true, bytesMin)
+    } catch (error) {
+      throw error instanceof DiskError ? new RestoreRefusedError(409, `${error.message}: nothing was changed`) : error
+    }
+  }
+
   /**
    * Replaces the database with a restored backup, which counts as the state at `zxid`. Calls `done` when it is durable: a restart
    * finds the old data before that moment, and the new data after it. The server must not serve clients meanwhile.
@@ -348,6 +412,7 @@ export class Replica {
     const { disk } = this.parts.runtime
     const { snapshotDirectory } = this.directories
     const { replaced } = this
+    this.isPublishing = true
     if (replaced === null) {
       disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
       disk.syncDirectory(snapshotDirectory)
@@ -358,6 +423,7 @@ export class Replica {
       this.replaced = null
     }
     endAwaitingLeader(disk, this.directories)
+    this.isPublishing = false
   }
 
   private store(): HistoryStore {

@@ -1,5 +1,8 @@
 // Decides when the server takes snapshots and purges old files. A snapshot is written in slices, one per turn of the event loop,
 // so that requests are served in between.
+//
+// Periodic, start-up and backup snapshots are side jobs: the logs hold the same data, so they may fail. The snapshot of a new tree
+// (`writeFirst`, `writeNow`) is required: nothing is served or acknowledged on that tree before it is durable.
 
 import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type SnapshotSource } from '@tskeeper/core'
 import { retainedHistory } from '@tskeeper/history/retention'
@@ -8,9 +11,11 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
 import { removeExpiredHistory } from '@tskeeper/storage/directory/set-aside-removal'
+import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
+import { noRoomError, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
@@ -32,7 +37,7 @@ export interface SnapshotServiceParts {
   readonly memory: RequestMemory
   readonly logger: Logger
   readonly metrics: ServerMetrics
-  /** Called when a snapshot cannot be written. The server must stop. */
+  /** Called when a required snapshot cannot be written. The server must stop. */
   readonly onFailure: (error: Error) => void
 }
 
@@ -50,24 +55,32 @@ const REST_PER_SNAPSHOT = 30
 const REST_MS_MAX = 10_000
 /** Writes count as paused when nothing was logged for this long. */
 const PAUSE_MS = 250
+/** The backoff after a failed snapshot doubles between these limits. */
+const RETRY_MS_MIN = 1000
+const RETRY_MS_MAX = 60_000
+/** The inodes that snapshots leave for logs, epoch files and a set-aside folder. */
+const RESERVED_INODES = 16
 
 export interface WrittenSnapshot {
   readonly zxid: number
-  readonly path: string
+  /** Open for reading. The caller must close it. */
+  readonly file: DiskFile
 }
 
 interface SnapshotRequest {
+  readonly isKept: boolean
   readonly resolve: (snapshot: WrittenSnapshot) => void
   readonly reject: (error: Error) => void
 }
 
-/** Writes a snapshot, one slice per step, as long as `mayContinue` returns true. */
-export function* snapshotSteps(
-  writer: SnapshotWriter,
-  mayContinue: () => boolean = () => true,
-  pauseMs: () => number = () => 0,
-): TaskSteps {
-  while (mayContinue() && writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
+/** Writes a snapshot, one slice per step. */
+export function* snapshotSteps(writer: SnapshotWriter, pauseMs: () => number = () => 0): TaskSteps {
+  while (writer.step()) yield writer.isWaiting ? DISK_WAIT_MS : pauseMs() || undefined
+}
+
+/** Any other error is a bug, after which the server cannot trust its state. */
+function isMishap(error: unknown): error is Error {
+  return error instanceof DiskError || error instanceof BackupAbortedError
 }
 
 export class SnapshotService {
@@ -76,7 +89,10 @@ export class SnapshotService {
   private task: Task | null = null
   private pauseTimer: TimerHandle | null = null
   private purgeTimer: TimerHandle | null = null
-  private startedMs = 0
+  private retryTimer: TimerHandle | null = null
+  private retryMs = RETRY_MS_MIN
+  /** True if the server itself wants the snapshot that is about to begin or in progress, and not only a backup. */
+  private isWanted = false
   /** The monotonic time before which log growth alone does not start a snapshot. */
   private restUntilMs = Number.NEGATIVE_INFINITY
   /**
@@ -92,6 +108,17 @@ export class SnapshotService {
 
   get isWriting(): boolean {
     return this.writer !== null
+  }
+
+  /** True from a failed periodic or start-up snapshot until one is stored. */
+  get isOverdue(): boolean {
+    return this.parts.metrics.sideJobs.failures.has('snapshot')
+  }
+
+  /** A lower bound for the size of a snapshot. Compression can shrink it to almost nothing. */
+  get bytesMin(): number {
+    const { config, database } = this.parts
+    return snapshotFormatOf(config.snapshotCompression) === 'plain' ? snapshotBytesOf(database().tree) : 0
   }
 
   /** Returns the options for a snapshot of the database in its current state. */
@@ -129,13 +156,12 @@ export class SnapshotService {
       if (this.pauseTimer === null) this.awaitPause()
       return
     }
-    this.parts.log().roll()
-    this.begin()
+    this.begin(true)
   }
 
   private isDue(): boolean {
     const log = this.parts.log()
-    return this.writer === null && log.failure === null && log.isSnapshotDue()
+    return this.writer === null && this.retryTimer === null && log.failure === null && log.isSnapshotDue()
   }
 
   /** Begins the due snapshot as soon as the writes pause. */
@@ -149,49 +175,131 @@ export class SnapshotService {
         this.awaitPause()
         return
       }
-      log.roll()
-      this.begin()
+      this.begin(true)
     })
   }
 
-  /** Begins a snapshot, unless one is in progress. If `take` has requested it, it is an exact backup. */
-  begin(): void {
+  /** Begins a snapshot, unless one is in progress. If it fails, it is tried again after a backoff. */
+  begin(rollsLog = false): void {
+    if (this.writer === null) {
+      try {
+        this.checkDisk(rollsLog)
+      } catch (error) {
+        this.retryLater(error)
+        return
+      }
+      if (rollsLog) this.parts.log().roll()
+    }
+    this.isWanted = true
+    this.write()
+  }
+
+  /** Throws a `DiskError` if a snapshot is bound to fail. The log then stays in its file, because it might not get another one. */
+  checkDisk(rollsLog: boolean, bytes: number = this.bytesMin): void {
+    const { disk } = this.parts.runtime
+    const { snapshotDirectory, logDirectory } = this.parts.directories
+    requireRoom(disk, snapshotDirectory, bytes)
+    for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
+      const inodes = disk.inodes?.(directory) ?? null
+      if (inodes !== null && inodes.free <= RESERVED_INODES)
+        throw noRoomError(snapshotDirectory, `${directory} has only ${inodes.free} inodes left`)
+      if (!disk.isWritable(directory)) throw new DiskError('create a file in', directory, 'it is not writable')
+    }
+  }
+
+  /** If `take` has requested the snapshot, it is an exact backup. */
+  private write(): void {
     if (this.writer !== null) return
-    const { runtime, metrics } = this.parts
+    const { runtime, metrics, logger } = this.parts
     const database = this.parts.database()
     const isBackup = this.waiting.length > 0
     if (isBackup && database.unfinished !== null) {
       database.onFinished = () => {
-        if (this.waiting.length > 0) this.begin()
+        if (this.waiting.length > 0) this.write()
       }
       return
     }
-    this.startedMs = runtime.clock.monotonicMs()
+    const startedMs = runtime.clock.monotonicMs()
+    const files: DiskFile[] = []
+    const publish: PublishSnapshot = (path, name) => {
+      for (const _ of this.waiting) files.push(runtime.disk.open(path, 'read'))
+      this.keepOrRemove(path, name)
+    }
     try {
+      if (isBackup) this.checkDisk(false)
       const options = isBackup ? this.writerOptions(database, this.backupOf(database)) : this.writerOptions()
-      const writer = new SnapshotWriter(options, (error) => {
+      const writer = new SnapshotWriter({ ...options, publish, keepsReserve: true }, (error) => {
         this.writer = null
-        if (error instanceof BackupAbortedError) for (const { reject } of this.takeWaiting()) reject(error)
-        else if (error !== null) this.fail(error)
-        else {
-          const nowMs = runtime.clock.monotonicMs()
-          const durationMs = nowMs - this.startedMs
-          this.restUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
-          metrics.snapshots.writeTimeMs.record(durationMs)
-          for (const { resolve } of this.takeWaiting()) resolve({ zxid: options.source.zxid, path: writer.path })
+        if (error !== null) {
+          for (const file of files) file.close()
+          this.failAlone(error)
+          return
         }
+        const nowMs = runtime.clock.monotonicMs()
+        const durationMs = nowMs - startedMs
+        this.restUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
+        metrics.snapshots.writeTimeMs.record(durationMs)
+        if (isBackup) metrics.sideJobs.succeeded('backup', logger)
+        const requests = this.takeWaiting()
+        for (const [index, file] of files.entries()) requests[index]?.resolve({ zxid: options.source.zxid, file })
       })
       this.start(writer, () => this.waiting.length + this.waitingForNext.length > 0)
     } catch (error) {
-      this.fail(error)
+      this.failAlone(error)
     }
+  }
+
+  /** A backup that is only downloaded loses its name at once, so that its room is free when the last reader closes it. */
+  private keepOrRemove(unfinishedPath: string, name: string): void {
+    const { disk } = this.parts.runtime
+    const { snapshotDirectory } = this.parts.directories
+    if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
+      disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
+      disk.syncDirectory(snapshotDirectory)
+      this.stored()
+    } else disk.remove(unfinishedPath)
+  }
+
+  private stored(): void {
+    this.cancelRetry()
+    this.retryMs = RETRY_MS_MIN
+    this.parts.metrics.sideJobs.succeeded('snapshot', this.parts.logger)
+  }
+
+  private failAlone(error: unknown): void {
+    const { metrics, logger } = this.parts
+    if (this.isWanted || !isMishap(error)) this.retryLater(error)
+    if (!isMishap(error)) return
+    if (this.waiting.length > 0) metrics.sideJobs.failed('backup', logger, `A backup failed: ${error.message}`)
+    for (const { reject } of this.takeWaiting()) reject(error)
+  }
+
+  private retryLater(error: unknown): void {
+    if (!isMishap(error)) {
+      this.fail(error)
+      return
+    }
+    const { runtime, metrics, logger, log } = this.parts
+    metrics.sideJobs.failed('snapshot', logger, `A snapshot failed and will be tried again: ${error.message}`)
+    this.cancelRetry()
+    this.retryTimer = runtime.timers.after(this.retryMs, () => {
+      this.retryTimer = null
+      if (log().failure === null) this.begin(log().isSnapshotDue())
+    })
+    this.retryMs = Math.min(2 * this.retryMs, RETRY_MS_MAX)
+  }
+
+  private cancelRetry(): void {
+    this.isWanted = false
+    this.retryTimer?.cancel()
+    this.retryTimer = null
   }
 
   private start(writer: SnapshotWriter, isAwaited: () => boolean): void {
     const scheduler = Scheduler.of(this.parts.runtime)
     const pauseMs = (): number => (isAwaited() ? 0 : scheduler.limits.snapshotPauseMs)
     this.writer = writer
-    this.task = scheduler.run(snapshotSteps(writer, undefined, pauseMs), Priority.LOW)
+    this.task = scheduler.run(snapshotSteps(writer, pauseMs), Priority.LOW)
   }
 
   private backupOf(database: Database): SnapshotSource {
@@ -201,22 +309,22 @@ export class SnapshotService {
 
   /**
    * Writes a backup: the exact state at one zxid, including everything applied so far. Waits for a snapshot in progress to finish
-   * first.
+   * first. With `isKept`, the file stays as one of the server's snapshots.
    */
-  take(): Promise<WrittenSnapshot> {
+  take(isKept = true): Promise<WrittenSnapshot> {
     return new Promise((resolve, reject) => {
       if (this.parts.isReplacing()) {
         // The database may still lack transactions that the leader has not sent yet.
         reject(new Error('the data of this server are being replaced: try again when that is done'))
         return
       }
-      const request = { resolve, reject }
+      const request = { isKept, resolve, reject }
       if (this.writer !== null) {
         this.waitingForNext.push(request)
         return
       }
       this.waiting.push(request)
-      this.begin()
+      this.write()
     })
   }
 
@@ -225,23 +333,31 @@ export class SnapshotService {
     const told = this.waiting
     this.waiting = this.waitingForNext
     this.waitingForNext = []
-    if (this.waiting.length > 0) this.begin()
+    if (this.waiting.length > 0) this.write()
     return told
   }
 
-  /** Writes a snapshot of the current state, and calls `done` when it is durable. Cancels a snapshot in progress. */
-  writeNow(done: () => void): void {
+  /**
+   * Writes a snapshot of the current state, and calls `done` when it is durable. Cancels a snapshot in progress. A failure ends the
+   * server, unless `recovers` returns true.
+   */
+  writeNow(done: () => void, recovers: (error: DiskError) => boolean = () => false): void {
     this.abandon()
     const options = { ...this.writerOptions(), publish: this.parts.publish, isUrgent: true }
+    const failed = (error: unknown): void => {
+      if (!(error instanceof DiskError && recovers(error))) this.fail(error)
+    }
     try {
       const writer = new SnapshotWriter(options, (error) => {
         this.writer = null
-        if (error === null) done()
-        else this.fail(error)
+        if (error === null) {
+          this.stored()
+          done()
+        } else failed(error)
       })
       this.start(writer, () => true)
     } catch (error) {
-      this.fail(error)
+      failed(error)
     }
   }
 
@@ -297,6 +413,7 @@ export class SnapshotService {
 
   /** Cancels the snapshot in progress, and rejects all requests for backups. */
   abandon(): void {
+    this.cancelRetry()
     this.task?.cancel()
     this.pauseTimer?.cancel()
     this.pauseTimer = null

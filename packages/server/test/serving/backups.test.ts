@@ -7,22 +7,22 @@ import { openAcl, Workbench } from '../../../core/test/txn/workbench.ts'
 import { ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
-import type { WrittenSnapshot } from '../../src/serving/snapshot-service.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { openReplica } from '../replica-bench.ts'
 
 async function stage() {
   const disk = emptyDisk()
   const timers = new ManualTimers()
-  const opened = await openReplica(disk, false, {}, { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers })
-  const finish = (backup: Promise<WrittenSnapshot>): Promise<WrittenSnapshot> => {
+  const metrics = new ServerMetrics()
+  const opened = await openReplica(disk, false, {}, { logger: new RecordingLogger(), metrics, timers })
+  const finish = <T>(backup: Promise<T>): Promise<T> => {
     for (let turn = 0; turn < 10; turn++) {
       timers.turn()
       disk.completeSyncs()
     }
     return backup
   }
-  return { ...opened, disk, finish, bench: new Workbench() }
+  return { ...opened, disk, metrics, finish, bench: new Workbench() }
 }
 
 test('a backup requested during a long transaction begins when the transaction ends', async () => {
@@ -59,3 +59,47 @@ test('a server that starts from a snapshot warns about a sequence counter that i
   expect(warn.mock.calls).toEqual([[expect.stringMatching(/^The sequence counter of \/ is at 1073741824 of 2147483647/)]])
   restarted.replica.close()
 })
+
+test('a backup that is only downloaded leaves no file', async () => {
+  const { replica, disk, finish } = await stage()
+  const { file } = await finish(replica.snapshots.take(false))
+  expect(disk.list(DIRECTORY)).toEqual([])
+  const kept = await finish(replica.snapshots.take(true))
+  expect(disk.list(DIRECTORY)).toEqual(['snapshot.0'])
+  expect(file.size()).toBe(kept.file.size())
+})
+
+test.each(['write', 'sync', 'rename'] as const)('a backup whose %s fails is reported until one succeeds', async (operation) => {
+  const { replica, disk, finish, metrics } = await stage()
+  disk.failNext({ operation, code: 'EIO' })
+  await expect(finish(replica.snapshots.take())).rejects.toThrow('EIO')
+  expect([disk.list(DIRECTORY), [...metrics.sideJobs.failures.keys()]]).toEqual([[], ['backup']])
+  await finish(replica.snapshots.take())
+  expect(metrics.sideJobs.failures.size).toBe(0)
+})
+
+test('a backup stops at the reserve of the log if the disk fills meanwhile', async () => {
+  const { replica, disk, finish } = await stage()
+  disk.capacityBytes = 100_000
+  const backup = replica.snapshots.take()
+  disk.writeFile('/data/other', new Uint8Array(94_900).fill(1))
+  await expect(finish(backup)).rejects.toThrow('reserve for its log')
+  expect(disk.list(DIRECTORY)).toEqual([])
+})
+
+test.each(['write', 'rename'] as const)(
+  "a member reloads its files if the %s of a leader's snapshot lacks room",
+  async (operation) => {
+    const { replica, disk, finish, metrics } = await stage()
+    await finish(replica.snapshots.take())
+    const { database } = replica.newDatabaseToRestore()
+    database.createReservedNodes()
+    database.lastZxid = 7
+    replica.replaceDatabase(database)
+    disk.failNext({ operation, code: 'ENOSPC' })
+    await finish(new Promise<void>((resolve, reject) => replica.storeLeaderSnapshot(reject, resolve)))
+    expect(metrics.sideJobs.failures.get("leader's snapshot")).toContain('It needs about 1 MiB')
+    await replica.reload()
+    expect([replica.lastZxid, disk.list(DIRECTORY)]).toEqual([0, ['snapshot.0']])
+  },
+)

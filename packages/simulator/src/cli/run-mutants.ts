@@ -16,6 +16,8 @@ const SEEDS_MAX = 500
 const FINDERS: ReadonlyMap<string, number> = new Map([
   ['wrong-vote-order', 3],
   ['no-truncate', 57],
+  ['failed-snapshot-ends', 3],
+  ['failed-snapshot-counts', 1],
   ['diff-at-once', 1],
   ['holds-whole-diff', 1],
   ['window-ignores-limit', 1],

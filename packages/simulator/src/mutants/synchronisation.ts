@@ -1,7 +1,8 @@
 // Bugs in the synchronisation of a learner with its leader.
 
 import { type LearnerLineage, LearnerSync } from '@tskeeper/core'
-import { LeaderRole, LearnerRole, MemoryGuard, Replica, SyncSender } from '@tskeeper/server/internals'
+import { LeaderRole, LearnerRole, MemoryGuard, Replica, SnapshotService, SyncSender } from '@tskeeper/server/internals'
+import { fullDiskScenario } from '../scenario/full-disk-plan.ts'
 import { catchUpScenario, firstRootScenario } from '../scenario/joining-plan.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -19,6 +20,32 @@ interface ReplicaFields {
 }
 
 export const SYNCHRONISATION: readonly Mutant[] = [
+  {
+    ...mutant(
+      'failed-snapshot-ends',
+      'a periodic snapshot that does not fit ends the server',
+      SnapshotService,
+      'retryLater',
+      () =>
+        function (this: { fail(error: unknown): void }, error: unknown): void {
+          this.fail(error)
+        },
+    ),
+    scenarioOf: fullDiskScenario,
+  },
+  {
+    ...mutant(
+      'failed-snapshot-counts',
+      'a learner acknowledges a leader’s snapshot for which its disk had no room',
+      Replica,
+      'storeLeaderSnapshot',
+      (own) =>
+        function (this: Pick<LearnerRoleFields, 'parts'>, done: () => void): void {
+          own.call(this, done, () => this.parts.runtime.timers.soon(done))
+        },
+    ),
+    scenarioOf: fullDiskScenario,
+  },
   mutant(
     'no-truncate',
     'a learner ignores TRUNC',

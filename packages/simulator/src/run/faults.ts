@@ -1,6 +1,7 @@
 // Starts the faults of the scenario and ends each one when its time is over.
 
 import type { ServiceWatch } from '../invariants/service-watch.ts'
+import { Violation } from '../invariants/violation.ts'
 import type { Fault } from '../scenario/scenario.ts'
 import type { Administrator } from '../workload/administrator.ts'
 import type { Machine } from '../world/machine.ts'
@@ -67,6 +68,9 @@ export class Faults {
   /** Starts servers that have ended by themselves, for example because of a disk error. */
   restart(node: ServerNode): void {
     if (node.machine.isUp) return
+    // Only snapshots that may fail keep the reserve.
+    if (node.ending?.message.includes('the reserve for its log') === true)
+      this.parts.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
     this.parts.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
     if (!node.isOutsider || node.restoreConfigFile()) node.start()
     else this.parts.note(node.machine.name, 'stays down: its configuration file cannot be written')

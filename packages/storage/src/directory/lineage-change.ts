@@ -81,7 +81,7 @@ interface Plan {
   readonly earlier?: EarlierLineage | null
 }
 
-/** Applies the change durably. No log may be open. After a failure the server must restart. */
+/** Applies the change durably. No log may be open. After a failure `finishLineageChange` must run. */
 export function changeLineage(store: HistoryStore, change: LineageChange): void {
   const { disk, directories, logger } = store
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')

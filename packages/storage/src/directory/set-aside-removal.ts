@@ -76,6 +76,14 @@ export function makeRoom(store: HistoryStore, base: string): boolean {
   return false
 }
 
+/** The most bytes that `makeRoom` can free. */
+export function removableBytes(store: HistoryStore): number {
+  const { disk } = store
+  return removable(store)
+    .flatMap((history) => contentsOf(disk, history).files)
+    .reduce((sum, path) => sum + disk.size(path), 0)
+}
+
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */
 function removable({ disk, directories }: HistoryStore): SetAsideLineage[] {
   const open = nameOfOpenFolder(disk, directories)

@@ -17,6 +17,8 @@ export interface Disk {
   size(path: string): number
   /** Bytes that may still be written to the file system that holds the directory. */
   freeBytes(path: string): number
+  /** The size of that file system. */
+  totalBytes?(path: string): number
   /** The free and total inodes of the file system; null if it has no such limit. */
   inodes?(path: string): { readonly free: number; readonly total: number } | null
   readFile(path: string): Uint8Array

@@ -5,6 +5,10 @@ import { errorCodeOf } from './disk.ts'
 /** The error codes for a full file system and an exceeded quota. */
 const FULL = new Set(['ENOSPC', 'EDQUOT'])
 
+export function isFullDisk(error: unknown): boolean {
+  return FULL.has(errorCodeOf(error))
+}
+
 export class FullDisk {
   private readonly callbacks = new Map<string, () => boolean>()
   private isMakingRoom = false
@@ -16,7 +20,7 @@ export class FullDisk {
   /** Tries to free space after an operation on `path` failed with `error`. Returns true if the operation should be retried. */
   makeRoomFor(path: string, error: unknown): boolean {
     // A callback may itself run out of space; do not recurse.
-    if (!FULL.has(errorCodeOf(error)) || this.isMakingRoom) return false
+    if (!isFullDisk(error) || this.isMakingRoom) return false
     this.isMakingRoom = true
     try {
       for (const [directory, makeRoom] of this.callbacks) if (path.startsWith(`${directory}/`) && makeRoom()) return true

@@ -180,6 +180,10 @@ export class MemoryDisk implements Disk {
     return this.capacityBytes === Number.POSITIVE_INFINITY ? this.capacityBytes : this.capacityBytes - this.usedBytes()
   }
 
+  totalBytes(): number {
+    return this.capacityBytes
+  }
+
   readFile(path: string): Uint8Array {
     const { current } = this.inodeAt('read', path)
     const bytes = new Uint8Array(current.length)

@@ -84,6 +84,11 @@ export class NodeDisk implements Disk {
     return bavail * bsize
   }
 
+  totalBytes(path: string): number {
+    const { blocks, bsize } = run('look at the room of', path, () => statfsSync(path))
+    return blocks * bsize
+  }
+
   inodes(path: string): { readonly free: number; readonly total: number } | null {
     const { ffree, files } = run('look at the room of', path, () => statfsSync(path))
     return files > 0 ? { free: ffree, total: files } : null

@@ -18,6 +18,7 @@ import type { Disk, DiskFile } from '../disk/disk.ts'
 import { unfinishedName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
 import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
+import { requireRoom } from './snapshot-room.ts'
 
 /**
  * The size of a slice, which takes 0.1 to 0.5 ms. With 256 KiB, the 99th percentile of create latency during a snapshot was 25 %
@@ -40,6 +41,8 @@ export interface SnapshotWriterOptions {
   readonly sliceBytes?: number | undefined
   /** The server cannot serve until the snapshot is written, so its syncs need not spare those of the log. */
   readonly isUrgent?: boolean
+  /** The snapshot fails instead of using the log's reserve. */
+  readonly keepsReserve?: boolean
   readonly format: SnapshotFormat
   /** `zookeeper.digest.enabled`: write the section with the tree digest. */
   readonly isDigestWritten: boolean
@@ -94,6 +97,8 @@ export class SnapshotWriter {
   private readonly file: DiskFile
   private readonly syncEveryBytes: number
   private position = 0
+  /** The file position up to which the disk is known to have room. */
+  private roomTo = 0
   /** Adler-32 of the content before `out`. */
   private sum = 1
   /** The number of bytes of `out` that `sum` includes. */
@@ -117,7 +122,12 @@ export class SnapshotWriter {
     this.unfinishedPath = `${options.directory}/${unfinishedName(this.name)}`
     this.encoder = createSnapshotEncoder(options.format)
     this.startMs = options.clock.monotonicMs()
-    this.file = options.disk.open(this.unfinishedPath, 'create')
+    try {
+      this.file = options.disk.open(this.unfinishedPath, 'create')
+    } catch (error) {
+      options.source.cancel()
+      throw error
+    }
     options.logger.info(`Snapshotting: ${hexText(options.source.zxid)} to ${this.path}`)
   }
 
@@ -225,6 +235,11 @@ export class SnapshotWriter {
 
   private write(bytes: Uint8Array): void {
     if (bytes.length === 0) return
+    const { disk, directory, keepsReserve } = this.options
+    const end = this.position + bytes.length
+    // The log grows meanwhile, so only half of the spare room counts.
+    if (keepsReserve === true && end > this.roomTo)
+      this.roomTo = end + Math.min(requireRoom(disk, directory, bytes.length) / 2, SYNC_EVERY_BYTES)
     this.file.write(bytes, 0, bytes.length, this.position)
     this.position += bytes.length
   }

@@ -295,7 +295,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.hasServed = true
     this.options.journal?.note({ event: 'joined', leader: this.leaderId ?? this.parts.serverId, epoch })
     this.searchPause.served()
-    if (this.isSnapshotDue && !hasSnapshot) this.replica.snapshots.begin()
+    this.metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
+    if ((this.isSnapshotDue && !hasSnapshot) || this.replica.snapshots.isOverdue) this.replica.snapshots.begin()
     this.isSnapshotDue = false
     election.synchronised(epoch)
     if (this.roleState === PeerState.leading) election.announceLeadership(this.formerLeaderIds)
@@ -350,7 +351,8 @@ class QuorumPeer implements RunningServer, PeerHost {
       this.options.logger.warn(`This server could not follow server ${leaderId}, and now prefers any other leader`)
       election.passOver(leaderId)
     }
-    const delayMs = Math.max(this.searchPause.after(wasObserving), joinState.pauseMs)
+    const diskPauseMs = this.metrics.sideJobs.failures.has("leader's snapshot") ? this.searchPause.snapshotPauseMs : 0
+    const delayMs = Math.max(this.searchPause.after(wasObserving), joinState.pauseMs, diskPauseMs)
     if (delayMs <= 0) this.look()
     else this.lookAfter(delayMs)
   }

@@ -4,6 +4,7 @@ import { formatMembership } from '@tskeeper/core'
 import { holdsLineage, listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
+import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
@@ -77,7 +78,8 @@ function disksOf(config: ServerConfig, disk: Disk): JsonValue {
   const { dataDir, dataLogDir } = config
   return [...new Set([dataDir, dataLogDir])].map((path) => {
     const freeBytes = freeBytesOf(disk, path)
-    return { path, free_bytes: freeBytes, inodes: freeBytes === null ? null : (disk.inodes?.(path) ?? null) }
+    if (freeBytes === null) return { path, free_bytes: null, inodes: null }
+    return { path, free_bytes: freeBytes, reserve_bytes: logReserveOf(disk, path), inodes: disk.inodes?.(path) ?? null }
   })
 }
 

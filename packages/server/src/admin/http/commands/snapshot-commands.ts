@@ -41,9 +41,10 @@ export const snapshot: Command = {
       return commandFailure('snapshot', tooSoon(context, context.snapshotLimit), STATUS_TOO_MANY)
     }
     try {
-      const file = await data.takeSnapshot()
+      const isStreamed = (request.query.get('streaming') ?? 'true').toLowerCase() === 'true'
+      const file = await data.takeSnapshot(!isStreamed)
       const headers = { last_zxid: hexText(file.zxid), snapshot_size: String(file.sizeBytes) }
-      if ((request.query.get('streaming') ?? 'true').toLowerCase() === 'true') {
+      if (isStreamed) {
         const more = { 'Content-Type': 'application/octet-stream', 'Content-Length': String(file.sizeBytes) }
         const body = whileAllowed(file.read(), access, () => new Error(WITHDRAWN_TEXT))
         return { status: 200, headers: { ...headers, ...more }, body }

@@ -3,6 +3,8 @@ import type { Random } from '../../../runtime/runtime.ts'
 
 /** The first backoff before a new election. It doubles each time, up to `leaderConnectDelayMs`. */
 const FIRST_JOIN_PAUSE_MS = 5
+const FIRST_SNAPSHOT_PAUSE_MS = 100
+const SNAPSHOT_PAUSE_TICKS_MAX = 5
 
 /**
  * The backoff between the end of a role and the next election. After one failure to join, the member looks for a leader again at
@@ -63,6 +65,11 @@ export class SearchPause {
   /** Returns the backoff in milliseconds. */
   after(wasObserving: boolean): number {
     return Math.max(this.joinPauseMs(), wasObserving ? this.observerPauseMs() : 0)
+  }
+
+  /** The longer backoff of a member that cannot store a snapshot, because each attempt makes the leader send all its data. */
+  get snapshotPauseMs(): number {
+    return Math.min(FIRST_SNAPSHOT_PAUSE_MS * 2 ** (this.failedJoins - 1), SNAPSHOT_PAUSE_TICKS_MAX * this.config.tickTimeMs)
   }
 
   private joinPauseMs(): number {

@@ -493,13 +493,21 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   writeSnapshot(): void {
     const { replica } = this.parts
     this.link?.hold()
-    replica.snapshots.writeNow(() => {
+    const stored = (): void => {
       if (this.isOver) return
       this.hasSnapshot = true
       this.isDatabaseBroken = false
       this.learner.snapshotWritten()
       this.releaseUnlessWaiting()
-    })
+    }
+    replica.storeLeaderSnapshot(stored, () => this.snapshotFailed())
+  }
+
+  /** The tree is only in memory, so the member drops it. If most members fail like this, they elect one of their own. */
+  private snapshotFailed(): void {
+    if (this.isOver) return
+    this.parts.onJoinFailed()
+    this.leave("this server cannot store its leader's snapshot", true, null)
   }
 
   flushLog(): void {

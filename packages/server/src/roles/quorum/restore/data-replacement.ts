@@ -14,6 +14,7 @@
 
 import type { Database } from '@tskeeper/core'
 import { epochEnd, epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
+import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
@@ -43,10 +44,8 @@ const ADOPTED_EPOCH_MAX = 2 ** 20
  */
 const WRITING_MARGIN = 1.5
 
-/** Free space that must remain on the disk. Without it the server could not log the next writes, and would stop. */
-const RESERVED_BYTES = 64 * 1024 * 1024
-
 const STOPS = 'this server is stopping'
+const NO_ROOM = 'the disk of the leader has no room for the backup in addition to its current data: nothing was changed'
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
@@ -135,6 +134,7 @@ export class DataReplacement implements RestoreTarget {
     const { epochs, runtime, replica, initLimitMs } = member
     const role = member.servingRole()
     if (!(role instanceof LeaderRole)) throw notServing()
+    replica.checkRoomToRestore(0)
     const backupZxid = database.lastZxid
     const zxid = epochEnd(epochs.current)
     database.createReservedNodes()
@@ -152,23 +152,14 @@ export class DataReplacement implements RestoreTarget {
         else if (error === null) this.giveUp(tooLarge(neededMs, initLimitMs), 409)
         else {
           this.placing = null
-          reject(error)
+          reject(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
         }
       }
-      const writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish }, written)
+      const writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
       const placing: Placing = { database, backupZxid, role, writer, file: null, onPlaced, resolve, reject }
       this.placing = placing
-      const steps = snapshotSteps(writer, () => this.checkDiskSpace())
-      Scheduler.of(runtime).run(steps, Priority.LOW)
+      Scheduler.of(runtime).run(snapshotSteps(writer), Priority.LOW)
     })
-  }
-
-  /** Abandons the restore and returns false if the disk is nearly full. */
-  private checkDiskSpace(): boolean {
-    const { runtime, replica } = this.member
-    if (runtime.disk.freeBytes(replica.directories.snapshotDirectory) >= RESERVED_BYTES) return true
-    this.giveUp('the disk of the leader has no room for the backup in addition to its current data: nothing was changed', 409)
-    return false
   }
 
   /** Replaces the data once a quorum has recently answered the leader. Without a quorum, no ensemble would serve the new data. */
@@ -226,7 +217,11 @@ export class DataReplacement implements RestoreTarget {
     if (placing === null) return
     placing.writer.cancel()
     const { file } = placing
-    if (file !== null) orFail(member, () => member.runtime.disk.remove(file.path), undefined)
+    try {
+      if (file !== null) member.runtime.disk.remove(file.path)
+    } catch (error) {
+      member.logger.warn('Could not remove the snapshot of a cancelled restore. The next start removes it', { error })
+    }
     placing.reject(new RestoreRefusedError(status, reason))
   }
 

@@ -1,0 +1,75 @@
+// Members whose disks have room for their logs, but not for another snapshot.
+
+import type { RunningServer } from '@tskeeper/server'
+import { expect, test } from 'vitest'
+import { dataCommandsOf } from '../src/run/backups.ts'
+import { simulate } from '../src/run/simulation.ts'
+import { fullDiskScenario } from '../src/scenario/full-disk-plan.ts'
+import { create } from './raw-client.ts'
+import { Trio } from './trio.ts'
+
+const count = (trio: Trio, text: string): number => trio.log.filter((line) => line.includes(text)).length
+
+/** Starts an ensemble with 50 kB of data. */
+async function start(settings: Record<string, string> = {}): Promise<Trio> {
+  const trio = await Trio.start(settings)
+  trio.connect(trio.leaderId, 0n, create(1, `/${'n'.repeat(50_000)}`))
+  await trio.pass(100)
+  return trio
+}
+
+function leaveRoom(trio: Trio, ids: readonly number[], bytes: number): void {
+  for (const id of ids) {
+    const { disk } = trio.node(id).disk
+    disk.capacityBytes = disk.usedBytes() + bytes
+  }
+}
+
+/** Restores a new backup, after which the followers need the leader's snapshot. */
+async function restore(trio: Trio): Promise<string> {
+  const data = dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const outcomes: string[] = []
+  data
+    .takeSnapshot()
+    .then((backup) => data.restore(backup.read(), true))
+    .then(
+      () => outcomes.push('restored'),
+      (error: Error) => outcomes.push(error.message),
+    )
+  await trio.until(() => outcomes.length > 0)
+  return outcomes.join()
+}
+
+test('periodic snapshots fail alone, and are written without further writes once there is room', async () => {
+  const trio = await start({ snapCount: '10' })
+  leaveRoom(trio, [1, 2, 3], 30_000)
+  for (let index = 0; index < 12; index++) await trio.openSession(trio.leaderId)
+  await trio.pass(5000)
+  leaveRoom(trio, [1, 2, 3], 1_000_000)
+  await trio.until(() => count(trio, '"snapshot" works again') === 3)
+  expect(count(trio, 'LEADING in epoch')).toBe(1)
+})
+
+test("a member without room for its leader's snapshot serves nothing, backs off, and joins once there is room", async () => {
+  const trio = await start()
+  const [id] = trio.followerIds
+  leaveRoom(trio, [id], 30_000)
+  expect(await restore(trio)).toBe('restored')
+  await trio.pass(5000)
+  expect(trio.node(id).server?.mode).toBeNull()
+  expect(count(trio, "Took the leader's snapshot")).toBeLessThan(20)
+  leaveRoom(trio, [id], 1_000_000)
+  await trio.until(() => trio.node(id).server?.mode === 'follower')
+  expect(count(trio, `"leader's snapshot" works again`)).toBe(1)
+})
+
+test('followers that cannot store a restored backup continue with their own data', async () => {
+  const trio = await start()
+  leaveRoom(trio, trio.followerIds, 30_000)
+  expect(await restore(trio)).toContain('kept their previous data')
+  await trio.openSession(trio.leaderId)
+})
+
+test.each([1, 2, 3])('the invariants hold while no disk has room for a snapshot, seed %i', { timeout: 60_000 }, async (seed) => {
+  expect((await simulate(fullDiskScenario(seed))).failure).toBeNull()
+})

@@ -1,0 +1,37 @@
+// The room that a snapshot needs, and the reserve that it leaves to the log.
+
+import { type Disk, DiskError } from '../disk/disk.ts'
+
+const MIB = 1024 * 1024
+const RESERVE_SHARE = 0.05
+const RESERVE_BYTES_MAX = 256 * MIB
+/** A stored node has two lengths, an ACL id and a Stat beside its path and data. */
+const NODE_BYTES = 76
+
+/** The free bytes that snapshots leave on the directory's file system. */
+export function logReserveOf(disk: Disk, directory: string): number {
+  return Math.min(Math.ceil(RESERVE_SHARE * (disk.totalBytes?.(directory) ?? 0)), RESERVE_BYTES_MAX)
+}
+
+/** The size of an uncompressed snapshot, without its sessions and ACLs. */
+export function snapshotBytesOf(tree: { readonly dataBytes: number; readonly nodeCount: number }): number {
+  return tree.dataBytes + NODE_BYTES * tree.nodeCount
+}
+
+export function roomText(neededBytes: number, freeBytes: number): string {
+  return `needs about ${Math.ceil(neededBytes / MIB)} MiB and has ${Math.floor(Math.max(freeBytes, 0) / MIB)} MiB free`
+}
+
+export function noRoomError(directory: string, reason: string): DiskError {
+  return new DiskError('write a snapshot in', directory, Object.assign(new Error(reason), { code: 'ENOSPC' }))
+}
+
+/** Throws a `DiskError` unless `bytes` fit beside the log's reserve. Returns how many more would fit. */
+export function requireRoom(disk: Disk, directory: string, bytes: number): number {
+  // Some network file systems report no size at all.
+  if (disk.totalBytes?.(directory) === 0) return Number.POSITIVE_INFINITY
+  const neededBytes = bytes + logReserveOf(disk, directory)
+  const freeBytes = disk.freeBytes(directory)
+  if (freeBytes >= neededBytes) return freeBytes - neededBytes
+  throw noRoomError(directory, `no space left: with the reserve for its log, the server ${roomText(neededBytes, freeBytes)}`)
+}
