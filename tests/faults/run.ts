@@ -29,12 +29,14 @@ import { nonReaderSuite } from './non-reader.ts'
 import { recoverySuite } from './recovery.ts'
 import { retriedWritesSuite } from './retried-writes.ts'
 import { scaleSuite } from './scale.ts'
+import { sideJobsSuite } from './side-jobs.ts'
 import { silentSuite } from './silent.ts'
 import { type FaultCase, type FaultContext, FaultFound, type FaultSuite } from './suite.ts'
 
 const suites: readonly FaultSuite[] = [
   kill9Suite,
   fullDiskSuite,
+  sideJobsSuite,
   silentSuite,
   nonReaderSuite,
   fuzzSuite,

@@ -1,7 +1,7 @@
 // Small temporary file systems, which can be full or fail. Needs the right to mount (root).
 
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ServerProcess } from '../support/server-process.ts'
@@ -18,6 +18,7 @@ process.once('exit', () => {
 /** A file system in memory with a limited size. */
 export class MemoryMount {
   readonly path: string = mkdtempSync(join(tmpdir(), 'tskeeper-mount-'))
+  #isCovered = false
 
   constructor(sizeMiB: number) {
     mount(['-t', 'tmpfs', '-o', `size=${sizeMiB}m`, 'tmpfs', this.path])
@@ -27,7 +28,35 @@ export class MemoryMount {
     run('mount', ['-o', `remount,size=${sizeMiB}m`, this.path])
   }
 
+  /** Fills the file system except for `freeBytes`. This and the next two methods return a function that undoes their work. */
+  leaveBytes(freeBytes: number): () => void {
+    const { bavail, bsize } = statfsSync(this.path)
+    const filler = join(this.path, 'filler')
+    // Another writer may take the last blocks first.
+    run('dd', ['if=/dev/zero', `of=${filler}`, `bs=${bsize}`, `count=${bavail - Math.ceil(freeBytes / bsize)}`], [0, 1])
+    return () => rmSync(filler)
+  }
+
+  leaveNoInodes(): () => void {
+    const { files, ffree } = statfsSync(this.path)
+    run('mount', ['-o', `remount,nr_inodes=${files - ffree}`, this.path])
+    return () => run('mount', ['-o', `remount,nr_inodes=${files}`, this.path])
+  }
+
+  /** Covers the file system with a read-only view, because open files prevent a remount. They stay writable. */
+  makeReadOnly(): () => void {
+    run('mount', ['-o', 'bind,ro', this.path, this.path])
+    this.#isCovered = true
+    return () => this.#uncover()
+  }
+
+  #uncover(): void {
+    if (this.#isCovered) run(UNMOUNT, ['--lazy', this.path])
+    this.#isCovered = false
+  }
+
   remove(): void {
+    this.#uncover()
     unmount(this.path)
     rmSync(this.path, { recursive: true })
   }

@@ -33,7 +33,7 @@ const QUICK_FAULTS = `${FAULTS} --size quick`
 const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
 /** Fault suites that tolerate a busy machine. */
 const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
-const LIMITS = 'model,limits,silent'
+const LIMITS = 'model,limits,silent,side-jobs'
 const TOOLS = 'differential,zk-cli,snapshot-tools,oracle'
 
 /** Every change must pass these. Seeds and counts bound them, not minutes, so that a failure repeats. */
