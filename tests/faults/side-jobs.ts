@@ -21,8 +21,6 @@ interface Mishap {
   readonly name: string
   /** Whether the transaction logs are on the disk, too. It always has the configuration, the snapshots and the server's own logs. */
   readonly hasLogs?: true
-  /** Whether members can still store a new epoch. Without that, they cannot take part in an election. */
-  readonly allowsElections?: true
   /** Returns a function that ends the mishap. */
   begin(disk: MemoryMount, pid: number): () => void
 }
@@ -31,14 +29,14 @@ const MISHAPS: readonly Mishap[] = [
   {
     name: 'little room',
     hasLogs: true,
-    allowsElections: true,
+
     begin: (disk) => disk.leaveBytes((VALUE_COUNT * VALUE_BYTES) / 2),
   },
   { name: 'no room', begin: (disk) => disk.leaveBytes(0) },
   { name: 'no inodes', begin: (disk) => disk.leaveNoInodes() },
   { name: 'a read-only directory', begin: (disk) => disk.makeReadOnly() },
   { name: 'a missing directory', begin: (disk) => hide(join(disk.path, 'data', 'version-2')) },
-  { name: 'few descriptors', allowsElections: true, begin: (_, pid) => leaveDescriptors(pid, 6) },
+  { name: 'few descriptors', begin: (_, pid) => leaveDescriptors(pid, 6) },
 ]
 
 export const sideJobsSuite: FaultSuite = {
@@ -93,7 +91,7 @@ async function withMishap(mishap: Mishap): Promise<string> {
     const jobs = new Jobs(ensemble)
     await jobs.prepare()
     const ends = members.map(({ id, disk }) => mishap.begin(disk, ensemble.process(id).pid))
-    await jobs.runAll(mishap)
+    await jobs.runAll()
     for (const end of ends) end()
     await jobs.checkRecovery()
     return `refused: ${jobs.refused.join(', ') || 'nothing'}`
@@ -128,7 +126,7 @@ class Jobs {
     await this.#connect()
   }
 
-  async runAll({ allowsElections }: Mishap): Promise<void> {
+  async runAll(): Promise<void> {
     const ensemble = this.#ensemble
     for (let index = 0; index < SNAP_COUNT / 2; index++) await this.#checkService('periodic snapshots and the audit log')
     await delay(1200)
@@ -148,7 +146,7 @@ class Jobs {
       ['revert', '/value', '--to', '1s', '--yes'],
       ['backup', this.#backups],
       ['cleanup', '-n', '3', join(ensemble.serverDirectory(1), 'zoo.cfg')],
-      ...(allowsElections ? [['move-leader']] : []),
+      ['move-leader'],
     ]
     for (const words of commands) await this.#attempt(words)
     await this.#attempt(['restore', join(this.#backups, 'before.snap'), '--yes'])
