@@ -15,8 +15,8 @@ export interface ReconfigState {
   readonly lastSeen: QuorumVerifier
   /** Whether the synchronised servers, including the leader, are a quorum of `next`. */
   isQuorumSynced(next: QuorumVerifier): boolean
-  /** Whether the leader lacks room to store a list of members. */
-  isDiskFull?(): boolean
+  /** Whether the leader would fail to store a list of members. */
+  isDiskUnwritable?(): boolean
 }
 
 /** Settings that a new configuration has to respect. */
@@ -80,7 +80,7 @@ function planReconfig(
   const votersMin = rules.isStandaloneEnabled ? 2 : 1
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
   // A member that cannot store the proposal ends, and the other disks are probably as full.
-  if (state.isDiskFull?.() === true) return refusal(ErrorCode.SYSTEM_ERROR)
+  if (state.isDiskUnwritable?.() === true) return refusal(ErrorCode.SYSTEM_ERROR)
   return state.isQuorumSynced(next) ? { next } : refusal(ErrorCode.NEW_CONFIG_NO_QUORUM)
 }
 

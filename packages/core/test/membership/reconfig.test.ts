@@ -21,7 +21,7 @@ function request(fields: Partial<ReconfigRequest>): ReconfigRequest {
 
 interface Situation extends Partial<ReconfigRules> {
   readonly committed?: string
-  readonly isDiskFull?: boolean
+  readonly isDiskUnwritable?: boolean
   readonly lastSeen?: string
   /** Voters that are up to date, the leader among them. */
   readonly synced?: readonly number[]
@@ -34,7 +34,7 @@ function authority(situation: Situation = {}): LeaderReconfigAuthority {
     {
       committed,
       lastSeen: situation.lastSeen === undefined ? committed : verifier(situation.lastSeen),
-      isDiskFull: () => situation.isDiskFull === true,
+      isDiskUnwritable: () => situation.isDiskFull === true,
       isQuorumSynced: (next) => next.containsQuorum(synced),
     },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false, ...situation },
@@ -177,5 +177,5 @@ test('a committed clash does not block other changes', () => {
 })
 
 test('a leader with a full disk refuses a change', () => {
-  expect(plan({ leavingServers: '3' }, { isDiskFull: true })).toBe(ErrorCode.SYSTEM_ERROR)
+  expect(plan({ leavingServers: '3' }, { isDiskUnwritable: true })).toBe(ErrorCode.SYSTEM_ERROR)
 })

@@ -15,17 +15,6 @@ export function recordPath(dataDir: string): string {
   return `${dataDir}/membership.json`
 }
 
-const ROOM_BYTES_MIN = 64 * 1024
-
-/** False also if the directory is out of reach. */
-export function hasRoomForRecord(disk: Disk, dataDir: string): boolean {
-  try {
-    return disk.freeBytes(dataDir) >= ROOM_BYTES_MIN
-  } catch {
-    return false
-  }
-}
-
 export function isSameList(one: Membership, other: Membership): boolean {
   return formatMembership(one) === formatMembership(other)
 }

@@ -7,7 +7,7 @@ import {
   raiseEpochs,
   writeEpochFile,
 } from '@tskeeper/storage/directory/epoch-files'
-import type { Disk } from '@tskeeper/storage/disk/disk'
+import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import type { RoleEpochs } from './role-parts.ts'
 
 /** The accepted and current epoch of a member. Each change is written to its file first. */
@@ -40,6 +40,16 @@ export class KeptEpochs implements RoleEpochs {
   accept(epoch: number): void {
     writeEpochFile(this.disk, this.directory, ACCEPTED_EPOCH_FILE, epoch)
     this.accepted = epoch
+  }
+
+  tryWrite(): string | null {
+    try {
+      this.accept(this.accepted)
+      return null
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      return `the leader cannot write to its dataDir (${error.code})`
+    }
   }
 
   adopt(epoch: number): void {

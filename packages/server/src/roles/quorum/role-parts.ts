@@ -15,6 +15,11 @@ export interface RoleEpochs {
   readonly current: number
   accept(epoch: number): void
   adopt(epoch: number): void
+  /**
+   * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
+   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change.
+   */
+  tryWrite(): string | null
 }
 
 /** The ways in which this server's data can conflict with its ensemble. */

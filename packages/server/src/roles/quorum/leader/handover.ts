@@ -48,7 +48,7 @@ export class Handover {
   /** Hands over to `targetId`, or to any follower if that is null. If that is not possible, calls `refuse` and keeps leading. */
   move(targetId: number | null, refuse: (reason: string) => void): void {
     const obstacle =
-      this.stage === 'none' ? (this.obstacleTo(targetId) ?? this.diskObstacle()) : 'the leader is already handing over'
+      this.stage === 'none' ? (this.obstacleTo(targetId) ?? this.parts.epochs.tryWrite()) : 'the leader is already handing over'
     if (obstacle !== null) {
       refuse(obstacle)
       return
@@ -157,17 +157,6 @@ export class Handover {
       return `server ${targetId} is not a voter; the voters are ${[...committed.voters].join(', ')}`
     if (committed.weightOf(targetId) === 0) return `server ${targetId} has the weight 0, so it must not lead`
     return followers.includes(targetId) ? null : `server ${targetId} is not connected to the leader, or is still catching up`
-  }
-
-  /** A member ends if it cannot store the new epoch. Members have equal disks, so the leader's own is a test for all. */
-  private diskObstacle(): string | null {
-    const { epochs } = this.parts
-    try {
-      epochs.accept(epochs.accepted)
-      return null
-    } catch (error) {
-      return `the leader could not store a new epoch: ${error instanceof Error ? error.message : String(error)}`
-    }
   }
 
   private readyAt(checkpoint: Checkpoint): number[] {

@@ -7,7 +7,6 @@ import {
   type Session,
 } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { hasRoomForRecord } from '../../../config/membership-record.ts'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import { Scheduler } from '../../../runtime/scheduler.ts'
@@ -292,7 +291,11 @@ export class LeaderServing {
           return leader.lastSeen
         },
         isQuorumSynced: (next) => leader.isQuorumSynced(next),
-        isDiskFull: () => !hasRoomForRecord(this.parts.runtime.disk, config.dataDir),
+        isDiskUnwritable: () => {
+          const problem = this.parts.epochs.tryWrite()
+          if (problem !== null) this.parts.logger.warn(`A reconfig is refused: ${problem}`)
+          return problem !== null
+        },
       },
       { isStandaloneEnabled: config.standaloneEnabled, isMultiAddressEnabled: config.quorum.isMultiAddressEnabled },
     )
