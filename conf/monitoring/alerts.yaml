@@ -158,9 +158,10 @@ groups:
           summary: 'The certificate of {{ $labels.instance }} for {{ $labels.key }} expires in {{ $value }} days'
           runbook_url: docs/operating/runbook.md#tskeepercertificateexpires
       - alert: TskeeperDataDiffer
-        expr: increase(digest_mismatches_count[1h]) > 0
+        # Apache's members can count harmless mismatches after a snapshot, so their count must keep growing. They lack failed_side_jobs.
+        expr: increase(digest_mismatches_count[1h]) > 0 and on (job, instance) (failed_side_jobs or changes(digest_mismatches_count[1h]) > 2)
         labels:
           severity: critical
         annotations:
-          summary: 'The data of {{ $labels.instance }} differ from those of its leader'
+          summary: 'The data of {{ $labels.instance }} and its leader differ. Either may be damaged: run tskeeper doctor'
           runbook_url: docs/operating/runbook.md#tskeeperdatadiffer

@@ -117,6 +117,9 @@ tests:
       - { series: 'outstanding_requests{job="zk", instance="a"}', values: '5000x60' }
       - { series: 'connection_rejected{job="zk", instance="a"}', values: '0+1x60' }
       - { series: 'digest_mismatches_count{job="zk", instance="a"}', values: '0x30 1x30' }
+      - { series: 'failed_side_jobs{job="zk", instance="a"}', values: '0x60' }
+      - { series: 'digest_mismatches_count{job="zk", instance="apache-after-snapshot"}', values: '0x30 4x30' }
+      - { series: 'digest_mismatches_count{job="zk", instance="apache-damaged"}', values: '0+1x60' }
     promql_expr_test:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 50m
@@ -125,4 +128,4 @@ tests:
           - { labels: '{alertname="TskeeperSlowWrites"}', value: 1 }
           - { labels: '{alertname="TskeeperRequestsWait"}', value: 1 }
           - { labels: '{alertname="TskeeperClientsRefused"}', value: 1 }
-          - { labels: '{alertname="TskeeperDataDiffer"}', value: 1 }
+          - { labels: '{alertname="TskeeperDataDiffer"}', value: 2 }

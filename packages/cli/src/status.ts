@@ -1,14 +1,15 @@
 // `tskeeper status`: one table of all members, and whether a quorum serves.
 
-import { hexText, shownText } from '@tskeeper/protocol/basics'
+import { epochOf, hexText, shownText } from '@tskeeper/protocol/basics'
 import { SERVER_OPTIONS, targetOf } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
 import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
+import { DIFFERENCE_ADVICE, differenceText } from './members/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
-import { lagOf, type MemberStanding, measure, type Standing } from './members/standing.ts'
+import { isReliable, type MemberStanding, measure, type Standing } from './members/standing.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500
@@ -21,7 +22,7 @@ const SYNTAX = {
     'The lag is the number of transactions by which a member is behind the leader.\n' +
     'Exit code: 0 if a quorum serves, or with --wait if all members are in sync; otherwise 1.',
   options: {
-    wait: { help: 'wait until all members serve and have caught up with the leader' },
+    wait: { help: 'wait until all members are in contact with the leader and have its data' },
     timeout: { value: 'SECONDS', help: `the limit for --wait (default: ${TIMEOUT_SECONDS})` },
     json: { help: 'print the result as JSON' },
     ...SERVER_OPTIONS,
@@ -70,8 +71,9 @@ async function untilInSync(
     const { members, hasQuorum, leader } = standing
     if (hasQuorum && (areOthersUnknown(standing) || members.some(({ facts }) => isUnlocated(facts))))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
+    if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
-      ({ isMember, isUp, lag, zxid }) => isMember && (!isUp || ((lag ?? 0) > 0 && lagOf(zxid, earlierZxid) !== 0)),
+      (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
     )
     if (hasQuorum && behind.length === 0) return { standing, problem: null }
     const awaited = behind.map(({ facts }) => facts.name).join(', ') || 'a leader'
@@ -82,15 +84,21 @@ async function untilInSync(
   }
 }
 
+function hasCaughtUp({ lag, zxid }: MemberStanding, leader: MemberStanding | null, earlierZxid: number | null): boolean {
+  if (lag === null || lag === 0 || zxid === null) return true
+  return earlierZxid !== null && zxid >= earlierZxid && epochOf(earlierZxid) === epochOf(leader?.zxid ?? 0)
+}
+
 function areOthersUnknown({ voters, members }: Standing): boolean {
   return voters === null && members.some(({ isUp, role }) => isUp && role !== 'standalone')
 }
 
-function statusJson({ members, leader, hasQuorum, voters }: Standing): object {
+function statusJson({ members, leader, hasQuorum, voters, difference }: Standing): object {
   return {
     hasQuorum,
     leaderId: leader?.facts.id ?? null,
     voters,
+    difference: difference && { zxid: hexText(difference.zxid), minority: difference.minority.map(({ id }) => id) },
     members: members.map((member) => {
       const { facts, isUp, role, zxid, lag, connections, latencyMs } = member
       const { id, address } = facts
@@ -111,18 +119,18 @@ function statusJson({ members, leader, hasQuorum, voters }: Standing): object {
   }
 }
 
-function problemOf({ facts, isUp, isMember }: MemberStanding): string | null {
+function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): string | null {
   if (!isMember) return STRANGER_ADVICE
   const hung = facts.diagnosis?.hung_disk
   if (hung != null) return `Its disk has not finished an operation on ${hung.path} for ${Math.round(hung.duration / 1000)} s.`
-  if (isUp) return null
+  if (isUp) return whyDetached
   return facts.diagnosis?.serving_state === 'serving'
     ? 'It is electing a leader, and keeps its clients meanwhile.'
     : whyNot(facts)
 }
 
 function statusText(standing: Standing): string {
-  const { members } = standing
+  const { members, difference } = standing
   const head = ['ID', 'ADDRESS', 'ROLE', 'RELEASE', 'LAG', 'CONNECTIONS', 'LATENCY AVG/MAX']
   const rows = [head, ...members.map(rowOf)]
   const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
@@ -136,6 +144,7 @@ function statusText(standing: Standing): string {
     const problem = problemOf(member)
     return problem === null ? [] : [shownText(`${capital(member.facts.name)}: ${problem}`)]
   })
+  if (difference !== null) problems.push(`${differenceText(difference)} ${DIFFERENCE_ADVICE}`)
   return [...table, '', ...problems, verdictOf(standing), ''].join('\n')
 }
 

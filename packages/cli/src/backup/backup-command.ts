@@ -1,7 +1,7 @@
 // `tskeeper backup`: downloads a snapshot from a member that is up to date, and checks it as `restore` would.
 
 import { dirname } from 'node:path'
-import { hexText } from '@tskeeper/protocol/basics'
+import { counterOf, hexText } from '@tskeeper/protocol/basics'
 import { type Backup, CorruptSnapshotError, missingAclText, openBackup, UnusableSnapshotError } from '@tskeeper/server/backup'
 import { readAnswer, requestAdmin, withProgress } from '../admin-client.ts'
 import { authorizationOf, RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
@@ -9,8 +9,9 @@ import { CommandError } from '../command-error.ts'
 import { helpText, readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
 import { findEnsemble, whyNoAdmin } from '../find-ensemble.ts'
+import { differenceText } from '../members/digests.ts'
 import { capital, whyNot } from '../members/facts.ts'
-import { lagOf, type MemberStanding, measure, type Standing } from '../members/standing.ts'
+import { isReliable, type MemberStanding, measure, type Standing } from '../members/standing.ts'
 import { counted } from '../restore/restore-text.ts'
 import { backupPath, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
 
@@ -61,11 +62,12 @@ export async function runBackup(args: readonly string[], environment: Environmen
 
 /** Tries one member after the other, because each allows only one backup in five minutes by default. */
 async function takeBackup(
-  { members, leader }: Standing,
+  standing: Standing,
   path: string,
   authorization: string,
   environment: Environment,
 ): Promise<{ backup: Backup; source: MemberStanding }> {
+  const { members, leader, difference } = standing
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
     const { facts, isUp } = source
@@ -73,16 +75,19 @@ async function takeBackup(
     const admin = facts.isAdminVerified ? facts.place.admin : null
     if (!isUp && (facts.diagnosis !== null || facts.client.kind === 'not serving'))
       failures.push(`${capital(facts.name)} is not serving. ${whyNot(facts)}`)
+    else if (difference?.minority.includes(facts) === true) failures.push(differenceText(difference))
     else if (admin === null) failures.push(whyNoAdmin(facts))
     else {
       try {
         using file = new PartialBackup(path)
         await download(admin, authorization, file, environment)
         environment.progress?.('Checking the backup')
-        const backup = await check(file.path, leader?.zxid ?? null, admin)
+        const backup = await check(file.path, admin)
+        refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
         file.publish()
-        if (leader === null && source.role !== 'standalone')
-          environment.error(`No leader was reachable, so it is unknown whether ${facts.name} was up to date.\n`)
+        const doubt = doubtOf(standing, source, backup.zxid)
+        if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${facts.name} was up to date.\n`)
+        if (difference !== null) environment.error(`${differenceText(difference)}\n`)
         return { backup, source }
       } catch (error) {
         if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error
@@ -93,9 +98,27 @@ async function takeBackup(
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
-/** Members that are level with the leader come first, to spare the leader. */
-function rankOf({ role, lag }: MemberStanding): number {
-  return role === 'leader' ? 1 : lag === 0 ? 0 : 2
+/** The backup must hold all that the leader had committed when the command began. */
+function refuseIfBehind(source: MemberStanding, zxid: number, leaderZxid: number | null, { host }: URL): void {
+  if (leaderZxid === null || source.isCompleteAt(zxid)) return
+  const lag = Math.min(leaderZxid - zxid, counterOf(leaderZxid))
+  if (lag > 0) throw new CommandError(`The backup from ${host} is ${counted(lag, 'transaction')} behind the leader`)
+  if (source.lag !== 0)
+    throw new CommandError(`The backup from ${host} may lack writes. ${source.whyDetached ?? 'It is behind the leader.'}`)
+}
+
+/** Why the backup is not proven to hold all that was committed when the command began. */
+function doubtOf({ leader, hasQuorum }: Standing, source: MemberStanding, zxid: number): string | null {
+  if (source.role === 'standalone') return null
+  if (leader === null) return 'No leader was reachable'
+  if (!hasQuorum || leader.whyDetached !== null) return 'No leader with a quorum was reachable'
+  return source.isCompleteAt(zxid) ? null : 'This release does not report its epoch'
+}
+
+/** Members that are proven to be level with the leader come first, to spare the leader. */
+function rankOf(member: MemberStanding): number {
+  if (!isReliable(member)) return 3
+  return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2
 }
 
 async function download(admin: URL, authorization: string, file: PartialBackup, environment: Environment): Promise<void> {
@@ -126,13 +149,9 @@ async function download(admin: URL, authorization: string, file: PartialBackup, 
   file.sync()
 }
 
-/** The backup must be whole, and hold all that the leader had committed when the command began. */
-async function check(path: string, leaderZxid: number | null, { host }: URL): Promise<Backup> {
-  const backup = await openBackup(path, null, dirname(path)).catch((error: unknown) => {
+function check(path: string, { host }: URL): Promise<Backup> {
+  return openBackup(path, null, dirname(path)).catch((error: unknown) => {
     if (!(error instanceof UnusableSnapshotError || error instanceof CorruptSnapshotError)) throw error
     throw new CommandError(`The backup from ${host} is damaged: ${error.message}`)
   })
-  const lag = lagOf(backup.zxid, leaderZxid) ?? 0
-  if (lag > 0) throw new CommandError(`The backup from ${host} is ${counted(lag, 'transaction')} behind the leader`)
-  return backup
 }

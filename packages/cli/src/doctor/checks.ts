@@ -14,6 +14,7 @@ import { checkConnections, checkResources } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
 import { checkSetAside } from './checks/set-aside.ts'
 import { checkSideJobs } from './checks/side-jobs.ts'
+import { checkContact, checkData } from './checks/sync.ts'
 import { checkVersions } from './checks/versions.ts'
 import { checkVoters } from './checks/voters.ts'
 import type { Check } from './finding.ts'
@@ -22,6 +23,8 @@ import type { Check } from './finding.ts'
 export const CHECKS: readonly Check[] = [
   { name: 'quorum', needsDiagnosis: false, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
+  { name: 'contact with the leader', needsDiagnosis: true, run: checkContact },
+  { name: 'data', needsDiagnosis: true, run: checkData },
   { name: 'members', needsDiagnosis: true, run: checkMembership },
   { name: 'ports', needsDiagnosis: false, run: checkPorts },
   { name: 'configuration file', needsDiagnosis: false, run: checkFiles },

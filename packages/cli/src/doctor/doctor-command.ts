@@ -8,6 +8,7 @@ import { type CommandLine, readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
 import { knownFrom, namedStart, ownStart, withMembershipReader } from '../find-ensemble.ts'
 import { askEnsemble } from '../members/ask-ensemble.ts'
+import { withDigests } from '../members/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../members/facts.ts'
 import { checkFiles } from './checks/files.ts'
 import { securityChecks } from './checks/security.ts'
@@ -73,7 +74,8 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const asked = await askEnsemble(withMembershipReader(withFile, {}, environment))
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
-  return { facts: { ...asked, file: own?.facts ?? null }, keytabs, ownName }
+  const members = await Promise.all(asked.members.map(withDigests))
+  return { facts: { ...asked, members, file: own?.facts ?? null }, keytabs, ownName }
 }
 
 function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArguments, environment: Environment): number {

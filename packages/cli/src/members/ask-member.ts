@@ -131,6 +131,27 @@ export async function examine(admin: URL | null, isWanted: (diagnosis: Diagnosis
   }
 }
 
+/** The answer to a command that needs no login; empty if there is none. */
+export async function askFields(admin: URL | null, command: string): Promise<Readonly<Record<string, unknown>>> {
+  try {
+    return admin === null ? {} : (await askAdmin(admin, command, 'ip', null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
+  } catch (cause) {
+    if (cause instanceof CommandError) return {}
+    throw cause
+  }
+}
+
+/** A leader's `synced_followers`; null if it does not tell. */
+export async function askFollowerCount({ diagnosis, place }: MemberFacts): Promise<number | null> {
+  if (diagnosis !== null) {
+    const count = (await askFields(place.admin, 'monitor'))['synced_followers']
+    return typeof count === 'number' ? count : null
+  }
+  if (place.client === null) return null
+  const found = /^zk_synced_followers\t(\d+)/m.exec((await askServer({ ...place.client, isSecure: false }, 'mntr')).text)
+  return found === null ? null : Number(found[1])
+}
+
 function unexamined(adminProblem: string | null): Examination {
   return { diagnosis: null, adminProblem, clockAheadMs: null }
 }

@@ -63,6 +63,12 @@ export interface Diagnosis {
   readonly avg_latency?: number
   readonly max_latency?: number
   readonly purge_interval_hours?: number
+  /** This field and the next three are missing in earlier releases. The epoch is null until the member serves in it. */
+  readonly epoch?: number | null
+  readonly learner_ids?: readonly number[] | null
+  /** Oldest first. */
+  readonly digests?: readonly { readonly zxid: number; readonly digest: number }[]
+  readonly digest_differs?: boolean
   readonly client_port: number
   readonly secure_client_port: number
   readonly membership: string | null

@@ -1,9 +1,9 @@
 // Measures how the members stand: who leads, how far the others lag, and whether a quorum serves.
 
-import { counterOf, epochOf } from '@tskeeper/protocol/basics'
-import { makeQuorumVerifier, quorumStatus } from '@tskeeper/server/tools'
+import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/tools'
 import type { Ensemble } from './ask-ensemble.ts'
-import { askClientPort, examine } from './ask-member.ts'
+import { askClientPort, askFollowerCount, examine } from './ask-member.ts'
+import { type Difference, differenceOf, withDigests } from './digests.ts'
 import { isServing, isStranger, isUnlocated, type MemberFacts } from './facts.ts'
 
 export interface MemberStanding {
@@ -15,8 +15,12 @@ export interface MemberStanding {
   /** As `srvr` shows it. Null unless the member is up and says it. */
   readonly role: string | null
   readonly zxid: number | null
-  /** The number of transactions by which it is behind the leader. Null if one of the two does not report its zxid. */
+  /** The number of transactions by which it is behind the leader. Null if it is detached, or a zxid is unknown. */
   readonly lag: number | null
+  /** Why it is out of contact with the present leader, although it is up. */
+  readonly whyDetached: string | null
+  /** Whether its data at this zxid are proven to contain all that the leader had committed. */
+  readonly isCompleteAt: (zxid: number) => boolean
   readonly connections: number | null
   /** Since the member's start, or since its counters were reset. */
   readonly latencyMs: { readonly average: number; readonly max: number } | null
@@ -26,6 +30,7 @@ export interface Standing {
   readonly members: readonly MemberStanding[]
   readonly leader: MemberStanding | null
   readonly hasQuorum: boolean
+  readonly difference: Difference | null
   /** Null for a standalone server, and if the membership is unknown. */
   readonly voters: {
     readonly count: number
@@ -35,39 +40,60 @@ export interface Standing {
   } | null
 }
 
-type Reading = Omit<MemberStanding, 'lag' | 'isMember'>
+type Reading = Omit<MemberStanding, 'lag' | 'isMember' | 'whyDetached' | 'isCompleteAt'>
 
 export async function measure({ members, membership }: Ensemble): Promise<Standing> {
   // The leader is read before the others. Otherwise the writes between two answers would count as lag.
   const first = members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each))))
-  // A deposed leader may not have noticed it yet.
-  const [newest] = readings.filter(({ role }) => role === 'leader').toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  const standings = readings.map((each) => ({
+  const [leader] = readings.filter(({ role }) => role === 'leader').toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
+  const isCounted = leader !== undefined && leader.facts.diagnosis?.learner_ids === undefined
+  return standingOf(
+    { members: await Promise.all(readings.map(({ facts }) => withDigests(facts))), membership },
+    isCounted ? await askFollowerCount(leader.facts) : null,
+  )
+}
+
+/** `followerCount` comes from a leader that does not name its followers. */
+export function standingOf({ members, membership }: Ensemble, followerCount: number | null = null): Standing {
+  const readings = members.map(readingOf).map((each) => {
+    const isMember = !isStranger(each.facts, membership)
+    const isJudged = each.isUp && (isMember || each.role === 'leader')
+    return { ...each, isMember, report: isJudged ? reportOf(each, followerCount) : null }
+  })
+  const judge = new SyncJudge(readings.flatMap(({ report }) => report ?? []))
+  const standings = readings.map(({ report, ...each }) => ({
     ...each,
-    isMember: !isStranger(each.facts, membership),
-    lag: lagOf(each.zxid, newest?.zxid ?? null),
+    lag: report === null ? null : judge.lagOf(report),
+    whyDetached: report === null ? null : judge.whyDetached(report),
+    isCompleteAt: (zxid: number) => judge.isComplete(report ?? reportOf(each, null), zxid),
   }))
-  const leader = standings.find(({ facts }) => facts === newest?.facts) ?? null
+  const leader = standings[readings.findIndex(({ report }) => report !== null && report === judge.leader)] ?? null
+  const difference = differenceOf({ members, membership })
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
   // A member serves only while it has a leader, so without a membership it stands for a quorum.
-  if (membership === null) return { members: standings, leader, hasQuorum: up.length > 0, voters: null }
+  if (membership === null) return { members: standings, difference, leader, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
   const ids = up.flatMap(({ facts }) => facts.id ?? [])
   const unknownIds = members.flatMap((facts) => (isUnlocated(facts) ? (facts.id ?? []) : []))
-  const { voterCount: count, upCount, unknownCount, spareCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
+  const { voterCount: count, upCount, unknownCount } = quorumStatus(verifier, new Set(ids), new Set(unknownIds))
+  const reliableIds = up.filter(isReliable).flatMap(({ facts }) => facts.id ?? [])
+  const { spareCount } = quorumStatus(verifier, new Set(reliableIds), new Set(unknownIds))
   // Followers keep serving for a while after their leader has stopped. But a leader that cannot be asked is taken on their word.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
   const hasQuorum = isLed && verifier.containsQuorum(new Set([...ids, ...unknownIds]))
-  return { members: standings, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
+  return { members: standings, difference, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
 }
 
-/** The number of transactions from `zxid` to `leaderZxid`. A member that serves has all transactions of the earlier epochs. */
-export function lagOf(zxid: number | null, leaderZxid: number | null): number | null {
-  if (zxid === null || leaderZxid === null) return null
-  if (zxid >= leaderZxid) return 0
-  return epochOf(zxid) === epochOf(leaderZxid) ? leaderZxid - zxid : counterOf(leaderZxid)
+/** Whether the leader can count on the member's acknowledgements. */
+export function isReliable({ isUp, whyDetached, facts }: MemberStanding): boolean {
+  return isUp && whyDetached === null && facts.diagnosis?.hung_disk == null
+}
+
+function reportOf({ facts: { id, diagnosis }, role, zxid }: Reading, followerCount: number | null): SyncReport {
+  const { epoch = null, leader_id: leaderId = null, learner_ids: learnerIds = null } = diagnosis ?? {}
+  return { id, role, zxid, epoch, leaderId, learnerIds, followerCount }
 }
 
 async function readAgain(reading: Reading): Promise<Reading> {

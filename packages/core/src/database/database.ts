@@ -86,6 +86,8 @@ export class Database implements DatabaseState {
   lastTransactionZxid = 0
   /** The number of transactions whose digest differed from the tree's digest after they were applied. */
   digestMismatchCount = 0
+  /** The tree's digest differed from that of the last compared transaction. */
+  isDigestDifferent = false
   /** Called with the zxid of each digest mismatch. After one mismatch, later transactions usually mismatch, too. */
   onDigestMismatch: ((zxid: number) => void) | null = null
   observer: DatabaseObserver | null = null
@@ -235,6 +237,13 @@ export class Database implements DatabaseState {
     if (this.lastZxid === 0 || this.lastZxid !== this.restoredAt) return
     if (this.digestHistory.at(-1)?.zxid === this.lastZxid) this.digestHistory.pop()
     this.recordDigest(this.lastZxid)
+  }
+
+  /** The tree's digest under each zxid that names its state. Empty while the tree contains a part of a later transaction. */
+  presentDigests(): DigestRecord[] {
+    if (!this.options.isDigestEnabled || this.unfinished !== null || this.lastZxid < this.comparableFrom) return []
+    const digest = this.tree.digest.toBigInt()
+    return [...new Set([this.lastTransactionZxid, this.lastZxid])].filter((zxid) => zxid > 0).map((zxid) => ({ zxid, digest }))
   }
 
   /** The node at this path, 0 if there is none. */
@@ -451,7 +460,8 @@ export class Database implements DatabaseState {
     if (zxid >= this.comparableFrom && end - reader.position >= TXN_DIGEST_SIZE) {
       const at = end - TXN_DIGEST_SIZE
       const isSame = reader.view.getInt32(at + 4) === digest.high && reader.view.getUint32(at + 8) === digest.low
-      if (reader.view.getInt32(at) === DIGEST_VERSION && !isSame) this.digestMismatched(zxid)
+      this.isDigestDifferent = reader.view.getInt32(at) === DIGEST_VERSION && !isSame
+      if (this.isDigestDifferent) this.digestMismatched(zxid)
     }
     if (zxid === this.comparableFrom) this.checkSnapshotDigest()
     if ((zxid % TWO_TO_32) % DIGEST_HISTORY_INTERVAL === 0 && zxid >= this.comparableFrom) this.recordDigest(zxid)

@@ -89,7 +89,7 @@ export function newDatabase({ config, runtime, metrics, logger, threads }: Datab
     // After the first mismatch the tree never matches its digests again, so one report is enough.
     if (database.digestMismatchCount > 1) return
     logger.warn(
-      `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. Compare /commands/hash on the admin ports of all members. If only this server differs, stop it, move its version-2 directory away and start it: it then copies the leader's data`,
+      `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. Either this server's data or its leader's are damaged. Run tskeeper doctor, which compares all members, before you replace any data: see TskeeperDataDiffer in docs/operating/runbook.md`,
     )
   }
   // The memory guard measures the process, so it sees the freed memory only after a garbage collection.

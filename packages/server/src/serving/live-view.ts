@@ -422,6 +422,14 @@ export class LiveView implements ServerView, MetricReadings {
       yield watched === null ? null : [watched[0], sessionIdsOf(watched[1])]
   }
 
+  presentDigests(): readonly DigestRecord[] {
+    return this.parts.replica.database.presentDigests()
+  }
+
+  get isDigestDifferent(): boolean {
+    return this.parts.replica.database.isDigestDifferent
+  }
+
   digestHistory(): Iterable<DigestRecord> {
     return this.parts.replica.database.digestHistory
   }

@@ -94,6 +94,9 @@ export interface ServerView {
   watchesByPath(): LongList<readonly [string, LongList<bigint>]>
   /** Digests of the tree that were kept, oldest first. */
   digestHistory(): Iterable<DigestRecord>
+  /** See `Database` for these two. */
+  presentDigests(): readonly DigestRecord[]
+  readonly isDigestDifferent: boolean
   outstandingRequests(): Iterable<OutstandingRequestView>
   /** The wall clock, milliseconds since 1970. */
   nowMs(): number
@@ -109,12 +112,19 @@ export interface EnsembleView {
   /** The leader's id, which may be this server's own; null during an election. */
   readonly leaderId: number | null
   readonly phase: EnsemblePhase
+  readonly contact?: Contact | null
   /** Why this member is not serving yet, with advice for the operator; null when it serves. */
   readonly waitingFor: string | null
   /** The observers connected to this server. */
   observers(): Iterable<ObserverView>
   /** Clears the counters of all connected observers. */
   resetObserverStats(): void
+}
+
+/** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
+export interface Contact {
+  readonly epoch: number
+  readonly learnerIds: readonly number[]
 }
 
 /** The phase of the Zab protocol that a member is in. */

@@ -126,6 +126,12 @@ export class FakeServerView implements ServerView {
     return this.watchers
   }
 
+  readonly isDigestDifferent = false
+
+  presentDigests(): [] {
+    return []
+  }
+
   digestHistory(): { zxid: number; digest: bigint }[] {
     return this.digests
   }

@@ -66,6 +66,8 @@ const FINDERS: ReadonlyMap<string, number> = new Map([
   ['queue-deletes-first', 9],
   ['read-passes-sliced-reply', 85],
   ['list-shows-later-child', 6],
+  ['status-trusts-followers', 10],
+  ['backup-trusts-followers', 2],
   ['parts-ignore-children', 6],
   ['remembers-abandoned-writes', 1],
 ])

@@ -17,6 +17,7 @@ import { SILENCE } from './silence.ts'
 import { SLICES } from './slices.ts'
 import { SYNCHRONISATION } from './synchronisation.ts'
 import { THREADS } from './threads.ts'
+import { TOOLS } from './tools.ts'
 import { UNCOMMITTED } from './uncommitted.ts'
 import { UNUSUAL } from './unusual.ts'
 import { WATCHES } from './watches.ts'
@@ -40,4 +41,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...RETRIES,
   ...KEEPER,
   ...ROAMING,
+  ...TOOLS,
 ]

@@ -9,6 +9,7 @@ import { Invariants } from '../invariants/invariants.ts'
 import { LockWatch } from '../invariants/lock-watch.ts'
 import { QueueWatch } from '../invariants/queue-watch.ts'
 import { ServiceWatch } from '../invariants/service-watch.ts'
+import { ToolWatch } from '../invariants/tool-watch.ts'
 import { Violation } from '../invariants/violation.ts'
 import { databaseOf, listenTo, listenToAudits, stopListening } from '../probe/observer.ts'
 import { usesKeeper } from '../scenario/keeper-plan.ts'
@@ -200,6 +201,7 @@ class Simulation {
     for (const id of scenario.closedRoots ?? []) putClosedRoot(ensemble.node(id))
     const service = new ServiceWatch(network, ensemble.nodes, scenario)
     service.start()
+    new ToolWatch(network, ensemble.nodes, history, scenario.traits.tickMs).start()
     this.faults = new Faults({
       world,
       network,

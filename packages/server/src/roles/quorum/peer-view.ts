@@ -3,7 +3,7 @@
 import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-view.ts'
-import type { EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
+import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
 import { observerViewOf } from './leader/observer-link.ts'
 import type { RoleMembership } from './member-parts.ts'
 import type { Role } from './role-parts.ts'
@@ -50,6 +50,9 @@ function ensembleViewOf({ serverId, membership, role, leaderId, waitingFor }: Pe
     leaderId: role === null ? null : leaderId,
     get phase(): EnsemblePhase {
       return role === null ? 'election' : phaseOf(role)
+    },
+    get contact(): Contact | null {
+      return role?.contact ?? null
     },
     get waitingFor(): string | null {
       return waitingFor()

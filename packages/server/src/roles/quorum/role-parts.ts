@@ -1,5 +1,6 @@
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
+import type { Contact } from '../../telemetry/server-view.ts'
 import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './leader/member-limits.ts'
@@ -88,6 +89,8 @@ export const SERVER_STOPS = 'the server stops'
 
 /** The role of a member in its ensemble. It ends by itself, or the member ends it. */
 export interface Role {
+  /** Null unless the role serves. */
+  readonly contact: Contact | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null
   /** The current phase: `discovery`, `synchronization` or `broadcast`. Learners append the kind of their synchronisation. */

@@ -18,6 +18,8 @@ import { securityChecklist } from './security-checklist.ts'
 
 /** The reply lists at most this many sequence counters, highest first. */
 const SEQUENCE_COUNTERS_MAX = 20
+/** Under load, members answer at different zxids. This many recorded digests let their answers overlap. */
+const DIGESTS_MAX = 256
 /** Replaces the path of a node that the caller may not see. The command needs no login. */
 const CLOSED_PATH = "a closed node (see the server's log)"
 
@@ -36,6 +38,7 @@ export const diagnosis: Command = defineCommand(
     leader_id: view.ensemble?.leaderId ?? null,
     phase: view.ensemble?.phase ?? null,
     last_zxid: view.lastZxid,
+    ...syncOf(view),
     connections: view.readings.aliveConnectionCount,
     connections_max: config.maxCnxns,
     avg_latency: new Double(view.metrics.requests.latency.averageMs),
@@ -57,6 +60,18 @@ export const diagnosis: Command = defineCommand(
   }),
   { isAlwaysReady: true },
 )
+
+/** A member without a leader reports no digests, because its tree may be half loaded or contain uncommitted changes. */
+function syncOf(view: ServerView): CommandFields {
+  const contact = view.ensemble?.contact ?? null
+  const digests = contact === null ? [] : [...view.digestHistory(), ...view.presentDigests()].slice(-DIGESTS_MAX)
+  return {
+    epoch: contact?.epoch ?? null,
+    learner_ids: contact?.learnerIds ?? null,
+    digests: digests.map(({ zxid, digest }) => ({ zxid, digest })),
+    digest_differs: view.isDigestDifferent,
+  }
+}
 
 /** File system calls block, so they are skipped while a disk hangs. */
 function filesOf(config: ServerConfig, disk: Disk, view: ServerView): CommandFields {

@@ -20,6 +20,7 @@ import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
+import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import type { LeaderTerm } from '../client-side.ts'
 import { LifeSigns } from '../life-signs.ts'
@@ -124,6 +125,14 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   /** Whether this server leads, and has just heard from a quorum. */
   get isAnswered(): boolean {
     return !this.isOver && this.leader.isAnswered
+  }
+
+  get contact(): Contact | null {
+    if (this.serving === null || this.isOver) return null
+    const { leader } = this
+    const joining = leader.synchronisingSids()
+    const heard = [...this.links.keys()].flatMap((link) => (leader.isHeard(link) ? (leader.sidOf(link) ?? []) : []))
+    return { epoch: this.parts.epochs.current, learnerIds: heard.filter((id) => !joining.includes(id)) }
   }
 
   get leaderReadings(): LeaderReadings | null {

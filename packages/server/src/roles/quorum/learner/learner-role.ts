@@ -18,6 +18,7 @@ import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
+import type { Contact } from '../../../telemetry/server-view.ts'
 import type { StateObserver } from '../../../telemetry/state-observer.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import type { LeaderTerm } from '../client-side.ts'
@@ -129,6 +130,12 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   get observerMasterId(): string | null {
     const { masterId } = this.search
     return this.parts.isObserver && masterId >= 0 ? String(masterId) : null
+  }
+
+  get contact(): Contact | null {
+    if (!this.isServing) return null
+    const learnerIds = this.observerLinks.flatMap(({ serverId, isSynced }) => (isSynced ? (serverId ?? []) : []))
+    return { epoch: this.learner.leaderEpoch, learnerIds }
   }
 
   get observerLinks(): readonly ObserverLink[] {

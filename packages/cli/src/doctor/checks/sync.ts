@@ -1,0 +1,37 @@
+import { DIFFERENCE_ADVICE, differenceOf, differenceText } from '../../members/digests.ts'
+import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { standingOf } from '../../members/standing.ts'
+import type { Finding } from '../finding.ts'
+
+/** Reports members that serve although the present leader is not in contact with them. */
+export function checkContact(facts: EnsembleFacts): readonly Finding[] {
+  return standingOf(facts)
+    .members.filter(({ whyDetached }) => whyDetached !== null)
+    .map(({ facts: { name }, whyDetached }) => ({
+      severity: 'warning',
+      problem: `${capital(name)} is not in sync. ${whyDetached}`,
+      meaning: 'Its clients may read old data, and it does not help the quorum. This can also appear briefly after an election.',
+      remedy: 'Repeat the command. If the problem persists, check the network between this member and the leader.',
+    }))
+}
+
+/** Reports members whose trees differ. */
+export function checkData(facts: EnsembleFacts): readonly Finding[] {
+  const meaning = 'Clients get different answers from different members.'
+  const difference = differenceOf(facts)
+  if (difference !== null) {
+    const step =
+      difference.minority.length > 0 ? 'Replace the data of the minority only, even if it leads.' : 'Replace no data yet.'
+    return [{ severity: 'error', problem: differenceText(difference), meaning, remedy: `${step} ${DIFFERENCE_ADVICE}` }]
+  }
+  const newest = new Set(facts.members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
+  if (facts.members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
+  return diagnosed(facts)
+    .filter(({ diagnosis }) => diagnosis.digest_differs === true)
+    .map(({ name }) => ({
+      severity: 'warning',
+      problem: `The digest of ${name} differs from the one in its last transaction, and the members could not all be compared.`,
+      meaning: "Either its data or its leader's are damaged.",
+      remedy: `Replace no data yet, and repeat the command. ${DIFFERENCE_ADVICE}`,
+    }))
+}

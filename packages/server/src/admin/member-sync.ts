@@ -1,0 +1,88 @@
+// Decides from the members' own reports which of them are in sync. The commands and the simulator share these rules.
+
+import { counterOf, epochOf, isEpochStart } from '@tskeeper/protocol/basics'
+
+/** The report of a member that leads or follows. Null stands for a fact that its release does not report. */
+export interface SyncReport {
+  readonly id: number | null
+  readonly role: string | null
+  readonly zxid: number | null
+  /** The epoch that it leads or follows. Until that epoch's first write, `zxid` may belong to an earlier one. */
+  readonly epoch: number | null
+  readonly leaderId: number | null
+  /** The learners that it has synchronised and is in contact with. */
+  readonly learnerIds: readonly number[] | null
+  /** The number of synchronised followers, from a leader that does not name them. */
+  readonly followerCount: number | null
+}
+
+export class SyncJudge {
+  /** The newest leader, because a deposed one may not have noticed it yet. */
+  readonly leader: SyncReport | null
+  private readonly reports: readonly SyncReport[]
+
+  constructor(reports: readonly SyncReport[]) {
+    this.reports = reports
+    const leaders = reports.filter(({ role }) => role === 'leader')
+    this.leader = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))[0] ?? null
+  }
+
+  /** Why the member is out of contact with the present leader; null if no report says so. */
+  whyDetached(member: SyncReport): string | null {
+    const { leader } = this
+    if (leader === null) return null
+    const present = Math.max(...this.reports.map(leastEpochOf))
+    const epoch = member.role === 'leader' && member.zxid !== null ? leastEpochOf(member) : member.epoch
+    if (epoch !== null && epoch < present) return `It is still in epoch ${epoch}, but epoch ${present} has begun.`
+    if (member === leader) return null
+    if (member.leaderId !== null && leader.id !== null && member.leaderId !== leader.id)
+      return `It follows server ${member.leaderId}, but server ${leader.id} leads.`
+    if (leader.learnerIds !== null && member.id !== null)
+      return this.isHeard(member.id, member.role) ? null : 'The leader is not in contact with it.'
+    const count = this.reports.filter(({ role }) => role === 'follower').length
+    if (member.role !== 'follower' || leader.followerCount === null || leader.followerCount >= count) return null
+    return `The leader is in contact with only ${leader.followerCount} of ${count} followers, and does not name them.`
+  }
+
+  /** The number of transactions by which the member is behind the leader, at least. Null if that is unknown. */
+  lagOf(member: SyncReport): number | null {
+    const { zxid } = member
+    const leaderZxid = this.leader?.zxid ?? null
+    if (zxid === null || leaderZxid === null || this.whyDetached(member) !== null) return null
+    if (epochOf(zxid) === epochOf(leaderZxid)) return Math.max(leaderZxid - zxid, 0)
+    if (zxid > leaderZxid) return null
+    if (!isEpochStart(leaderZxid) || this.hasJoined(member)) return counterOf(leaderZxid)
+    // The leader's zxid hides its last transaction, but another follower may show it.
+    const isPassed = this.reports.some(
+      (other) => other.zxid !== null && other.zxid > zxid && !isEpochStart(other.zxid) && this.whyDetached(other) === null,
+    )
+    return isPassed ? 1 : 0
+  }
+
+  /** Whether the member's data at `zxid` are proven to contain all that the leader had committed when it reported. */
+  isComplete(member: SyncReport, zxid: number): boolean {
+    const leaderZxid = this.leader?.zxid ?? null
+    return leaderZxid !== null && (zxid >= leaderZxid || (isEpochStart(leaderZxid) && this.hasJoined(member)))
+  }
+
+  /** A member that serves in the leader's epoch has all transactions of the earlier ones. */
+  private hasJoined(member: SyncReport): boolean {
+    const { leader } = this
+    if (leader === null) return false
+    if (leastEpochOf(member) === leastEpochOf(leader)) return true
+    return member.epoch === null && member.id !== null && leader.learnerIds?.includes(member.id) === true
+  }
+
+  /** An observer may learn from a follower instead of the leader. */
+  private isHeard(id: number, role: string | null): boolean {
+    if (this.leader?.learnerIds?.includes(id) === true) return true
+    if (role === 'follower') return false
+    return this.reports.some(
+      (master) => master.role === 'follower' && (master.learnerIds?.includes(id) ?? true) && this.whyDetached(master) === null,
+    )
+  }
+}
+
+function leastEpochOf({ epoch, zxid }: SyncReport): number {
+  return epoch ?? epochOf(zxid ?? 0)
+}

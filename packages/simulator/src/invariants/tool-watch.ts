@@ -1,0 +1,102 @@
+// Holds the verdicts of `status`, `backup` and `doctor` against the true state. It only reads, so it changes no run.
+
+import { hexText } from '@tskeeper/protocol/basics'
+import { type ServerView, SyncJudge, type SyncReport } from '@tskeeper/server/internals'
+import type { ServerNode } from '../world/server-node.ts'
+import type { VirtualNetwork } from '../world/virtual-network.ts'
+import type { ReplicatedHistory } from './replicated-history.ts'
+import { Violation } from './violation.ts'
+
+const LOOK_INTERVAL_MS = 25
+/** A leader notices silence within one tick. The rest allows for the speed of its clock. */
+const NOTICE_TICKS = 1.5
+
+interface Answer extends SyncReport {
+  readonly zxid: number
+  readonly node: ServerNode
+  readonly view: ServerView
+}
+
+export class ToolWatch {
+  private readonly network: VirtualNetwork
+  private readonly nodes: readonly ServerNode[]
+  private readonly history: ReplicatedHistory
+  private readonly tickMs: number
+  private nextLookMs = 0
+  /** Since when each follower has been unable to reach the running leader. */
+  private readonly cuts = new Map<ServerNode, { readonly leader: ServerNode; readonly sinceMs: number }>()
+
+  constructor(network: VirtualNetwork, nodes: readonly ServerNode[], history: ReplicatedHistory, tickMs: number) {
+    this.network = network
+    this.nodes = nodes
+    this.history = history
+    this.tickMs = tickMs
+  }
+
+  start(): void {
+    const { world } = this.network
+    world.afterEvent = () => {
+      this.forgetHealedCuts()
+      if (world.nowMs < this.nextLookMs) return
+      this.nextLookMs = world.nowMs + LOOK_INTERVAL_MS
+      const answers = this.nodes.flatMap(answerOf)
+      const untruth = this.untruthOfSync(answers) ?? untruthOfDigests(answers)
+      if (untruth !== null) world.fail(new Violation('tools tell the truth', untruth))
+    }
+  }
+
+  private untruthOfSync(answers: readonly Answer[]): string | null {
+    const { history } = this
+    const judge = new SyncJudge(answers)
+    const leader = answers.find((each) => each === judge.leader)
+    if (leader === undefined) return null
+    const last = history.transactionAt(leader.zxid)
+    for (const member of answers) {
+      const { name } = member.node.machine
+      const isInSync = judge.lagOf(member) === 0
+      if (history.transactionAt(member.zxid) < last) {
+        if (isInSync) return `status shows ${name} in sync, but it lacks ${hexText(last)}`
+        if (judge.isComplete(member, member.zxid)) return `backup accepts the data of ${name}, which lack ${hexText(last)}`
+      }
+      if (member.role === 'follower' && this.isLongCut(member.node, leader.node) && isInSync)
+        return `status shows ${name} in sync, but it is cut off from the leader`
+    }
+    return null
+  }
+
+  private isLongCut(follower: ServerNode, leader: ServerNode): boolean {
+    if (!this.isCut(follower, leader)) return false
+    const { nowMs } = this.network.world
+    const cut = this.cuts.get(follower)
+    if (cut?.leader === leader) return nowMs - cut.sinceMs > NOTICE_TICKS * this.tickMs
+    this.cuts.set(follower, { leader, sinceMs: nowMs })
+    return false
+  }
+
+  private forgetHealedCuts(): void {
+    for (const [follower, { leader }] of this.cuts) if (!this.isCut(follower, leader)) this.cuts.delete(follower)
+  }
+
+  private isCut({ machine: follower }: ServerNode, { machine: leader }: ServerNode): boolean {
+    return !leader.isHeldUp && this.network.isCut(follower.address, leader.address)
+  }
+}
+
+/** No fault of the simulator damages a tree, so every difference would be a false alarm. */
+function untruthOfDigests(answers: readonly Answer[]): string | null {
+  const seen = new Map<number, bigint>()
+  for (const { zxid, digest } of answers.flatMap(({ view }) => view.presentDigests())) {
+    if ((seen.get(zxid) ?? digest) !== digest) return `doctor finds different data at ${hexText(zxid)}`
+    seen.set(zxid, digest)
+  }
+  return null
+}
+
+/** The facts of the member's diagnosis, if it answers and is up. */
+function answerOf(node: ServerNode): Answer[] {
+  if (node.server === null || !node.machine.isUp || node.machine.isHeldUp) return []
+  const { view } = (node.server as unknown as { readonly endpoints: { readonly view: ServerView } }).endpoints
+  const { ensemble, mode: role, lastZxid: zxid } = view
+  if (ensemble?.contact == null || ensemble.phase !== 'broadcast') return []
+  return [{ ...ensemble.contact, node, view, id: node.id, role, zxid, leaderId: ensemble.leaderId, followerCount: null }]
+}
