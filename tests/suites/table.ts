@@ -33,7 +33,7 @@ const QUICK_FAULTS = `${FAULTS} --size quick`
 const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
 /** Fault suites that tolerate a busy machine. */
 const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
-const LIMITS = 'model,limits,silent,side-jobs'
+const LIMITS = 'model,limits,silent'
 const TOOLS = 'differential,zk-cli,snapshot-tools,oracle'
 
 /** Every change must pass these. Seeds and counts bound them, not minutes, so that a failure repeats. */
@@ -116,6 +116,8 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick' },
+  // The other mishaps run at night, with `faults`.
+  { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all,with no inodes on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm test`: see `rare-schedules.test.ts`.
   { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 300 --from "$TSKEEPER_SEED"' },
@@ -127,7 +129,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'pauses and links',
     packages: DISKS,
-    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,${CRASHES},${LIMITS}`,
+    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,side-jobs,${CRASHES},${LIMITS}`,
   },
   {
     stage: 4,
