@@ -42,7 +42,7 @@ autopurge.purgeInterval=1
 | 2 | wrong configuration or arguments | \`Invalid config, exiting abnormally\` or \`Usage: QuorumPeerMain configfile\` |
 | 3 | a data directory is not usable | \`Unable to access datadir, exiting abnormally\` |
 | 4 | the admin server cannot listen | \`Unable to start AdminServer, exiting abnormally\` |
-| 10 | the server could not write a snapshot | |
+| 10 | the server could not write a snapshot that it cannot do without | |
 | 12 | the leader committed a transaction out of order | |
 | 13 | this server's history is incompatible with the leader's | |
 | 14 | the server cannot listen on the port for elections | |

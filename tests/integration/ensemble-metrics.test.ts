@@ -155,10 +155,10 @@ test('every ensemble metric changes while members stop and start', async () => {
   await look()
 
   await using kept = await connect(leader.connectString)
-  for (const server of [follower, other]) server.kill()
   // Without a quorum this session stays half made, so its connection is not kept.
   const opening = await RawConnection.open(HOST, leader.port)
   opening.sendFrame(connectRequest({}))
+  for (const server of [follower, other]) server.kill()
   await opening.waitForClose()
   await vi.waitFor(() => expect(leader.mode).toBeNull(), 30_000)
   const refused = await RawConnection.open(HOST, leader.port)

@@ -7,7 +7,7 @@ import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
 import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
-import { DIFFERENCE_ADVICE, differenceText } from './members/digests.ts'
+import { DIFFERENCE_ADVICE } from './members/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
 import { isReliable, type MemberStanding, measure, type Standing } from './members/standing.ts'
 
@@ -130,7 +130,7 @@ function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): stri
 }
 
 function statusText(standing: Standing): string {
-  const { members, difference } = standing
+  const { members, dataWarnings } = standing
   const head = ['ID', 'ADDRESS', 'ROLE', 'RELEASE', 'LAG', 'CONNECTIONS', 'LATENCY AVG/MAX']
   const rows = [head, ...members.map(rowOf)]
   const widths = head.map((_, column) => Math.max(...rows.map((row) => row[column]?.length ?? 0)))
@@ -144,7 +144,7 @@ function statusText(standing: Standing): string {
     const problem = problemOf(member)
     return problem === null ? [] : [shownText(`${capital(member.facts.name)}: ${problem}`)]
   })
-  if (difference !== null) problems.push(`${differenceText(difference)} ${DIFFERENCE_ADVICE}`)
+  for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
   return [...table, '', ...problems, verdictOf(standing), ''].join('\n')
 }
 

@@ -88,6 +88,8 @@ export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Pro
 export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPortOptions> {
   return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
 }
+export { fingerprintOf } from './admin/member-sync.ts'
+export { recordPath } from './config/membership-record.ts'
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export type { AdminPlace } from './telemetry/server-view.ts'

@@ -49,7 +49,9 @@ export async function runBackup(args: readonly string[], environment: Environmen
   const standing = await measure(await findEnsemble(targetOf(given.values, addresses), environment))
   const { backup, source } = await takeBackup(standing, path, authorizationOf(given.values, environment), environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
-  const removed = keep === undefined ? [] : rotate(path, Number(keep))
+  const mayBeDamaged = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
+  if (keep !== undefined && mayBeDamaged) environment.error('The older backups stay, because this one may hold damaged data.\n')
+  const removed = keep === undefined || mayBeDamaged ? [] : rotate(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
   if (isJson) environment.out(`${JSON.stringify({ path, serverId: source.facts.id, zxid, nodeCount, sizeBytes, removed })}\n`)
@@ -87,7 +89,7 @@ async function takeBackup(
         file.publish()
         const doubt = doubtOf(standing, source, backup.zxid)
         if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${facts.name} was up to date.\n`)
-        if (difference !== null) environment.error(`${differenceText(difference)}\n`)
+        for (const warning of standing.dataWarnings) environment.error(`${warning}\n`)
         return { backup, source }
       } catch (error) {
         if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error

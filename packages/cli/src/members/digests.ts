@@ -2,14 +2,15 @@
 // healthy ones count. Apache's members are left out, because their digests can be wrong after a snapshot without any damage.
 
 import { hexText } from '@tskeeper/protocol/basics'
+import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/tools'
 import { askFields } from './ask-member.ts'
 import { type Diagnosis, type EnsembleFacts, isStranger, type MemberFacts } from './facts.ts'
 
 export interface Difference {
   readonly zxid: number
-  /** The members with equal digests at `zxid`, the largest group first. */
+  /** The members with equal digests at `zxid`, the group with the most voters first. */
   readonly groups: readonly (readonly MemberFacts[])[]
-  /** Empty unless more than half of all members agree. */
+  /** Empty unless more than half of all voters agree. */
   readonly minority: readonly MemberFacts[]
 }
 
@@ -20,7 +21,12 @@ export async function withDigests(facts: MemberFacts): Promise<MemberFacts> {
   const { diagnosis, place } = facts
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return facts
   const { digests } = await askFields(place.admin, 'hash')
-  return Array.isArray(digests) ? { ...facts, diagnosis: { ...diagnosis, digests } } : facts
+  if (!Array.isArray(digests)) return facts
+  const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
+    zxid,
+    digest: fingerprintOf(digest),
+  }))
+  return { ...facts, diagnosis: { ...diagnosis, digests: prints } }
 }
 
 /** Null if each pair of members agrees at the newest zxid that both report. A later write can repair an earlier difference. */
@@ -39,11 +45,26 @@ export function differenceOf({ members, membership }: Omit<EnsembleFacts, 'file'
   const countAt = (zxid: number): number => all.filter(({ at }) => at.has(zxid)).length
   const [zxid] = [...new Set(zxids)].toSorted((left, right) => countAt(right) - countAt(left) || right - left)
   if (zxid === undefined) return null
+  // Observers do not count: they are often added later, and may have copied a damaged leader.
+  const { voters } = makeQuorumVerifier(membership)
+  const votesOf = (group: readonly MemberFacts[]): number => group.filter(({ id }) => id !== null && voters.has(id)).length
   const groups = [...new Set(all.flatMap(({ at }) => at.get(zxid) ?? []))]
     .map((digest) => all.filter(({ at }) => at.get(zxid) === digest).map(({ facts }) => facts))
-    .toSorted((left, right) => right.length - left.length)
+    .toSorted((left, right) => votesOf(right) - votesOf(left))
   const [largest = [], ...others] = groups
-  return { zxid, groups, minority: largest.length * 2 > membership.members.size ? others.flat() : [] }
+  return { zxid, groups, minority: votesOf(largest) * 2 > voters.size ? others.flat() : [] }
+}
+
+/** Reports each member whose digest differs from its leader's last transaction, unless all members agree now. */
+export function suspicionsOf(members: readonly MemberFacts[]): string[] {
+  const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
+  if (members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
+  return members
+    .filter(({ diagnosis }) => diagnosis?.digest_differs === true)
+    .map(
+      ({ name }) =>
+        `The digest of ${name} differs from the one in its last transaction, and the members could not all be compared.`,
+    )
 }
 
 export function differenceText({ zxid, groups, minority }: Difference): string {

@@ -3,7 +3,7 @@
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/tools'
 import type { Ensemble } from './ask-ensemble.ts'
 import { askClientPort, askFollowerCount, examine } from './ask-member.ts'
-import { type Difference, differenceOf, withDigests } from './digests.ts'
+import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
 import { isServing, isStranger, isUnlocated, type MemberFacts } from './facts.ts'
 
 export interface MemberStanding {
@@ -31,6 +31,8 @@ export interface Standing {
   readonly leader: MemberStanding | null
   readonly hasQuorum: boolean
   readonly difference: Difference | null
+  /** Sentences about data that differ, or may differ. */
+  readonly dataWarnings: readonly string[]
   /** Null for a standalone server, and if the membership is unknown. */
   readonly voters: {
     readonly count: number
@@ -71,9 +73,10 @@ export function standingOf({ members, membership }: Ensemble, followerCount: num
   }))
   const leader = standings[readings.findIndex(({ report }) => report !== null && report === judge.leader)] ?? null
   const difference = differenceOf({ members, membership })
+  const dataWarnings = difference === null ? suspicionsOf(members) : [differenceText(difference)]
   const up = standings.filter(({ isUp, isMember }) => isUp && isMember)
   // A member serves only while it has a leader, so without a membership it stands for a quorum.
-  if (membership === null) return { members: standings, difference, leader, hasQuorum: up.length > 0, voters: null }
+  if (membership === null) return { members: standings, difference, dataWarnings, leader, hasQuorum: up.length > 0, voters: null }
   const verifier = makeQuorumVerifier(membership)
   const ids = up.flatMap(({ facts }) => facts.id ?? [])
   const unknownIds = members.flatMap((facts) => (isUnlocated(facts) ? (facts.id ?? []) : []))
@@ -83,7 +86,7 @@ export function standingOf({ members, membership }: Ensemble, followerCount: num
   // Followers keep serving for a while after their leader has stopped. But a leader that cannot be asked is taken on their word.
   const isLed = leader !== null || up.some(({ role }) => role === null || unknownCount > 0)
   const hasQuorum = isLed && verifier.containsQuorum(new Set([...ids, ...unknownIds]))
-  return { members: standings, difference, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
+  return { members: standings, difference, dataWarnings, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
 }
 
 /** Whether the leader can count on the member's acknowledgements. */

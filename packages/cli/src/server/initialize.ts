@@ -4,7 +4,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { isSameDirectory } from '@tskeeper/server/tools'
+import { isSameDirectory, recordPath } from '@tskeeper/server/tools'
 import { type DataDirectories, locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { setHistoryAside } from '@tskeeper/storage/directory/lineage-change'
 import { SET_ASIDE } from '@tskeeper/storage/directory/set-aside-folder'
@@ -57,6 +57,7 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   else if (existsSync(join(dataLogDir, 'version-2'))) return refuse(occupied('txnlog', dataLogDir), environment)
 
   rmSync(join(dataDir, 'myid'), { force: true })
+  rmSync(recordPath(dataDir), { force: true })
   emptyDirectories(locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir), environment)
   if (options.myId === null) {
     environment.out(`No myid provided, be sure to specify it in ${dataDir}/myid if using non-standalone\n`)

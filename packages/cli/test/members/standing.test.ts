@@ -1,4 +1,4 @@
-import { parseSrvrAnswer } from '@tskeeper/server/tools'
+import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
 import { checkContact, checkData } from '../../src/doctor/checks/sync.ts'
 import type { Diagnosis } from '../../src/members/facts.ts'
@@ -82,4 +82,15 @@ test("a member's own mismatch is a warning unless all members agree", () => {
   const alarmed = { ...digests(1), digest_differs: true }
   expect(checkData(idle({}, alarmed, digests(1)))).toMatchObject([{ severity: 'warning' }])
   expect(checkData(idle(digests(1), alarmed, digests(1)))).toEqual([])
+})
+
+test("status and backup learn of a member's own mismatch", () => {
+  expect(standingOf(idle({}, { digest_differs: true })).dataWarnings).toEqual([expect.stringContaining('of server 2 differs')])
+})
+
+test('observers that have copied a damaged leader make no majority', () => {
+  const members = [9, 1, 1, 9, 9].map((digest, index) => exampleMember(index + 1, {}, digests(digest)))
+  const lines = [1, 2, 3, 4, 5].map((id) => `server.${id}=zk${id}:2888:3888:${id > 3 ? 'observer' : 'participant'}`)
+  const { difference } = standingOf({ members, membership: parseMembershipText(lines.join('\n'), true) })
+  expect(difference?.minority.map(({ id }) => id)).toEqual([1, 4, 5])
 })

@@ -34,7 +34,7 @@ function authority(situation: Situation = {}): LeaderReconfigAuthority {
     {
       committed,
       lastSeen: situation.lastSeen === undefined ? committed : verifier(situation.lastSeen),
-      isDiskUnwritable: () => situation.isDiskFull === true,
+      isDiskUnwritable: () => situation.isDiskUnwritable === true,
       isQuorumSynced: (next) => next.containsQuorum(synced),
     },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false, ...situation },

@@ -86,3 +86,13 @@ export class SyncJudge {
 function leastEpochOf({ epoch, zxid }: SyncReport): number {
   return epoch ?? epochOf(zxid ?? 0)
 }
+
+/** Stands for a digest in reports without a login. The difference between two digests would be the checksum of a changed node. */
+export function fingerprintOf(digest: bigint | number): number {
+  return process
+    .getBuiltinModule('node:crypto')
+    .createHash('sha256')
+    .update(String(Number(digest)))
+    .digest()
+    .readUIntBE(0, 3)
+}

@@ -2,7 +2,7 @@
 // the lists go to the data directory until a later attempt succeeds. A method throws only if that fails, too.
 
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
-import { silentLogger } from '@tskeeper/protocol/basics'
+import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
@@ -70,9 +70,16 @@ export class MembershipStore {
   }
 
   private store(writeChange: () => void): void {
-    const failure = failureOf(this.record === null ? writeChange : () => this.catchUp())
-    if (failure === null) return
     const record = { inFiles: this.supersededList(), committed: this.committed, proposed: this.next }
+    const listed = this.record === null ? null : this.listInFiles()
+    const isEdited = listed !== null && !isInForce(record, listed)
+    const failure = isEdited ? 'its list was edited' : failureOf(this.record === null ? writeChange : () => this.catchUp())
+    if (failure === null) return
+    // The first leader only gives the configured list a version. A record of that would overrule the operator's next list.
+    if (this.record === null && [this.committed, this.next].every((list) => counterOf(list?.version ?? 0) === 0)) {
+      this.parts.logger.warn(`${this.parts.configPath} cannot be written (${failure}). The server keeps running`)
+      return
+    }
     writeRecord(this.parts.disk, this.parts.dataDir, record)
     this.record = record
     this.failed(failure)

@@ -23,7 +23,6 @@ import {
   setHistoryAside,
   storedLineage,
 } from '@tskeeper/storage/directory/lineage-change'
-import { purge } from '@tskeeper/storage/directory/purge'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import type { SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
@@ -42,7 +41,7 @@ import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { type DatabaseParts, newDatabase, recoverDatabase } from './database-loading.ts'
-import { SnapshotService } from './snapshot-service.ts'
+import { giveUpRetained, SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
 /** A member that stays away for longer than this has lost its clients. */
@@ -342,11 +341,13 @@ export class Replica {
   private mightFit(): boolean {
     const { parts, directories } = this
     const { disk } = parts.runtime
-    const lackingBytes = (): number => this.snapshots.bytesMin - disk.freeBytes(directories.snapshotDirectory)
+    const lackingBytes = (): number => snapshotBytesOf(this.database.tree) - disk.freeBytes(directories.snapshotDirectory)
     try {
       if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
       giveUpRetained(parts, directories)
-      return lackingBytes() <= removableBytes(this.store())
+      const asideBytes = removableBytes(this.store(), directories.dataDir)
+      // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
+      return lackingBytes() <= asideBytes || (asideBytes === 0 && this.snapshots.bytesMin === 0)
     } catch (error) {
       // The attempt to write reports what is wrong with the disk.
       if (error instanceof DiskError) return true
@@ -555,16 +556,4 @@ export class Replica {
       else requests.ttlNodesDeleted++
     }
   }
-}
-
-/** Frees space on a full disk by deleting the files that only `history.retain` has kept. Returns true if it deleted any. */
-function giveUpRetained(
-  { config, runtime, logger }: ReplicaParts,
-  { snapshotDirectory, logDirectory }: DataDirectories,
-): boolean {
-  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
-  const retainCount = config.autopurgeSnapRetainCount
-  const { removed } = purge({ disk: runtime.disk, snapshotDirectory, logDirectory, retainCount, logger })
-  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
-  return removed.length > 0
 }

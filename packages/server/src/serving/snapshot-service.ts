@@ -12,6 +12,7 @@ import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
 import { removeExpiredHistory } from '@tskeeper/storage/directory/set-aside-removal'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
+import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
@@ -198,7 +199,12 @@ export class SnapshotService {
   checkDisk(rollsLog: boolean, bytes: number = this.bytesMin): void {
     const { disk } = this.parts.runtime
     const { snapshotDirectory, logDirectory } = this.parts.directories
-    requireRoom(disk, snapshotDirectory, bytes)
+    try {
+      requireRoom(disk, snapshotDirectory, bytes)
+    } catch (error) {
+      if (!isFullDisk(error) || !giveUpRetained(this.parts, this.parts.directories)) throw error
+      requireRoom(disk, snapshotDirectory, bytes)
+    }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
       const inodes = disk.inodes?.(directory) ?? null
       if (inodes !== null && inodes.free <= RESERVED_INODES)
@@ -430,4 +436,16 @@ export class SnapshotService {
     this.purgeTimer?.cancel()
     this.abandon()
   }
+}
+
+/** Frees space on a full disk by deleting the files that only `history.retain` has kept. Returns true if it deleted any. */
+export function giveUpRetained(
+  { config, runtime, logger }: Pick<SnapshotServiceParts, 'config' | 'runtime' | 'logger'>,
+  { snapshotDirectory, logDirectory }: DataDirectories,
+): boolean {
+  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
+  const retainCount = config.autopurgeSnapRetainCount
+  const { removed } = purge({ disk: runtime.disk, snapshotDirectory, logDirectory, retainCount, logger })
+  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
+  return removed.length > 0
 }

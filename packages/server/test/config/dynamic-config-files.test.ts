@@ -232,6 +232,21 @@ test('a later edit wins, also over a retry and over the same change learned agai
   expect([...membersOf(disk).members.keys()]).toEqual([1, 2, 7, 10])
 })
 
+test('an election does not overwrite an edit in files that have become writable', () => {
+  const { disk, store, edit, mend } = unwritable()
+  store.activated(verifier(CHANGED))
+  edit()
+  mend()
+  store.nextDone()
+  expect([...membersOf(disk).members.keys()]).toEqual([1, 2, 7, 10])
+})
+
+test('unwritable files are no failure before the first reconfig', () => {
+  const { disk, store, sideJobs } = unwritable('EROFS')
+  store.activated(verifier(`${MEMBERS}\nversion=100000000`))
+  expect([disk.list('/data'), sideJobs.failures.size]).toEqual([['myid'], 0])
+})
+
 test('a change wins over an earlier edit, and over the client port of the main file', () => {
   const { disk, store, edit } = unwritable()
   edit()

@@ -29,6 +29,11 @@ export interface Outcome {
   readonly stderr: string
 }
 
+import { loadRouteCode } from '../../../server/src/admin/http/routes.ts'
+
+// Virtual time would not wait for a server that reads its code from the real disk.
+await loadRouteCode(true)
+
 type Http = NonNullable<Runtime['http']>
 
 export class Operator {

@@ -89,8 +89,9 @@ test('a member that cannot store a newer configuration during an election exits 
   const peers = new FakePeers({ reconfigEnabled: 'true' }, ';2181', true)
   await peers.until(() => peers.says('LOOKING'))
   breakFile(peers, 'zoo.cfg.dynamic')
+  breakFile(peers, 'membership.json')
   const config = [1, 2, 3, 4].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant;2181`).join('\n')
-  peers.answer = (_peerId, heard) => ({ ...heard, config: `${config}\nversion=500000000` })
+  peers.answer = (_peerId, heard) => ({ ...heard, config: `${config}\nversion=500000001` })
   await untilEnded(peers)
 })
 

@@ -77,10 +77,11 @@ export function makeRoom(store: HistoryStore, base: string): boolean {
 }
 
 /** The most bytes that `makeRoom` can free. */
-export function removableBytes(store: HistoryStore): number {
+export function removableBytes(store: HistoryStore, base: string): number {
   const { disk } = store
   return removable(store)
     .flatMap((history) => contentsOf(disk, history).files)
+    .filter((path) => path.startsWith(`${base}/`))
     .reduce((sum, path) => sum + disk.size(path), 0)
 }
 

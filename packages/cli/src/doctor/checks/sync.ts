@@ -1,5 +1,5 @@
-import { DIFFERENCE_ADVICE, differenceOf, differenceText } from '../../members/digests.ts'
-import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { DIFFERENCE_ADVICE, differenceOf, differenceText, suspicionsOf } from '../../members/digests.ts'
+import { capital, type EnsembleFacts } from '../../members/facts.ts'
 import { standingOf } from '../../members/standing.ts'
 import type { Finding } from '../finding.ts'
 
@@ -24,14 +24,10 @@ export function checkData(facts: EnsembleFacts): readonly Finding[] {
       difference.minority.length > 0 ? 'Replace the data of the minority only, even if it leads.' : 'Replace no data yet.'
     return [{ severity: 'error', problem: differenceText(difference), meaning, remedy: `${step} ${DIFFERENCE_ADVICE}` }]
   }
-  const newest = new Set(facts.members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))
-  if (facts.members.length > 1 && newest.size === 1 && !newest.has(undefined)) return []
-  return diagnosed(facts)
-    .filter(({ diagnosis }) => diagnosis.digest_differs === true)
-    .map(({ name }) => ({
-      severity: 'warning',
-      problem: `The digest of ${name} differs from the one in its last transaction, and the members could not all be compared.`,
-      meaning: "Either its data or its leader's are damaged.",
-      remedy: `Replace no data yet, and repeat the command. ${DIFFERENCE_ADVICE}`,
-    }))
+  return suspicionsOf(facts.members).map((problem) => ({
+    severity: 'warning',
+    problem,
+    meaning: "Either its data or its leader's are damaged.",
+    remedy: `Replace no data yet, and repeat the command. ${DIFFERENCE_ADVICE}`,
+  }))
 }

@@ -139,7 +139,7 @@ export class AdminPorts {
   private async listen(address: string, port: number, tls: HttpTls | null, routes: RouteTable): Promise<HttpListener | null> {
     const { config, runtime, logger, memory } = this.context
     if (runtime.http === undefined) return null
-    await loadRouteCode(this.context)
+    await loadRouteCode(this.context.console !== null)
     const router = new Router(routes)
     const onError = ({ method, path }: { method: string; path: string }, error: unknown): void =>
       logger.error(`${method} ${path} failed`, { error })

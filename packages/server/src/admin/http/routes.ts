@@ -50,13 +50,13 @@ export function adminRoutes(context: AdminContext): RouteTable {
  * Loads the code of all routes. In a serving member that would delay heartbeats, and an import that fails for lack of
  * descriptors stays failed.
  */
-export async function loadRouteCode({ console }: AdminContext): Promise<void> {
+export async function loadRouteCode(hasConsole: boolean): Promise<void> {
   await import('./commands.ts')
   await import('./history-page.ts')
   await import('./metrics-page.ts')
   await import('./health.ts')
   await import('../load-meter.ts')
-  if (console !== null) await import('../console/console.ts')
+  if (hasConsole) await import('../console/console.ts')
 }
 
 function leadToConsole(request: HttpRequest): HttpResponse {

@@ -11,6 +11,7 @@ import { VERSION_TEXT } from '../../../config/version.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/machine.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
+import { fingerprintOf } from '../../member-sync.ts'
 import { whyNoClients } from '../../why-not-serving.ts'
 import { type Command, type CommandFields, defineCommand } from '../command.ts'
 import { Double, type JsonObject, type JsonValue } from '../json-text.ts'
@@ -68,7 +69,7 @@ function syncOf(view: ServerView): CommandFields {
   return {
     epoch: contact?.epoch ?? null,
     learner_ids: contact?.learnerIds ?? null,
-    digests: digests.map(({ zxid, digest }) => ({ zxid, digest })),
+    digests: digests.map(({ zxid, digest }) => ({ zxid, digest: fingerprintOf(digest) })),
     digest_differs: view.isDigestDifferent,
   }
 }
