@@ -31,6 +31,9 @@ const QUICK_FAULTS = `${FAULTS} --size quick`
 
 /** To keep `.ci/run` under 40 minutes on a slow machine, these mixed ensembles and `our-shell` run only at night. */
 const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
+/** `npm test` runs these, and threads hardly affect them. With threads they run only at night. */
+const SCRIPT_TESTS = 'tests/integration/{launcher*,container-entrypoint,parser-fuzz,shell-process}.test.ts'
+const OTHER_INSTALLS = 'the command is installed from the repository'
 /** Fault suites that tolerate a busy machine. */
 const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
 const LIMITS = 'model,limits,silent'
@@ -38,7 +41,13 @@ const TOOLS = 'differential,zk-cli,snapshot-tools,oracle'
 
 /** Every change must pass these. Seeds and counts bound them, not minutes, so that a failure repeats. */
 export const CHANGE_SUITES: readonly ChangeSuite[] = [
-  { stage: 1, lane: 1, name: 'integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
+  {
+    stage: 1,
+    lane: 1,
+    name: 'integration with threads',
+    node: 'threads',
+    command: `npx vitest run tests/integration --exclude '${SCRIPT_TESTS}'`,
+  },
   {
     stage: 1,
     lane: 1,
@@ -54,8 +63,8 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'release',
     packages: 'iproute2',
-    // The other package managers need one more build, so they run at night.
-    command: 'npm run --silent test:release -- --exclude tests/release/package-managers.test.ts',
+    // Other package managers and other ways to install than the README's need more builds, so they run at night.
+    command: `npm run --silent test:release -- --exclude tests/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
   },
   {
     stage: 2,
@@ -179,6 +188,8 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'Kerberos over time', packages: KERBEROS, command: 'npm run test:kerberos' },
   { name: 'image', packages: 'iproute2 netcat-openbsd', command: 'npm run test:image' },
   { name: 'git dependencies', command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
+  { name: 'other installs', command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
+  { name: 'whole integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
   { name: 'jobs and schedules', command: 'TSKEEPER_JOB_RUNS=100 npx vitest run packages/simulator/test/jobs' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   {
