@@ -6,6 +6,7 @@ import { badArguments } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
 import { type Warned, warn } from './warning-logger.ts'
 
+export { asError, inspected, messageOf, report } from './callbacks.ts'
 export { printedCopy, withJson } from './json-form.ts'
 export { rules, type Warned, warn }
 

@@ -1,4 +1,5 @@
 import { type ErrorName, errorEntry, parentPath } from '@tskeeper/protocol'
+import { inspected } from './callbacks.ts'
 import { warn } from './warning-logger.ts'
 
 /** Error codes that originate in the client. No server sends them. */
@@ -145,7 +146,7 @@ function mark(errorClass: { readonly prototype: Error }, name: symbol): void {
 
 /** Not `instanceof Object`: an error from another realm, as in tests with Jest, has another `Object`. */
 function hasBrand(value: unknown, name: symbol): boolean {
-  return typeof value === 'object' && value !== null && Reflect.get(value, name) === true
+  return typeof value === 'object' && value !== null && inspected(() => Reflect.get(value, name) === true, false)
 }
 
 /** Converts a numeric protocol error code to its name. */

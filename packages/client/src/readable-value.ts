@@ -1,3 +1,4 @@
+import { messageOf } from './callbacks.ts'
 import { checkMethods, rules } from './checks.ts'
 import { decodeText } from './data.ts'
 import type { ReadableValue, Schema } from './results.ts'
@@ -66,8 +67,4 @@ function check<T>(schema: Schema<T>, value: unknown): T {
     throw new TypeError(result.issues.map(({ message }) => message).join('; '))
   }
   return typeof schema === 'function' ? schema(value) : schema.parse(value)
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

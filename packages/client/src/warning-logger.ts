@@ -1,4 +1,5 @@
-import { type Logger, rules, silentLogger } from '@tskeeper/protocol/basics'
+import { type LogFields, type Logger, rules, silentLogger } from '@tskeeper/protocol/basics'
+import { guarded, inspected, messageOf } from './callbacks.ts'
 import { platformRuntime } from './runtime/default-runtime.ts'
 import type { ClientRuntime } from './runtime/runtime.ts'
 
@@ -6,10 +7,10 @@ import type { ClientRuntime } from './runtime/runtime.ts'
  * The default logger. It emits errors as platform warnings, so that an exception in a callback is never silent, and drops all
  * other messages.
  */
-export function warningLogger(runtime: Pick<ClientRuntime, 'warn'>): Logger {
+function warningLogger(runtime: Pick<ClientRuntime, 'warn'>): Logger {
   const known = loggers.get(runtime)
   if (known !== undefined) return known
-  const error: Logger['error'] = (message, fields) => runtime.warn?.(`client: ${message}`, fields?.['error'] ?? null)
+  const error: Logger['error'] = (message, fields) => emitWarning(runtime, message, fields?.['error'] ?? null)
   const logger = { ...silentLogger, error }
   loggers.set(runtime, logger)
   return logger
@@ -17,6 +18,47 @@ export function warningLogger(runtime: Pick<ClientRuntime, 'warn'>): Logger {
 
 /** One logger per runtime, shared by its clients. */
 const loggers = new WeakMap<Pick<ClientRuntime, 'warn'>, Logger>()
+
+/** Maps a program's logger to its wrapper, and the wrapper to itself, so that clients with one logger warn once together. */
+const wrappers = new WeakMap<Logger, Logger>()
+
+/**
+ * The logger that a client and its recipes call. It never throws or rejects. If the program's logger fails on an entry, as
+ * `JSON.stringify` does on a circular error, it gets the entry again with the fields as text. If that fails, too, the message
+ * becomes a platform warning.
+ */
+export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRuntime, 'warn'>): Logger {
+  const standard = warningLogger(runtime)
+  if (given === undefined || given === standard) return standard
+  const known = wrappers.get(given)
+  if (known !== undefined) return known
+  const at =
+    (level: keyof Logger) =>
+    (...entry: [message: string, fields?: LogFields]): void => {
+      const [message, fields] = entry
+      const giveUp = (error: unknown): void => {
+        if (rules.isNewWarning(given, message)) emitWarning(runtime, `the logger failed to write "${message}"`, error)
+      }
+      const retry = fields === undefined ? giveUp : (): void => guarded(() => given[level](message, asText(fields)), giveUp)
+      guarded(() => given[level](...entry), retry)
+    }
+  const wrapper = { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+  wrappers.set(given, wrapper).set(wrapper, wrapper)
+  return wrapper
+}
+
+function asText(fields: LogFields): LogFields {
+  return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, messageOf(value)]))
+}
+
+/** Leaves out a cause that the platform cannot print. */
+function emitWarning(runtime: Pick<ClientRuntime, 'warn'>, message: string, cause: unknown): void {
+  const emit = (shown: unknown): void => runtime.warn?.(`client: ${message}`, shown)
+  guarded(
+    () => emit(cause),
+    () => inspected(() => emit(null), undefined),
+  )
+}
 
 /** The part of a client that receives warnings. */
 export interface Warned {
@@ -32,8 +74,8 @@ export function warn(message: string, client: Warned | null): void {
   // For `connect`, `client` is the options object, which has not been validated yet.
   const runtime = typeof client?.runtime === 'object' && client.runtime !== null ? client.runtime : platformRuntime()
   if (runtime === null) return
-  const logger = typeof client?.logger?.warn === 'function' ? client.logger : warningLogger(runtime)
+  const logger = clientLogger(typeof client?.logger?.warn === 'function' ? client.logger : undefined, runtime)
   if (!rules.isNewWarning(logger, message)) return
-  if (logger === warningLogger(runtime)) runtime.warn?.(`client: ${message}`, null)
+  if (logger === warningLogger(runtime)) emitWarning(runtime, message, null)
   else logger.warn(message)
 }

@@ -101,7 +101,7 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
 export class ZooKeeper implements AsyncDisposable {
   /** The client's runtime (clock, timers, random numbers, connections), for libraries that build on the client. */
   readonly runtime: ClientRuntime
-  /** The client's logger, for libraries that build on the client. */
+  /** Writes to the client's logger, and never throws. For libraries that build on the client. */
   readonly logger: Logger
   /** The client whose `at` returned this one; null for a client with a session of its own. */
   readonly parent: ZooKeeper | null

@@ -1,4 +1,5 @@
 import { whenAborted } from '../abort-listeners.ts'
+import { asError } from '../callbacks.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn, WatchHandle } from '../watch/watch-event.ts'
@@ -122,7 +123,7 @@ export function watchStream(
     },
     (error: unknown) => {
       if (isZooKeeperError(error, 'CLOSED')) stream.end()
-      else stream.end(error instanceof Error ? error : new Error(String(error)))
+      else stream.end(asError(error))
     },
   )
   return stream.endOn(signal)

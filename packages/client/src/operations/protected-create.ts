@@ -8,6 +8,7 @@
 import { baseName, childPath, parentPath } from '@tskeeper/protocol'
 import { type Logger, makeUuid } from '@tskeeper/protocol/basics'
 import { whenAborted } from '../abort-listeners.ts'
+import { asError } from '../callbacks.ts'
 import { isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
 import type { CreatedNode } from '../results.ts'
@@ -68,7 +69,7 @@ export class ProtectedCreate {
       created.then(stop, stop)
       created.then(
         (node) => (this.#isUnwanted ? this.#deleteUnwanted(node) : resolve(node)),
-        (error: unknown) => reject(error instanceof Error ? error : new Error(String(error))),
+        (error: unknown) => reject(asError(error)),
       )
       if (signal?.aborted === true) onAbort()
     })

@@ -1,5 +1,6 @@
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import { whenAborted } from '../abort-listeners.ts'
+import { messageOf } from '../callbacks.ts'
 import { ZooKeeperError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
 import { afterDeadline, type DeadlineRuntime } from '../runtime/deadline.ts'
@@ -177,7 +178,7 @@ export function requestTooLarge(request: AnyRequest, length: number, lengthMax: 
 
 /** The error for arguments that cannot be encoded, which callers without TypeScript can pass. */
 export function requestUnwritable(request: AnyRequest, cause: unknown): ZooKeeperError {
-  const reason = cause instanceof Error ? cause.message : String(cause)
+  const reason = messageOf(cause)
   return new ZooKeeperError('BAD_ARGUMENTS', `${request.subject}: the arguments cannot be encoded: ${reason}; it was not sent`, {
     path: request.path,
     cause,

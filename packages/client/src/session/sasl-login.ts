@@ -1,5 +1,6 @@
 // Runs the SASL exchange on each new connection of a session, and decides whether a failure is final.
 
+import { inspected, messageOf, report } from '../callbacks.ts'
 import { formatHost } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { sasl } from '../operations/session-operations.ts'
@@ -50,7 +51,7 @@ export class SaslLogin {
     const attempt: Attempt = { connection, tokenTimeoutMs: sessionTimeoutMs * TOKEN_SHARE, done, exchange: null, timer: null }
     this.#attempt = attempt
     this.#firstAttemptAt ??= this.#settings.runtime.clock.monotonicMs()
-    const mechanism = this.#mechanism.copy?.() ?? this.#mechanism
+    let mechanism = this.#mechanism
     const { host, port } = connection.server
     const send = (token: Token): void => connection.send(ownRequest(sasl, token, answered, refused))
     const answered = (reply: Token): void =>
@@ -63,6 +64,7 @@ export class SaslLogin {
       if (this.#attempt === attempt && error.category !== 'connection') this.#fail(attempt, error, false)
     }
     const first = (): Token | Promise<Token> => {
+      mechanism = mechanism.copy?.() ?? mechanism
       attempt.exchange = mechanism.createAsyncExchange?.({ host, port, address: connection.target?.address ?? host }) ?? null
       return (attempt.exchange ?? mechanism).start()
     }
@@ -77,8 +79,8 @@ export class SaslLogin {
   #takeToken(attempt: Attempt, produce: () => Token | Promise<Token>, use: (token: Token) => void): void {
     const failed = (error: unknown): void => {
       if (this.#attempt !== attempt) return
-      const reason = error instanceof Error ? error.message : String(error)
-      const isTemporary = error instanceof Error && Reflect.get(error, 'isTemporary') === true
+      const reason = messageOf(error)
+      const isTemporary = inspected(() => error instanceof Error && Reflect.get(error, 'isTemporary') === true, false)
       this.#fail(attempt, new ZooKeeperError('AUTH_FAILED', `SASL: ${reason}`, { cause: error }), isTemporary)
     }
     let token: Token | Promise<Token>
@@ -135,10 +137,6 @@ export class SaslLogin {
     const attempt = this.#attempt
     this.#attempt = null
     attempt?.timer?.cancel()
-    try {
-      attempt?.exchange?.end(outcome)
-    } catch (error) {
-      this.#settings.logger.error('the SASL mechanism threw an exception in end()', { error })
-    }
+    report(this.#settings.logger, 'the SASL mechanism threw an exception in end()', () => attempt?.exchange?.end(outcome))
   }
 }

@@ -6,7 +6,7 @@ import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
 import type { SaslMechanism } from '../sasl.ts'
 import type { TlsOptions } from '../transport/tls-options.ts'
-import { warningLogger } from '../warning-logger.ts'
+import { clientLogger } from '../warning-logger.ts'
 
 export const SESSION_TIMEOUT_MS = 30_000
 export const NO_AUTH: readonly AuthCredentials[] = []
@@ -48,7 +48,7 @@ export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): Se
   }
   return {
     runtime,
-    logger: options.logger ?? warningLogger(runtime),
+    logger: clientLogger(options.logger, runtime),
     sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
     connectTimeoutMs: options.connectTimeoutMs ?? null,
     readOnly: options.readOnly ?? false,

@@ -10,6 +10,7 @@
 
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { report } from '../callbacks.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
@@ -541,8 +542,8 @@ export class Session implements ConnectionOwner, ServerUser {
       sessionId: this.#sessionId,
       server: this.server,
     }
-    tracing?.start(traced)
-    request.onSettled = (error) => tracing?.end(traced, error)
+    report(this.#logger, 'tracing failed', () => tracing?.start(traced))
+    request.onSettled = (error) => report(this.#logger, 'tracing failed', () => tracing?.end(traced, error))
   }
 }
 

@@ -1,8 +1,8 @@
 import { type Logger } from '@tskeeper/protocol/basics'
+import { report } from '../callbacks.ts'
 import { withJson } from '../json-form.ts'
 import { soonest } from '../runtime/soonest.ts'
 import type { StateChange } from '../state.ts'
-import { report } from './report.ts'
 
 type Listener<T> = (value: T) => void
 

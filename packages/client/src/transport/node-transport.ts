@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import type { ConnectionOptions, TLSSocket } from 'node:tls'
+import { asError, inspected, messageOf } from '../callbacks.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transport, TransportConnection, TransportHandler, TransportTarget } from './transport.ts'
 
@@ -60,14 +61,14 @@ class NodeConnection implements TransportConnection {
           socket = connectTls(tlsConnectionOptions(target, tls))
         } catch (error) {
           // The key or certificate is invalid, or they do not match.
-          return this.#handler.onClose(error instanceof Error ? error : new Error(String(error)))
+          return this.#handler.onClose(asError(error))
         }
         socket.on('data', (chunk: Buffer) => {
           this.#handler.onData(chunk, new DataView(chunk.buffer, chunk.byteOffset, chunk.length), chunk.length)
         })
         this.#attend(socket, 'secureConnect', () => certificateError(socket, target, tls))
       },
-      (error: unknown) => this.#handler.onClose(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => this.#handler.onClose(asError(error)),
     )
   }
 
@@ -150,7 +151,7 @@ function certificateError(socket: TLSSocket, target: TransportTarget, tls: TlsOp
       return new Error(`${refusal}; verifyCertificate returned a promise, and must return true or false`)
     }
   } catch (error) {
-    return new Error(`${refusal}; verifyCertificate threw ${String(error)}`, { cause: error })
+    return new Error(`${refusal}; verifyCertificate threw ${inspected(() => String(error), messageOf(error))}`, { cause: error })
   }
   // Node checks the host name only if it accepts the chain, so check it here.
   const isNamed = isAddress(name) ? certificate?.checkIP(name) : certificate?.checkHost(name)

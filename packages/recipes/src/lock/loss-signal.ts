@@ -1,4 +1,5 @@
 import { isZooKeeperError, whenAborted } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
 
 /**
  * An abort signal that reports the loss of a lease.
@@ -75,5 +76,5 @@ export function eitherSignal(one: AbortSignal, other: AbortSignal): Disposable &
 export function isConsequence(error: unknown, signal: AbortSignal): boolean {
   if (!signal.aborted) return false
   if (error === signal.reason || isZooKeeperError(error)) return true
-  return error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason)
+  return checks.inspected(() => error instanceof Error && (error.name === 'AbortError' || error.cause === signal.reason), false)
 }
