@@ -19,6 +19,11 @@ function within(prefix: string, names: readonly string[]): string[] {
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
+    versions: ['0.2.0', '0.3.0', '0.4.0'],
+    reason: "They expect a new fencing token after `downgrade`, which exceeded the next writer's (docs/using/recipes.md).",
+    tests: ['packages/recipes/test/lock/downgrade.test.ts: a writer becomes a reader before any other writer comes in (*)'],
+  },
+  {
     versions: ['0.3.0'],
     reason: 'They list all exported classes, and so refuse the addition of `ScheduledJob`.',
     tests: [

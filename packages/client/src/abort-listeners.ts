@@ -1,3 +1,6 @@
+import { guarded, messageOf } from './callbacks.ts'
+import { warn } from './warning-logger.ts'
+
 /** The listeners of each signal. The keys are weak, so an entry lives no longer than the caller's signal. */
 const waiting = new WeakMap<AbortSignal, AbortListeners>()
 
@@ -25,7 +28,7 @@ class AbortListeners {
     // A callback may remove other callbacks while this loop runs. Removed callbacks are not called.
     for (const callback of this.#callbacks) {
       this.delete(callback)
-      callback()
+      guarded(callback, (error) => warn(`a callback of whenAborted failed: ${messageOf(error)}`, null))
     }
   }
 }

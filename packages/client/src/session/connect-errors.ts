@@ -1,4 +1,5 @@
 import { type Logger } from '@tskeeper/protocol/basics'
+import { inspected } from '../callbacks.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 
@@ -55,14 +56,16 @@ export class ConnectErrors {
 }
 
 function describe(server: string, error: Error): string {
-  const advice = ADVICE[codeOf(error) ?? '']
+  const advice = ADVICE[inspected(() => codeOf(error), null) ?? '']
   const text = error.message.startsWith(server) ? error.message : `${server}: ${error.message}`
   return advice === undefined ? text : `${text} (${advice})`
 }
 
 /** The platform's code of the error, or of one of its causes. */
 function codeOf(error: Error): string | null {
-  for (let cause: unknown = error; cause instanceof Error; cause = cause.cause) {
+  const seen = new Set<Error>()
+  for (let cause: unknown = error; cause instanceof Error && !seen.has(cause); cause = cause.cause) {
+    seen.add(cause)
     const code: unknown = Reflect.get(cause, 'code')
     if (typeof code === 'string' && code in ADVICE) return code
   }

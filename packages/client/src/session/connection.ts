@@ -81,6 +81,7 @@ export interface Unanswered {
 }
 
 const FRAME_AND_HEADER_SIZE = 12
+const DISOWNING_CODES: readonly number[] = [ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED, ErrorCode.UNKNOWN_SESSION]
 
 type Phase = 'opening' | 'handshake' | 'ready' | 'closed'
 
@@ -104,6 +105,8 @@ export class Connection implements TransportHandler {
   /** Whether the server accepted the connection but closed it without answering the handshake. */
   wasTurnedAway = false
   #hasNoAnswer = true
+  /** False if a read-only server has resumed the session: the quorum hears nothing of it, and lets it expire. */
+  #extendsSession = true
   /**
    * The request that the server rejected as unsupported, if its operation has a substitute. When this is set, the connection was
    * closed for that reason alone.
@@ -119,17 +122,12 @@ export class Connection implements TransportHandler {
   #heartbeatAtMs = 0
   #lastSentMs = 0
   #lastHeardMs = 0
-  #pingSentMs = -1
+  /** The send times of the unanswered pings, oldest first. All pings have one xid, so only their order identifies them. */
+  readonly #pingsSentMs: number[] = []
   /** The server's zxid in the last reply to a ping. */
   #pingZxid = 0
   /** The zxid of the last successful repeatable write. Unanswered writes can only have higher ones. */
   lastWriteZxid = 0
-  /**
-   * Marks one batch of requests at a time: `#markEnd` is its end index and `#markMs` its send time. The reply to the batch's last
-   * request proves that the server heard from the client at `#markMs` or later.
-   */
-  #markEnd = -1
-  #markMs = 0
 
   constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: SessionRequest) {
     this.#context = context
@@ -283,12 +281,12 @@ export class Connection implements TransportHandler {
 
   #flush(): void {
     this.#isFlushScheduled = false
+    // Read the clock first: after a pause of the process behind the write, the time would be too late.
+    const nowMs = this.#context.runtime.clock.monotonicMs()
     if (this.#phase === 'closed' || this.#transport === null || !this.#output.flush(this.#transport)) return
+    if (this.#writtenCount > this.#sentEnd && this.#pending.size > 0) this.#pending.at(this.#pending.size - 1).sentMs = nowMs
     this.#sentEnd = this.#writtenCount
-    this.#lastSentMs = this.#context.runtime.clock.monotonicMs()
-    if (this.#markEnd >= 0 || this.#pending.size === 0) return
-    this.#markEnd = this.#writtenCount
-    this.#markMs = this.#lastSentMs
+    this.#lastSentMs = nowMs
   }
 
   onOpen(): void {
@@ -344,7 +342,8 @@ export class Connection implements TransportHandler {
     this.#timer = null
     this.#timeoutMs = grant.timeoutMs
     if (grant.timeoutMs > 0) {
-      this.#owner.onConfirmed(this.#lastSentMs)
+      this.#extendsSession = !grant.isReadOnly || grant.sessionId !== this.#sessionRequest.sessionId
+      this.#confirm(this.#lastSentMs, ErrorCode.OK)
       this.#scheduleHeartbeat()
     }
     this.#owner.onGrant(this, grant)
@@ -360,7 +359,7 @@ export class Connection implements TransportHandler {
       throw new RangeError(`received a reply with xid ${xid} instead of ${request.xid}`)
     }
     this.#context.lastZxid.note(view, start + 4)
-    if (this.#firstPending >= this.#markEnd && this.#markEnd >= 0) this.#confirmMark()
+    if (request.sentMs !== null) this.#confirm(request.sentMs, wireCode)
     if (wireCode === 0 && request.isRepeatable && request.operation.isWrite)
       this.lastWriteZxid = Number(view.getBigInt64(start + 4))
     this.deliver(request, wireCode, this.#input)
@@ -418,22 +417,21 @@ export class Connection implements TransportHandler {
 
   #receiveSpecial(view: DataView, start: number, xid: number): void {
     if (xid === Xid.notification) this.#owner.onEvent(this.#input, start + 4)
-    else if (xid === Xid.ping) this.#confirmPing(view.getBigInt64(start + 4))
+    else if (xid === Xid.ping) this.#confirmPing(view.getBigInt64(start + 4), view.getInt32(start + 12))
     else if (xid === Xid.auth) this.#owner.onAuthReply(this, view.getInt32(start + 12))
     else throw new RangeError(`received a reply with the unknown xid ${xid}`)
   }
 
-  #confirmMark(): void {
-    this.#markEnd = -1
-    this.#owner.onConfirmed(this.#markMs)
+  /** A reply proves that the session was alive when its own request was sent, unless the server disowns the session. */
+  #confirm(sentMs: number, wireCode: number): void {
+    if (this.#extendsSession && !DISOWNING_CODES.includes(wireCode)) this.#owner.onConfirmed(sentMs)
   }
 
-  #confirmPing(zxid: bigint): void {
+  #confirmPing(zxid: bigint, wireCode: number): void {
     this.#pingZxid = Number(zxid)
     this.#owner.onPing(zxid)
-    if (this.#pingSentMs < 0) return
-    this.#owner.onConfirmed(this.#pingSentMs)
-    this.#pingSentMs = -1
+    const sentMs = this.#pingsSentMs.shift()
+    if (sentMs !== undefined) this.#confirm(sentMs, wireCode)
   }
 
   /**
@@ -467,7 +465,7 @@ export class Connection implements TransportHandler {
   }
 
   #ping(nowMs: number): void {
-    if (this.#pingSentMs < 0) this.#pingSentMs = nowMs
+    this.#pingsSentMs.push(nowMs)
     this.sendSpecial(Xid.ping, Op.ping, () => undefined)
     this.#flush()
     this.#lastSentMs = nowMs

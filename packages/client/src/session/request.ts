@@ -71,6 +71,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   isRepeatable = false
   /** For a repeatable write: a zxid that its server had applied when the write was sent, or 0. */
   sentAfterZxid = 0
+  /** When the request was handed to the transport, if it was the last of its batch. */
+  sentMs: number | null = null
   /** The encoded body, while the request waits for a connection. A repeatable write keeps it until it settles. */
   encoded: Uint8Array | null = null
   /** Called once when the request settles, to remove timers and listeners. */

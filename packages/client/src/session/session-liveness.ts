@@ -31,9 +31,11 @@ export class SessionLiveness {
 
   /** Called when a server has granted the session with this timeout. */
   begin(timeoutMs: number): void {
+    // Another server may grant a shorter timeout, for which the running timer would be late.
+    if (timeoutMs < this.#timeoutMs) this.end()
     this.#timeoutMs = timeoutMs
     this.#isActive = true
-    this.#clear()
+    if (!this.isSuspect) this.#clear()
     this.#watch()
   }
 

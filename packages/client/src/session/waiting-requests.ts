@@ -3,11 +3,14 @@ import { type AbandonCode, type AnyRequest, RequestStatus, requestTooLarge, requ
 
 /** Bytes before a request's body: xid and type. */
 const HEADER_SIZE = 8
+const SWEEP_LENGTH_MIN = 32
 
 /** Requests that wait for a connection, in call order. */
 export class WaitingRequests {
   readonly #lengthMax: number
   #requests: AnyRequest[] = []
+  /** At this length the requests that have timed out or were aborted are dropped. */
+  #sweepLength = SWEEP_LENGTH_MIN
 
   constructor(lengthMax: number) {
     this.#lengthMax = lengthMax
@@ -24,6 +27,10 @@ export class WaitingRequests {
     const length = out.position + HEADER_SIZE
     if (length > this.#lengthMax) return request.fail(requestTooLarge(request, length, this.#lengthMax))
     request.encoded = out.toBytes()
+    if (this.#requests.length >= this.#sweepLength) {
+      this.#requests = [...this.#take()]
+      this.#sweepLength = SWEEP_LENGTH_MIN + 2 * this.#requests.length
+    }
     this.#requests.push(request)
   }
 

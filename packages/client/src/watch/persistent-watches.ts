@@ -44,6 +44,13 @@ export class PersistentWatches {
     this.#adding.set(key, (this.#adding.get(key) ?? 0) + 1)
     try {
       await this.#session.request(addWatch[mode], path, serverPath, undefined, own, options)
+    } catch (error) {
+      // The server still sets the watch of a cancelled request, and would send its events for as long as the connection lasts.
+      const isCancelled = isZooKeeperError(error, 'TIMEOUT') || isZooKeeperError(error, 'ABORTED')
+      const isUnused = this.#adding.get(key) === 1 && !this.#session.watches.table.has(serverPath)
+      if (isCancelled && isUnused && isConnectedState(this.#session.state))
+        this.#requestRemoval(path, serverPath, mode).catch(() => undefined)
+      throw error
     } finally {
       const left = (this.#adding.get(key) ?? 1) - 1
       if (left === 0) this.#adding.delete(key)

@@ -1,7 +1,8 @@
-import { Op } from '@tskeeper/protocol'
+import { ErrorCode, Op, Xid } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
+import type { ClientOptions } from '../../src/portable.ts'
 import { SessionLiveness } from '../../src/session/session-liveness.ts'
-import { nodeBody } from '../fake-server.ts'
+import { nodeBody, writeReply } from '../fake-server.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
 // The fake server grants 9,000 ms.
@@ -120,4 +121,71 @@ test('a session is suspect once the client has asked to close it', async () => {
   expect(client.isSuspect).toBe(true)
   await Promise.all([closed, world.run(10)])
   expect([client.state, told]).toEqual(['closed', [true]])
+})
+
+/** A client whose pings get no automatic reply, and the times after its handshake at which it became suspect. */
+async function unanswered(options: ClientOptions = {}) {
+  const world = new VirtualWorld()
+  const client = world.client('a:2181', options)
+  await Promise.all([client.connect(), world.run()])
+  const [server, startMs] = [world.server('a:2181'), world.nowMs]
+  server.last.answersPings = false
+  const alarmsMs: number[] = []
+  client.on('suspect', (isSuspect) => void (isSuspect && alarmsMs.push(world.nowMs - startMs)))
+  const answerPing = (code = 0): void => server.last.send((out) => writeReply(out, Xid.ping, 1n, code, () => undefined))
+  return { world, client, server, alarmsMs, answerPing }
+}
+
+test('the late reply to a ping does not confirm a later ping', async () => {
+  const { world, server, alarmsMs, answerPing } = await unanswered()
+  server.mode = 'refuse'
+  // The pings of 3,000, 6,000 and 9,000 ms are answered at 5,000, 9,500 and 12,500 ms.
+  for (const waitMs of [5_000, 4_500, 3_000]) {
+    await world.run(waitMs)
+    answerPing()
+  }
+  await world.run(20_000)
+  expect(alarmsMs).toEqual([9_000 + 9_000])
+})
+
+test('the late reply to a request confirms its own send time, and not that of a later ping', async () => {
+  const { world, client, server, alarmsMs } = await unanswered()
+  server.mode = 'refuse'
+  for (const path of ['/a', '/b']) {
+    outcomeOf(client.get(path))
+    await world.run(1_000)
+  }
+  for (const request of server.last.requests(Op.getData)) {
+    server.last.reply(request, 2n, nodeBody('x'))
+    await world.run(3_000)
+  }
+  await world.run(20_000)
+  expect(alarmsMs).toEqual([1_000 + 9_000])
+})
+
+test.each([ErrorCode.SESSION_EXPIRED, ErrorCode.SESSION_MOVED])('a reply with the code %i confirms nothing', async (code) => {
+  const { world, server, alarmsMs, answerPing } = await unanswered()
+  server.mode = 'refuse'
+  await world.run(4_000)
+  answerPing(code)
+  await world.run(20_000)
+  expect(alarmsMs).toEqual([9_000])
+})
+
+test("a read-only server does not confirm the ensemble's session", async () => {
+  const { world, client, server, alarmsMs } = await unanswered({ readOnly: true })
+  server.grant.isReadOnly = true
+  await world.run(20_000)
+  expect([client.state, alarmsMs]).toEqual(['connected-read-only', [9_000]])
+})
+
+test('listeners are told in time after a server has granted a shorter timeout', async () => {
+  const world = new VirtualWorld()
+  const told: boolean[] = []
+  const liveness = new SessionLiveness(world.runtime, (isSuspect) => told.push(isSuspect))
+  liveness.confirm(world.nowMs)
+  liveness.begin(9_000)
+  liveness.begin(1_000)
+  await world.run(1_000)
+  expect(told).toEqual([true])
 })

@@ -67,9 +67,14 @@ export async function takePlace(zk: ZooKeeper, options: LineOptions, signal: Abo
   }
 }
 
+/** Drops the client's record of a node that is gone or going. */
+export function forgetPlace(place: Place): void {
+  ownRecipes(place.zk).delete(place.name)
+}
+
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
 export function leavePlace(place: Place): Promise<void> {
-  ownRecipes(place.zk).delete(place.name)
+  forgetPlace(place)
   return deleteInSession(place.zk, place.path, place.sessionId)
 }
 

@@ -3,7 +3,7 @@
 import { isZooKeeperError, retries, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
-import { isPlaceLost, leavePlace, type Place } from '../line/place.ts'
+import { forgetPlace, isPlaceLost, leavePlace, type Place } from '../line/place.ts'
 import { unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevere } from '../session/persevere.ts'
 import { type SessionWatch, watchSession } from '../session/session-watch.ts'
@@ -20,7 +20,10 @@ import { LossSignal } from './loss-signal.ts'
 export interface Lease extends AsyncDisposable {
   /** The node of this lease. */
   readonly path: string
-  /** Grows with every grant of the same recipe and path: the zxid of the node's creation. */
+  /**
+   * The zxid of the node's creation. An exclusive holder's token exceeds those of all earlier holders of the same path. A
+   * downgraded lease keeps its writer's token. For several locks, see `MultiLease`.
+   */
   readonly fencingToken: bigint
   /**
    * Aborted when the holder must assume that the lease is lost: the session may have expired by the client's clock, the session
@@ -56,7 +59,7 @@ export function leaseAsJson(lease: Pick<Lease, 'path' | 'fencingToken'>, key: st
 }
 
 /** Runs `task` once the lease is acquired, and releases the lease afterwards, even if `task` throws. */
-export async function withLease<T>(acquiring: Promise<Lease>, task: (lease: Lease) => Promise<T> | T): Promise<T> {
+export async function withLease<T, L extends Lease>(acquiring: Promise<L>, task: (lease: L) => Promise<T> | T): Promise<T> {
   await using lease = await acquiring
   return await task(lease)
 }
@@ -78,19 +81,19 @@ export function forThisBlock(lease: Lease, signal: AbortSignal): AsyncDisposable
 /** A lease that is backed by one ephemeral node. */
 export class NodeLease implements Lease {
   readonly #place: Place
+  readonly #fencingToken: bigint
   readonly #loss = new LossSignal(() => this.#session?.look())
   #session: SessionWatch | null = null
-  /** True once `exchange` deletes the node, so that the deletion is not reported as a loss. */
-  #isLeaving = false
   #released: Promise<void> | null = null
 
-  private constructor(place: Place) {
+  private constructor(place: Place, fencingToken: bigint) {
+    this.#fencingToken = fencingToken
     this.#place = place
   }
 
   /** Creates the lease for a place that is no longer blocked. Its signal starts out aborted if the session may have expired. */
-  static hold(place: Place): NodeLease {
-    const lease = new NodeLease(place)
+  static hold(place: Place, fencingToken: bigint = place.czxid): NodeLease {
+    const lease = new NodeLease(place, fencingToken)
     lease.#session = watchSession(place.zk, place.sessionId, {
       onDoubt: (reason) => lease.#lose(reason),
       onEnd: (reason) => lease.#lose(reason),
@@ -109,7 +112,7 @@ export class NodeLease implements Lease {
   }
 
   get fencingToken(): bigint {
-    return this.#place.czxid
+    return this.#fencingToken
   }
 
   get signal(): AbortSignal {
@@ -118,8 +121,6 @@ export class NodeLease implements Lease {
 
   release(): Promise<void> {
     this.#session?.stop()
-    // If the node was deleted by another client, the path may have a new owner by now, so do not delete it.
-    if (isZooKeeperError(this.signal.reason, 'NO_NODE')) this.#released ??= Promise.resolve()
     this.#loss.abort(new ZooKeeperError('ABORTED', `${this.path} was released`, { path: this.path }))
     this.#released ??= leavePlace(this.#place)
     return this.#released
@@ -141,8 +142,7 @@ export class NodeLease implements Lease {
     const { zk, options, sessionId } = this.#place
     const path = childPath(options.directory, name)
     this.signal.throwIfAborted()
-    this.#isLeaving = true
-    const stat = await persevere(zk, null, async () => {
+    const exchanging = persevere(zk, null, async () => {
       try {
         const { data, acl } = options
         await zk.transaction().delete(this.path).create(path, data, { mode: 'ephemeral', acl }).commit({ retry: retries.none })
@@ -152,23 +152,30 @@ export class NodeLease implements Lease {
       }
       return zk.exists(path)
     })
-    if (stat?.ephemeralOwner !== sessionId) {
-      this.#lose(gone(this.#place))
-      throw this.signal.reason
-    }
-    this.#released = Promise.resolve()
+    // The server may admit other clients long before its reply arrives, so this lease ends before the request leaves.
     this.#lose(new ZooKeeperError('ABORTED', `${this.path} was exchanged for ${path}`, { path: this.path }))
-    return NodeLease.hold({ zk, path, name, options, sessionId, czxid: stat.czxid })
+    const stat = await exchanging
+    if (zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
+    if (stat?.ephemeralOwner !== sessionId) throw gone(this.#place)
+    this.#forgetNode()
+    return NodeLease.hold({ zk, path, name, options, sessionId, czxid: stat.czxid }, this.#fencingToken)
   }
 
   /** Watches the lease's node, because an operator may delete it. */
   async #guard(): Promise<void> {
     while (!this.signal.aborted) {
       const watched = await watchNode(this.#place.zk, this.path, this.signal)
-      if (this.#isLeaving) return
-      if (watched?.value.stat.czxid !== this.#place.czxid) this.#lose(gone(this.#place))
-      else await watched.changed
+      if (watched?.value.stat.czxid !== this.#place.czxid) {
+        this.#forgetNode()
+        this.#lose(gone(this.#place))
+      } else await watched.changed
     }
+  }
+
+  /** The node is deleted. Its path may have a new owner by now, so `release` must not delete it. */
+  #forgetNode(): void {
+    this.#released ??= Promise.resolve()
+    forgetPlace(this.#place)
   }
 
   #lose(reason: unknown): void {

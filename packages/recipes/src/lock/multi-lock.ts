@@ -8,6 +8,14 @@ import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
 const LOCKS = rules.list('an array of locks', rules.implementing('a lock; MultiLock.of(zk, paths) takes paths', 'acquire'))
 const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.path), options: LOCK_OPTIONS }
 
+/** The lease of a `MultiLock`. */
+export interface MultiLease extends Lease {
+  /** The lease of each lock, sorted by the locks' paths. Fence each resource with the token of its own lock. */
+  readonly leases: readonly Lease[]
+  /** The largest token of `leases`. Do not fence with it: the next holder of one of the locks can have a smaller one. */
+  readonly fencingToken: bigint
+}
+
 /**
  * Several locks taken as one.
  *
@@ -24,6 +32,7 @@ const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.pa
  * ```ts
  * const lock = MultiLock.of(zk, ['/accounts/7', '/accounts/9'])
  * await using lease = await lock.acquire()
+ * const [tokenOf7, tokenOf9] = lease.leases.map(({ fencingToken }) => fencingToken)
  * ```
  */
 export class MultiLock implements Acquirable {
@@ -57,7 +66,7 @@ export class MultiLock implements Acquirable {
   }
 
   /** Waits until all locks are acquired. */
-  async acquire(options?: WaitOptions): Promise<Lease> {
+  async acquire(options?: WaitOptions): Promise<MultiLease> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.path}`, options)
     const { signal } = cancellation
     const leases: Lease[] = []
@@ -73,7 +82,7 @@ export class MultiLock implements Acquirable {
   }
 
   /** Acquires all locks if all are free now. Returns null otherwise. */
-  async tryAcquire(options?: WaitOptions): Promise<Lease | null> {
+  async tryAcquire(options?: WaitOptions): Promise<MultiLease | null> {
     using cancellation = new Cancellation(this.#zk, `asking for ${this.path}`, options)
     const { signal } = cancellation
     const leases: Lease[] = []
@@ -94,7 +103,7 @@ export class MultiLock implements Acquirable {
   }
 
   /** Runs `task` with all of the locks, and releases them afterwards, even if `task` throws. */
-  withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
+  withLock<T>(task: (lease: MultiLease) => Promise<T> | T, options?: WaitOptions): Promise<T> {
     return withLease(this.acquire(options), task)
   }
 }

@@ -71,7 +71,8 @@ export class ReadWriteLock {
   /**
    * Turns a writer into a reader: exchanges a lease of the write side for one of the read side, at the same place in the line. No
    * other writer comes in between, so the written data are still current. Readers waiting directly behind it are admitted. The
-   * old lease ends with `ABORTED`. A cancelled call (signal, deadline) releases both leases.
+   * old lease ends at once with `ABORTED`, and the new one keeps its fencing token. A call that fails or is cancelled (signal,
+   * deadline) releases both leases.
    *
    * ```ts
    * const writing = await lock.write.acquire()
@@ -98,7 +99,13 @@ export class ReadWriteLock {
     try {
       return await within(this.#zk, `downgrading ${writing.path}`, options, (signal) => unlessAborted(signal, exchanging))
     } catch (error) {
-      exchanging.then((late) => late.release()).catch(() => writing.release())
+      // If the server refuses the deletion, too, the node disappears with its session.
+      exchanging
+        .then(
+          (late) => late.release(),
+          () => writing.release(),
+        )
+        .catch(() => undefined)
       throw afterChange(error, 'the lock is released')
     }
   }

@@ -125,7 +125,10 @@ export class Semaphore {
       await using _ = forThisBlock(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
       await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
-      return await this.#takeAll(permits, turn.signal, signal)
+      return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
+        if (error instanceof PlaceLostError) return null
+        throw error
+      })
     })
   }
 

@@ -95,7 +95,8 @@ const SCHEMA = rules.rule(
  * JSON in UTF-8, checked by a schema in both directions. `encode` checks the value as readers will parse it, and throws
  * `BAD_ARGUMENTS` if they would refuse it, so nothing is written. The schema must be synchronous. If it transforms values, it must
  * accept the JSON of its own output and leave it unchanged, as `z.coerce.date()` does. `encode` refuses a value otherwise, because
- * each update would transform it again.
+ * each update would transform it again. JSON stores an invalid `Date`, `NaN` and `Infinity` as `null`, so `encode` also refuses
+ * these unless the schema reads that `null` as `null` or as the same value.
  *
  * ```ts
  * import { z } from 'zod'
@@ -119,7 +120,9 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
     encode(value) {
       const data = encodeJson(value)
       const refusal = (message: string): Error => new ZooKeeperError('BAD_ARGUMENTS', message)
-      const once = encodeJson(read(data, refusal))
+      const readBack = read(data, refusal)
+      refuseMisreadNulls(value, readBack, refusal)
+      const once = encodeJson(readBack)
       if (decodeText(encodeJson(read(once, refusal))) !== decodeText(once))
         throw refusal(
           'the schema changes its own output, so each update would change the value again: transform it after reading',
@@ -128,6 +131,37 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
     },
     decode: (data) => read(data, (message) => new TypeError(message)),
   }
+}
+
+/** Stands for a property that the schema strips. */
+const STRIPPED = Symbol('stripped')
+
+/** Walks `value` as JSON does, and compares each date or number that becomes `null` with the same place in `readBack`. */
+function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message: string) => Error): void {
+  const parents = new Map<unknown, { readonly path: readonly string[]; readonly read: unknown }>()
+  JSON.stringify(value, function (this: object, key, json: unknown) {
+    const parent = parents.get(this)
+    const path = parent === undefined ? [] : [...parent.path, key]
+    const read = parent === undefined ? readBack : propertyOf(parent.read, key)
+    const readJson: unknown = typeof Object(read).toJSON === 'function' ? Object(read).toJSON(key) : read
+    const lost = nameIfLost(json ?? Reflect.get(this, key))
+    if (lost !== null && read !== null && read !== STRIPPED && nameIfLost(readJson ?? read) !== lost)
+      throw refusal(describeIssue({ path, message: `JSON stores ${lost} as null, which the schema reads as another value` }))
+    if (typeof json === 'object') parents.set(json, { path, read: readJson })
+    return json
+  })
+}
+
+function propertyOf(parent: unknown, key: string): unknown {
+  const isRecord = typeof parent === 'object' && parent !== null && !Array.isArray(parent)
+  return parent === STRIPPED || (isRecord && !(key in parent)) ? STRIPPED : Object(parent)[key]
+}
+
+/** Names a date or number that JSON cannot represent. The tag also identifies dates of another realm. */
+function nameIfLost(value: unknown): string | null {
+  const tag = Object.prototype.toString.call(value)
+  if ((tag !== '[object Date]' && tag !== '[object Number]') || Number.isFinite(Number(value))) return null
+  return tag === '[object Date]' ? 'an invalid Date' : String(value)
 }
 
 function describeIssue({ message, path = [] }: SchemaIssue): string {

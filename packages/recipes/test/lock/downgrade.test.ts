@@ -1,3 +1,4 @@
+import { READ_ACL } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Lock, ReadWriteLock } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -13,14 +14,15 @@ test.each(['curator', 'kazoo'] as const)('a writer becomes a reader before any o
   await until(async () => (await zk.children(PATH)).length === 2)
   const reading = await lock.downgrade(writing)
   expect([writing.signal.reason, reading.signal.aborted]).toEqual([expect.objectContaining({ code: 'ABORTED' }), false])
-  expect(reading.fencingToken).toBeGreaterThan(writing.fencingToken)
+  expect(reading.fencingToken).toBe(writing.fencingToken)
   await writing.release()
   // The other writer has rechecked the line by now, and is still waiting.
   await other.sync()
   expect((await zk.children(PATH)).length).toBe(2)
   expect(await lock.write.tryAcquire()).toBe(null)
   await reading.release()
-  await (await nextWriter).release()
+  await using next = await nextWriter
+  expect(next.fencingToken).toBeGreaterThan(reading.fencingToken)
 })
 
 test('readers waiting behind a writer are admitted when it downgrades', async () => {
@@ -55,4 +57,26 @@ test('only a valid write lease can be downgraded', async () => {
   const writing = await lock.write.acquire()
   await writing.release()
   await expect(lock.downgrade(writing)).rejects.toMatchObject({ code: 'ABORTED' })
+})
+
+test('the write lease ends before a reader can be admitted, and releasing it then does no harm', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const lock = new ReadWriteLock(zk, PATH)
+  const writing = await lock.write.acquire()
+  writing.signal.addEventListener('abort', () => void writing.release())
+  const downgrading = lock.downgrade(writing)
+  expect(writing.signal.aborted).toBe(true)
+  await using reading = await downgrading
+  expect([reading.signal.aborted, await zk.children(PATH)]).toEqual([false, [expect.stringContaining('__READ__')]])
+})
+
+test('a refused downgrade rejects once, even if the release is refused, too', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const lock = new ReadWriteLock(zk, PATH)
+  const writing = await lock.write.acquire()
+  await zk.setAcl(PATH, READ_ACL)
+  await expect(lock.downgrade(writing)).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await expect(writing.release()).rejects.toMatchObject({ code: 'NO_AUTH' })
 })

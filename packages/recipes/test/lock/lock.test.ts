@@ -1,4 +1,5 @@
 import type { TracedRequest, ZooKeeper } from '@tskeeper/client'
+import { Perm } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { type Lease, Lock } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -256,4 +257,14 @@ test('an invalid lock path is refused at once', async () => {
   await using world = await World.start()
   const zk = await world.client()
   for (const path of ['/', '', 'lock', '/lock/', '/a//b']) expect(() => new Lock(zk, path)).toThrow(/is not the path/)
+})
+
+test('a lease that may not watch its node is lost, and its release still frees the lock', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/blind')
+  const lease = await new Lock(zk, '/blind', { acl: [{ perms: Perm.write, scheme: 'world', id: 'anyone' }] }).acquire()
+  await until(() => lease.signal.aborted)
+  await lease.release()
+  expect(await zk.children('/blind')).toEqual([])
 })

@@ -65,3 +65,24 @@ test('a queue refuses a bare schema as its codec', () => {
   const codec = z.object({ to: z.string() }) as never
   expect(() => new FifoQueue(new ZooKeeper('127.0.0.1:1'), '/jobs', { codec })).toThrow('schemaCodec(schema)')
 })
+
+test.each<[string, z.ZodType, unknown]>([
+  ['JSON stores an invalid Date', z.coerce.date(), new Date(Number.NaN)],
+  ['at.1: JSON stores an invalid Date', z.object({ at: z.array(z.coerce.date()) }), { at: [new Date(1), new Date('never')] }],
+  ['n: JSON stores NaN', z.object({ n: z.coerce.number() }), { n: Number.NaN }],
+  ['JSON stores -Infinity', z.number().catch(Number.POSITIVE_INFINITY), Number.NEGATIVE_INFINITY],
+  ['n: JSON stores Infinity', z.object({ n: z.coerce.number() }), { toJSON: () => ({ n: Number.POSITIVE_INFINITY }) }],
+])('schemaCodec refuses a value that would change: %s', (message, schema, value) => {
+  expect(() => schemaCodec(schema).encode(value)).toThrow(message)
+})
+
+test.each<[string, z.ZodType, unknown, unknown]>([
+  ['keeps null', z.coerce.date().nullable(), new Date(Number.NaN), null],
+  ['restores the value', z.number().catch(Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY],
+  ['strips the property', z.object({}), { extra: [Number.NaN] }, {}],
+  ['converts a real null', z.coerce.number(), null, 0],
+  ['parses the JSON form', z.string(), new Date(0), '1970-01-01T00:00:00.000Z'],
+])('schemaCodec writes if the schema %s', (_, schema, value, read) => {
+  const codec = schemaCodec(schema)
+  expect(codec.decode(codec.encode(value))).toEqual(read)
+})
