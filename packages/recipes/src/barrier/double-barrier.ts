@@ -4,6 +4,7 @@ import {
   type DataInput,
   isZooKeeperError,
   makeUuid,
+  retries,
   type Stat,
   type ZooKeeper,
   ZooKeeperError,
@@ -15,7 +16,7 @@ import { createEphemeral } from '../line/ephemeral.ts'
 import { isPlaceLost, PlaceLostError } from '../line/place.ts'
 import { deleteSurely } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { isTransient, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
 
 const READY = 'ready'
@@ -146,9 +147,12 @@ export class DoubleBarrier {
   /** Creates the `ready` node, unless another participant already has. */
   async #begin(signal: AbortSignal): Promise<void> {
     try {
-      await persevere(this.#zk, signal, () => this.#zk.create(this.#readyPath, '', { acl: this.#acl }))
+      signal.throwIfAborted()
+      await unlessAborted(signal, this.#zk.create(this.#readyPath, '', { acl: this.#acl, retry: retries.none }))
     } catch (error) {
-      if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
+      // The caller counts the members again, because a blind retry could begin a later round too early.
+      if (isTransient(error)) await recover(this.#zk, signal, 1)
+      else if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
     }
   }
 

@@ -75,7 +75,7 @@ export function forgetPlace(place: Place): void {
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
 export function leavePlace(place: Place): Promise<void> {
   forgetPlace(place)
-  return deleteInSession(place.zk, place.path, place.sessionId)
+  return deleteInSession(place.zk, place.path, place.sessionId, place.czxid)
 }
 
 /**

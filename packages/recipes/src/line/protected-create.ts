@@ -10,6 +10,7 @@ import type { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { childPath, inDirectory } from './directory.ts'
+import { SameNode } from './same-node.ts'
 
 /** The modes that `createProtected` supports. */
 export type ProtectedMode = 'ephemeral-sequential' | 'persistent-sequential'
@@ -62,7 +63,7 @@ export async function childrenOrNone(zk: ZooKeeper, directory: string): Promise<
   }
 }
 
-/** Deletes a node if it exists. Retries after lost connections and in the next session. */
+/** Deletes a node whose path is never reused, if it exists. Retries after lost connections and in the next session. */
 export async function deleteSurely(zk: ZooKeeper, path: string, signal: AbortSignal | null = null): Promise<void> {
   await persevereAcrossSessions(zk, signal, () => zk.delete(path, { missingOk: true }))
 }
@@ -70,19 +71,15 @@ export async function deleteSurely(zk: ZooKeeper, path: string, signal: AbortSig
 /**
  * Like `deleteWithSession`, but also resolves when the session may have expired. The deletion then continues in the background.
  */
-export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint): Promise<void> {
-  return withinSession(zk, sessionId, deleteWithSession(zk, path, sessionId))
+export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
+  return withinSession(zk, sessionId, deleteWithSession(zk, path, sessionId, czxid))
 }
 
-/**
- * Deletes an ephemeral node, but only while its session is current, because another session may reuse the path. A request is
- * applied in the session that sent it or not at all, so checking the session id before each attempt is enough.
- */
-export async function deleteWithSession(zk: ZooKeeper, path: string, sessionId: bigint): Promise<void> {
+/** Deletes an ephemeral node of this client, but not a successor at its path. See `NodeIdentity` for `czxid`. */
+export async function deleteWithSession(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
+  const node = new SameNode(zk, { path, sessionId, ...(czxid !== undefined && { czxid }) })
   try {
-    await persevere(zk, null, async () => {
-      if (zk.sessionId === sessionId) await zk.delete(path, { missingOk: true })
-    })
+    await persevere(zk, null, () => node.attempt((once) => zk.delete(path, { ...once, missingOk: true })))
   } catch (error) {
     // The session has ended, which deletes the node anyway.
     if (!isZooKeeperError(error) || error.category !== 'session') throw error

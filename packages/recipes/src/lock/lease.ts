@@ -126,6 +126,11 @@ export class NodeLease implements Lease {
     return this.#released
   }
 
+  /** Records that the node is gone, so that `release` does not delete a successor at its path. */
+  noteDeleted(): void {
+    this.#released ??= Promise.resolve()
+  }
+
   toJSON(key?: string): object {
     return leaseAsJson(this, key)
   }

@@ -16,7 +16,8 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, nameOf, readNode } from '../line/directory.ts'
 import { forThisBlock, NodeLease, untilGivenBack } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
-import { Cancellation, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { eitherSignal } from '../lock/loss-signal.ts'
+import { Cancellation, firstOf, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { isSessionOver, isTransient, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchChildren } from '../session/shared-watch.ts'
@@ -223,8 +224,9 @@ export class EntryQueue<T = never> {
     const timer = new AbortController()
     const changes = [...look.changes]
     if (look.delayMs !== null) changes.push(pause(this.zk, look.delayMs, timer.signal).catch(() => undefined))
+    using either = eitherSignal(signal, turnSignal)
     try {
-      await unlessAborted(signal, unlessAborted(turnSignal, Promise.race(changes)))
+      await firstOf(either.signal, changes)
     } finally {
       timer.abort()
     }

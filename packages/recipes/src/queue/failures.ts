@@ -1,7 +1,7 @@
 // The reasons of failed entries. Each is a node `<queue>/failed/reasons/<name before the failure>`, because an entry's data belongs to
 // the program, and a child would keep earlier releases and kazoo from deleting the entry.
 
-import { decodeText, isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { childPath, listDirectory, readNode } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
@@ -55,7 +55,9 @@ export async function sweepReasons(zk: ZooKeeper, failedPath: string): Promise<v
     const entries = (await listDirectory(zk, `${failedPath}/entries`, null)).flatMap((name) => parseEntryName(name) ?? [])
     const needed = new Set(entries.map(nameBeforeFailure))
     await Promise.all(
-      reasons.filter((name) => !needed.has(name)).map((name) => zk.delete(childPath(`${failedPath}/reasons`, name))),
+      reasons
+        .filter((name) => !needed.has(name))
+        .map((name) => zk.delete(childPath(`${failedPath}/reasons`, name), { retry: retries.none })),
     )
   } catch (error) {
     zk.logger.debug('could not delete the reasons of finished entries', { path: failedPath, error })

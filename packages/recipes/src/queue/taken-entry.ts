@@ -1,6 +1,7 @@
-import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ASKS, checks, type Rule, reasonOf, rules, waitingWith } from '../arguments.ts'
 import { childPath, ensureDirectory, parentOf } from '../line/directory.ts'
+import { SameNode } from '../line/same-node.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { asUncertain, Changes } from '../session/changes.ts'
@@ -240,13 +241,15 @@ export class TakenEntry implements AsyncDisposable {
     let hasReasons = successor?.reason !== undefined || typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
+    const claim = new SameNode(this.#zk, { path: this.#claim.path, sessionId: this.#claim.sessionId, czxid: this.fencingToken })
     for (let failures = 1, isAmbiguous = false; ; failures += 1) {
       try {
         if (homeless !== undefined) await this.#createDirectory(homeless)
-        await this.#commit(successor, hasReasons, changes)
+        await this.#commit(claim, successor, hasReasons, changes)
         break
       } catch (error) {
         const isMissing = isZooKeeperError(error, 'NO_NODE')
+        if (isMissing && error.path === this.#claim.path) this.#claim.noteDeleted()
         homeless = isMissing ? [successor?.path, successor?.reason?.path].find((path) => path === error.path) : undefined
         if (homeless !== undefined) continue
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
@@ -257,10 +260,11 @@ export class TakenEntry implements AsyncDisposable {
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
       }
     }
+    this.#claim.noteDeleted()
     await this.#claim.release()
   }
 
-  async #commit(successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
+  async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {
     const reason = hasReasons ? successor?.reason : undefined
     const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
     this.#checkClaim()
@@ -275,7 +279,9 @@ export class TakenEntry implements AsyncDisposable {
     const ownReason = hasReasons ? reasonPathOf(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentOf(successor.path) === parentOf(this.path)
     if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
-    await changes.track(transaction.commit({ retry: retries.none }))
+    if (await claim.attempt((once) => changes.track(transaction.commit(once)))) return
+    this.#checkClaim()
+    throw new ZooKeeperError('NO_NODE', `${this.#claim.path} was deleted`, { path: this.#claim.path })
   }
 
   /**
@@ -322,10 +328,7 @@ export class TakenEntry implements AsyncDisposable {
     }
   }
 
-  /**
-   * Throws if the claim is lost, because another client may then own a claim node with the same path. A request is applied in the
-   * session that sent it or not at all, so checking the session id and the node's deletion is enough.
-   */
+  /** Throws if the claim is known to be lost, because another client may then own a claim node with the same path. */
   #checkClaim(): void {
     const { sessionId, signal } = this.#claim
     if (this.#zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session of the claim has expired')
@@ -333,7 +336,9 @@ export class TakenEntry implements AsyncDisposable {
   }
 
   async #isEntryGone(): Promise<boolean> {
-    return (await persevere(this.#zk, null, () => this.#zk.exists(this.path))) === null
+    const stat = await persevere(this.#zk, null, () => this.#zk.exists(this.path))
+    // A node that is younger than the claim is the same job after a `requeue`.
+    return stat === null || stat.czxid > this.fencingToken
   }
 }
 

@@ -55,15 +55,56 @@ export class Cancellation implements Disposable {
   }
 }
 
+interface Waiter {
+  resolve(value: unknown): void
+  reject(error: unknown): void
+}
+
+/**
+ * The waiters of pending promises. A callback of `then` cannot be removed, so each cancelled wait would stay in memory until the
+ * promise settles. Instead, each promise gets one callback, which serves this set.
+ */
+const waitersByPromise = new WeakMap<Promise<unknown>, Set<Waiter>>()
+
+function waitersOf(promise: Promise<unknown>): Set<Waiter> {
+  const known = waitersByPromise.get(promise)
+  if (known !== undefined) return known
+  const waiters = new Set<Waiter>()
+  waitersByPromise.set(promise, waiters)
+  const settle = (how: keyof Waiter) => (outcome: unknown) => {
+    waitersByPromise.delete(promise)
+    for (const waiter of waiters) waiter[how](outcome)
+  }
+  promise.then(settle('resolve'), settle('reject'))
+  return waiters
+}
+
+/** Whether a promise is pending, and all calls of `firstOf` and `unlessAborted` that waited for it have ended. */
+export function isAbandoned(promise: Promise<unknown>): boolean {
+  return waitersByPromise.get(promise)?.size === 0
+}
+
+/** As `Promise.race`, but rejects with the signal's reason as soon as that is aborted, and leaves nothing on pending promises. */
+export function firstOf<T>(signal: AbortSignal | null, promises: readonly Promise<T>[]): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const leaving =
+      <Outcome>(settle: (outcome: Outcome) => void) =>
+      (outcome: Outcome) => {
+        for (const waiters of sets) waiters.delete(waiter)
+        stopListening()
+        settle(outcome)
+      }
+    const waiter: Waiter = { resolve: leaving(resolve), reject: leaving(reject) }
+    const onAbort = (): void => waiter.reject(signal?.reason)
+    const sets = promises.map((promise) => waitersOf(promise).add(waiter))
+    const stopListening = whenAborted(signal ?? undefined, onAbort)
+    if (signal?.aborted === true) onAbort()
+  })
+}
+
 /** As `promise`, but rejects with the signal's reason as soon as that is aborted. */
 export function unlessAborted<T>(signal: AbortSignal | null, promise: Promise<T>): Promise<T> {
-  if (signal === null) return promise
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason)
-    const stopListening = whenAborted(signal, onAbort)
-    if (signal.aborted) onAbort()
-    promise.then(resolve, reject).finally(stopListening)
-  })
+  return signal === null ? promise : firstOf(signal, [promise])
 }
 
 /** Settles after `delayMs`, or rejects with the signal's reason. */

@@ -69,7 +69,8 @@ const OPTIONS = rules.options<AtomicValueOptions<unknown>>(
  *
  * **Failure modes.** When the session expires right after a write whose answer was lost, the client cannot know whether the write
  * took place: the call rejects with `SESSION_EXPIRED` and `mayHaveBeenApplied`. A cancelled call (signal, deadline) has that
- * flag, too, if its write was under way. Under contention the client repeats an update on newer values; updates through the same
+ * flag, too, if its write was under way. If another client deletes the node at that moment, the code is `NO_NODE`.
+ * Under contention the client repeats an update on newer values; updates through the same
  * object run one at a time. Versions are 32-bit integers that wrap around.
  *
  * **Layout**: the encoded value as data of `<path>`, persistent; `<path>/_u_<uuid>`, ephemeral, is the marker of an object that has written.
@@ -92,6 +93,8 @@ export class AtomicValue<T> implements AsyncDisposable {
   #writes = 0
   /** The session in which the marker was made. */
   #markerSession: bigint | null = null
+  /** The czxid of the node under which the marker was made. */
+  #czxid = 0n
   /** Resolves when all earlier writes have settled. */
   #queue: Promise<unknown> = Promise.resolve()
 
@@ -218,10 +221,12 @@ export class AtomicValue<T> implements AsyncDisposable {
   async #commit(version: number, data: Uint8Array, signal: AbortSignal, changes: Changes): Promise<boolean> {
     this.#writes += 1
     const number = String(this.#writes)
-    for (let failures = 1, doubtful = 0n; ; failures += 1) {
+    for (let failures = 1, doubtful = 0n, czxid = 0n; ; failures += 1) {
       signal.throwIfAborted()
       try {
         await this.#makeMarker(signal)
+        if (doubtful !== 0n && czxid !== this.#czxid) throw replaced(this.path)
+        czxid = this.#czxid
         await this.#pinner.pin(signal)
         signal.throwIfAborted()
         const transaction = this.#zk.transaction().set(this.path, data, { version }).set(this.#marker, number)
@@ -289,7 +294,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     // replaced.
     this.#pinner.forget()
     // Create the node first. Otherwise creating the marker would create it as a container.
-    await this.#stat(signal)
+    this.#czxid = (await this.#stat(signal)).czxid
     const stat = await createEphemeral(this.#zk, { path: this.#marker, data: '', acl: this.#acl }, signal)
     this.#markerSession = stat?.ephemeralOwner ?? null
   }
@@ -305,6 +310,11 @@ function asynchronousChange(path: string, result: PromiseLike<unknown>): ZooKeep
   result.then(undefined, () => undefined)
   const message = `AtomicValue.update ${path}: change returned a promise; it must return the new value, as in update((value) => value + 1)`
   return new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+}
+
+function replaced(path: string): ZooKeeperError {
+  const message = `${path} was deleted after a write whose answer was lost, so the write is not repeated`
+  return new ZooKeeperError('NO_NODE', message, { path, mayHaveBeenApplied: true })
 }
 
 function unknownOutcome(path: string, cause?: unknown): ZooKeeperError {
