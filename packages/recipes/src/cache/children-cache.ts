@@ -3,6 +3,7 @@ import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, printable, rules, W
 import { checkDirectory } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
+import { TREE } from './sources.ts'
 
 /** The children of a node at one moment. */
 export interface ChildrenView {
@@ -27,7 +28,7 @@ const NOBODY: ReadonlyMap<string, NodeValue> = new Map()
  */
 export class ChildrenCache implements AsyncDisposable {
   readonly path: string
-  readonly #follower: Follower<ChildrenView>
+  readonly #follower: Follower<TreeObservation, ChildrenView>
 
   static {
     checks.checkMethods(
@@ -41,13 +42,14 @@ export class ChildrenCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipe('ChildrenCache', {}, [zk, path])
     this.path = checkDirectory(path)
-    this.#follower = new Follower(zk, path, (signal) => viewsOf(path, zk.observeTree(path, { signal })))
+    this.#follower = new Follower(zk, path, TREE, (tree) => viewOf(path, tree))
   }
 
   get children(): ReadonlyMap<string, NodeValue> {
     return this.#follower.current?.children ?? NOBODY
   }
 
+  /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
   get failure(): unknown {
     return this.#follower.failure
   }
@@ -74,14 +76,12 @@ export class ChildrenCache implements AsyncDisposable {
   }
 }
 
-async function* viewsOf(path: string, trees: AsyncIterable<TreeObservation>): AsyncGenerator<ChildrenView, void, undefined> {
+function viewOf(path: string, { nodes, gap }: TreeObservation): ChildrenView {
   const prefix = `${path}/`
-  for await (const { nodes, gap } of trees) {
     const children = checks.withJson(new Map<string, NodeValue>())
     for (const [nodePath, value] of nodes) {
       const isChild = nodePath.startsWith(prefix) && !nodePath.includes('/', prefix.length)
       if (isChild) children.set(nodePath.slice(prefix.length), value)
     }
-    yield { children, gap }
-  }
+    return { children, gap }
 }

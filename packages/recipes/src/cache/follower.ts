@@ -1,25 +1,30 @@
-import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { eitherSignal } from '../lock/loss-signal.ts'
 import { Cancellation, type WaitOptions } from '../session/cancellation.ts'
+import { logEnd, untilRecheck } from '../session/keep-running.ts'
+import { persevereAcrossSessions } from '../session/persevere.ts'
 import { Latest } from '../state/latest.ts'
-
-/** Yields states until the signal is aborted. */
-export type Source<T> = (signal: AbortSignal) => AsyncIterable<T>
+import type { Source } from './sources.ts'
 
 /** Keeps the newest state of a source in memory, for readers at any time. */
-export class Follower<T> {
+export class Follower<O extends { readonly gap: boolean }, T = O> {
   readonly zk: ZooKeeper
-  readonly #what: string
+  readonly #path: string
+  readonly #source: Source<O>
+  readonly #stateOf: (observation: O) => T
   readonly #ending = new AbortController()
-  readonly #latest: Latest<{ readonly state: T } | null>
   readonly #loop: Promise<void>
-  #failure: { readonly error: unknown } | null = null
+  /** A failure ends this series, and a recovery begins a new one. */
+  #latest = new Latest<{ readonly observation: O; readonly state: T } | null>(null)
+  #failure: unknown = null
 
-  /** Starts following immediately. `what` names the source in error messages: "waiting for <what>". */
-  constructor(zk: ZooKeeper, what: string, source: Source<T>) {
+  /** Starts following immediately. */
+  constructor(zk: ZooKeeper, path: string, source: Source<O>, stateOf: (observation: O) => T) {
     this.zk = zk
-    this.#what = what
-    this.#latest = new Latest<{ readonly state: T } | null>(null)
-    this.#loop = this.#run(source)
+    this.#path = path
+    this.#source = source
+    this.#stateOf = stateOf
+    this.#loop = this.#run()
   }
 
   /** The newest state, or null before the first. It remains available after the source has ended. */
@@ -27,18 +32,18 @@ export class Follower<T> {
     return this.#latest.value?.state ?? null
   }
 
-  /** The error that ended the source, or null. `close` is not a failure. */
+  /** The error that keeps the state from being current, or null. `close` is not a failure. */
   get failure(): unknown {
-    return this.#failure?.error ?? null
+    return this.#failure
   }
 
   /** Waits for the first state. Rejects if the source ends first. */
   async ready(options?: WaitOptions): Promise<T> {
-    using cancellation = new Cancellation(this.zk, `waiting for ${this.#what}`, options)
+    using cancellation = new Cancellation(this.zk, `waiting for ${this.#path}`, options)
     const { signal } = cancellation
     for await (const latest of this.#latest.values(signal)) if (latest !== null) return latest.state
     signal.throwIfAborted()
-    throw new ZooKeeperError('CLOSED', `the cache of ${this.#what} has been closed`)
+    throw new ZooKeeperError('CLOSED', `the cache of ${this.#path} has been closed`)
   }
 
   /** Yields the newest state and each later one. A slow reader may skip states, but always gets the last. */
@@ -52,15 +57,90 @@ export class Follower<T> {
     await this.#loop
   }
 
-  async #run(source: Source<T>): Promise<void> {
+  async #run(): Promise<void> {
     const { signal } = this.#ending
-    try {
-      for await (const state of source(signal)) this.#latest.set({ state })
-      this.#latest.end()
-    } catch (error) {
-      if (!signal.aborted) this.#failure = { error }
-      if (signal.aborted) this.#latest.end()
-      else this.#latest.fail(error)
+    const isClosed = (): boolean => signal.aborted || this.zk.state === 'closed'
+    while (!isClosed()) {
+      try {
+        if (this.#failure !== null) {
+          await untilRecheck(this.zk, signal)
+          await this.#stat(signal)
+        }
+        await this.#follow()
+      } catch (error) {
+        if (isClosed()) break
+        const mayRecover = isZooKeeperError(error, 'NO_AUTH')
+        const isNew = this.#failure === null || !mayRecover
+        this.#failure = error
+        this.#latest.fail(error)
+        if (isNew) logEnd(this.zk, `following ${this.#path}`, error)
+        if (!mayRecover) break
+      }
     }
+    this.#latest.end()
+  }
+
+  /** Publishes observations. Returns when the follower or the client is closed, or if events may have been dropped. */
+  async #follow(): Promise<void> {
+    const round = new AbortController()
+    using ending = eitherSignal(this.#ending.signal, round.signal)
+    let checking: Promise<void> | null = null
+    try {
+      for await (const observation of this.#source.observe(this.zk, this.#path, ending.signal)) {
+        if (this.#source.mayHideRefusal(observation, this.#path)) await this.#checkPermission(observation)
+        if (checking !== null) {
+          this.#publish(observation)
+          continue
+        }
+        this.#resume(observation)
+        checking = this.#untilOutdated(observation, ending.signal)
+        void Promise.allSettled([checking]).then(() => round.abort())
+      }
+      await checking
+    } finally {
+      round.abort()
+    }
+  }
+
+  async #checkPermission(observation: O): Promise<void> {
+    try {
+      await this.#stat(this.#ending.signal)
+    } catch (error) {
+      // `ready` resolves with an empty view if a tree is unreadable from the start.
+      if (this.#latest.value === null && isZooKeeperError(error, 'NO_AUTH')) this.#publish(observation)
+      throw error
+    }
+  }
+
+  #resume(first: O): void {
+    const last = this.#latest.value
+    const next = last === null ? first : this.#source.resume(last.observation, first)
+    const isUnchanged = last !== null && !next.gap && this.#failure === null
+    if (this.#failure !== null) this.#latest = new Latest(last)
+    this.#failure = null
+    if (!isUnchanged) this.#publish(next)
+  }
+
+  #publish(observation: O): void {
+    this.#latest.set({ observation, state: this.#stateOf(observation) })
+  }
+
+  /** Resolves when the node's Stat shows that an ACL may have hidden events. Rejects if the client may not read the node. */
+  async #untilOutdated(first: O, signal: AbortSignal): Promise<void> {
+    const aversion = this.#source.statOf(first, this.#path)?.aversion ?? 0
+    for (;;) {
+      const before = this.#latest.value
+      await untilRecheck(this.zk, signal)
+      const stat = await this.#stat(signal)
+      if ((stat?.aversion ?? 0) !== aversion) return
+      // A busy view always lags a little, so compare only an idle one.
+      if (before === null || before !== this.#latest.value) continue
+      if (stat?.mzxid !== this.#source.statOf(before.observation, this.#path)?.mzxid) return
+      if ((stat?.numChildren ?? 0) < this.#source.childCount(before.observation, this.#path)) return
+    }
+  }
+
+  #stat(signal: AbortSignal): Promise<Stat | null> {
+    return persevereAcrossSessions(this.zk, signal, () => this.zk.exists(this.#path))
   }
 }

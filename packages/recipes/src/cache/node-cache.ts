@@ -2,6 +2,7 @@ import type { NodeValue, Observation, ZooKeeper } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, WAITS } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
+import { NODE } from './sources.ts'
 
 /**
  * One node's newest value, kept in memory.
@@ -11,7 +12,8 @@ import { Follower } from './follower.ts'
  *
  * **Failure modes.** The value lags slightly behind the servers. While disconnected, the cache keeps the last known value. After
  * a reconnect it gets the newest one, and `gap` says whether values were skipped. The cache continues in the next session. If the
- * client has no next session, `changes` throws and `failure` holds the error.
+ * client has no next session or may not read the node, `changes` throws, and `failure` and the log have the error. The cache checks
+ * its permission three times in each session timeout. When that is back, it catches up and `failure` is null again.
  *
  * ```ts
  * await using cache = new NodeCache(zk, '/motd')
@@ -34,7 +36,7 @@ export class NodeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipe('NodeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new Follower(zk, path, (signal) => zk.observe(path, { signal, resume: false }))
+    this.#follower = new Follower(zk, path, NODE, (observation) => observation)
   }
 
   /** The newest value. Null while the node does not exist, and before the first read. */
@@ -42,6 +44,7 @@ export class NodeCache implements AsyncDisposable {
     return this.#follower.current?.value ?? null
   }
 
+  /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
   get failure(): unknown {
     return this.#follower.failure
   }

@@ -2,6 +2,7 @@ import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, rules, WAITS } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
+import { TREE } from './sources.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
 
@@ -12,7 +13,8 @@ const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
  * to the data on the servers. One persistent recursive watch serves the whole tree; servers before 3.6 get two watches for each node.
  *
  * **Failure modes**: those of `NodeCache`. The values of different nodes may be from different moments: the cache is not a
- * snapshot. Needs memory for the whole tree.
+ * snapshot. Needs memory for the whole tree. Only the top node's permission is checked: an unreadable node below it is left out,
+ * or keeps its last readable value.
  *
  * ```ts
  * await using cache = new TreeCache(zk, '/catalogue')
@@ -36,7 +38,7 @@ export class TreeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipe('TreeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new Follower(zk, path, (signal) => zk.observeTree(path, { signal }))
+    this.#follower = new Follower(zk, path, TREE, (observation) => observation)
   }
 
   /** All nodes by path. Empty while the top node does not exist, and before the first read. */
@@ -44,6 +46,7 @@ export class TreeCache implements AsyncDisposable {
     return this.#follower.current?.nodes ?? NOTHING
   }
 
+  /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
   get failure(): unknown {
     return this.#follower.failure
   }

@@ -22,6 +22,7 @@ import {
   waitingWith,
 } from '../arguments.ts'
 import { Follower } from '../cache/follower.ts'
+import { NODE } from '../cache/sources.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, pin, readNode } from '../line/directory.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
@@ -46,6 +47,8 @@ export interface ConfigurationSubscription<T> extends AsyncDisposable {
   /** The newest value that could be decoded. Null until there is one. */
   readonly value: T | null
   readonly state: ConfigurationState<T>
+  /** The reason why `value` is outdated, or null: an error as in `NodeCache.failure`, or `NO_NODE` while the node is deleted. */
+  readonly failure?: unknown
   /**
    * Waits for a value that can be decoded. If the node has an invalid one, the call logs an error. If it then gives up, its
    * message says so, and its `cause` is the codec's error; only `ABORTED` keeps the signal's reason as its cause.
@@ -66,7 +69,7 @@ const NO_LISTENER = rules.rule(
  * A typed configuration value that one client publishes and many clients subscribe to.
  *
  * **Guarantees.** A subscriber gets the newest value after each change, and after a lost connection too. If the codec cannot
- * decode a value, or the node is deleted, a subscriber keeps the last good value and gets a decoding error in `problem`.
+ * decode a value, or the node is deleted, a subscriber keeps the last good value and gets the error in `problem` or `failure`.
  * Publishing with a version succeeds only if the node has that version.
  *
  * **Failure modes.** While disconnected, subscribers keep the last good value. Values published in quick succession may be
@@ -193,7 +196,8 @@ export class Configuration<T> {
 class Subscription<T> implements ConfigurationSubscription<T> {
   readonly #zk: ZooKeeper
   readonly #path: string
-  readonly #follower: Follower<ConfigurationState<T>>
+  readonly #follower: Follower<Observation<NodeValue>, ConfigurationState<T>>
+  #deletion: ZooKeeperError | null = null
 
   static {
     checks.checkMethods<Subscription<unknown>>(
@@ -207,7 +211,11 @@ class Subscription<T> implements ConfigurationSubscription<T> {
   constructor(zk: ZooKeeper, path: string, codec: Codec<T>) {
     this.#zk = zk
     this.#path = path
-    this.#follower = new Follower(zk, path, (signal) => decodeAll(zk.observe(path, { signal, resume: false }), codec))
+    this.#follower = new Follower(zk, path, NODE, (observation) => this.#decode(observation, codec))
+  }
+
+  get failure(): unknown {
+    return this.#follower.failure ?? this.#deletion
   }
 
   get value(): T | null {
@@ -247,22 +255,20 @@ class Subscription<T> implements ConfigurationSubscription<T> {
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
-}
 
-async function* decodeAll<T>(
-  values: AsyncIterable<Observation<NodeValue>>,
-  codec: Codec<T>,
-): AsyncGenerator<ConfigurationState<T>, void, undefined> {
-  let good: Versioned<T> | null = null
-  for await (const { value, gap } of values) {
-    let problem: unknown = null
-    if (value !== null) {
-      try {
-        good = versioned(codec.decode(value.data), value.stat.version)
-      } catch (error) {
-        problem = error
-      }
+  #decode({ value, gap }: Observation<NodeValue>, codec: Codec<T>): ConfigurationState<T> {
+    const { good } = this.state
+    const path = this.#path
+    this.#deletion = null
+    if (value === null && good !== null) {
+      this.#deletion = new ZooKeeperError('NO_NODE', `${path} was deleted, so its subscription keeps the last value`, { path })
+      this.#zk.logger.warn(this.#deletion.message)
     }
-    yield { good, problem, gap }
+    try {
+      return { good: value === null ? good : versioned(codec.decode(value.data), value.stat.version), problem: null, gap }
+    } catch (error) {
+      this.#zk.logger.warn(`${path} has an invalid value, which its subscription ignores`, { error })
+      return { good, problem: error ?? new Error(`the codec of ${path} threw ${String(error)}`), gap }
+    }
   }
 }

@@ -68,6 +68,11 @@ export class ServiceProvider<P> implements AsyncDisposable {
     return this.#instancesOf(this.#cache.children)
   }
 
+  /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
+  get failure(): unknown {
+    return this.#cache.failure
+  }
+
   /**
    * Skips an instance for a while, half a minute by default, for example because it did not answer. This affects only this
    * client, and only while there are others: if all instances are marked, it uses them anyway.

@@ -1,6 +1,6 @@
 import { makeUuid, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules, WAIT } from '../arguments.ts'
-import { MaintainedNode, maintain } from '../group/maintained-node.ts'
+import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { type WaitOptions, within } from '../session/cancellation.ts'
@@ -23,7 +23,7 @@ export interface Registration<P> extends AsyncDisposable {
   readonly instance: ServiceInstance<P>
   /** The node of the instance, for watching its state. */
   readonly node: MaintainedNode
-  /** Changes the description of the instance. */
+  /** Changes the description of the instance. If the servers refuse the change, the instance keeps its earlier description. */
   update(change: { readonly payload?: P; readonly isEnabled?: boolean }, options?: WaitOptions): Promise<void>
   /** Removes the instance. */
   unregister(): Promise<void>
@@ -59,7 +59,8 @@ const CHANGE = rules.options(
  * request to choose an instance.
  *
  * **Failure modes.** A listed instance may be dead or unreachable, so callers should be ready to try another. While disconnected,
- * a provider keeps the last known instances. It ignores invalid descriptions.
+ * a provider keeps the last known instances. It also keeps them if the client has no more sessions or may not read the service:
+ * then `failure` and the log have the error. It ignores invalid descriptions.
  *
  * **Layout**, that of Curator's discovery: `<path>/<service>/<id>`, ephemeral, with JSON (see `encodeInstance`).
  *
@@ -118,7 +119,9 @@ export class ServiceRegistry {
 class NodeRegistration<P> implements Registration<P> {
   readonly node: MaintainedNode
   readonly #zk: ZooKeeper
-  #instance: ServiceInstance<P>
+  /** The descriptions by their encoded form. The node knows which one is in force, since the servers may refuse an update. */
+  readonly #updates = new WeakMap<object, ServiceInstance<P>>()
+  readonly #first: ServiceInstance<P>
 
   static {
     checks.checkMethods(
@@ -132,18 +135,17 @@ class NodeRegistration<P> implements Registration<P> {
   constructor(zk: ZooKeeper, node: MaintainedNode, instance: ServiceInstance<P>) {
     this.#zk = zk
     this.node = node
-    this.#instance = instance
+    this.#first = instance
   }
 
   get instance(): ServiceInstance<P> {
-    return this.#instance
+    return this.#updates.get(Object(inputOf(this.node))) ?? this.#first
   }
 
   async update(change: { readonly payload?: P; readonly isEnabled?: boolean }, options?: WaitOptions): Promise<void> {
-    const instance = { ...this.#instance, ...change }
-    // Encode first, so that an invalid payload is not kept for later updates.
+    const instance = { ...this.instance, ...change }
     const data = encodeInstance(instance)
-    this.#instance = instance
+    this.#updates.set(data, instance)
     await this.node.update(data, options)
   }
 

@@ -7,6 +7,7 @@ import { blockedByPredecessor, type LineOptions } from '../line/place.ts'
 import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
 import { Cancellation, untilAborted, type WaitOptions } from '../session/cancellation.ts'
+import { logEnd } from '../session/keep-running.ts'
 import { recover } from '../session/persevere.ts'
 import { Latest } from '../state/latest.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
@@ -23,7 +24,7 @@ export type LatchState =
   | { readonly type: 'waiting' }
   /** The leader, until `leadership.signal` is aborted. */
   | { readonly type: 'leading'; readonly leadership: Lease }
-  /** No longer a candidate, because the latch was closed or the client has no more sessions. `cause` says which. */
+  /** No longer a candidate, because the latch was closed, a request was refused or the client has no more sessions. See `cause`. */
   | { readonly type: 'ended'; readonly cause: unknown }
 
 const WAITING: LatchState = { type: 'waiting' }
@@ -128,6 +129,7 @@ export class LeaderLatch implements AsyncDisposable {
     } catch (cause) {
       this.#state.set({ type: 'ended', cause: signal.aborted ? signal.reason : cause })
       this.#state.end()
+      if (!signal.aborted) logEnd(this.#zk, `the candidate for ${this.path}`, cause)
     }
   }
 

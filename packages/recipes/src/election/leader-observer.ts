@@ -6,8 +6,9 @@ import { KAZOO_READ, LINE_KINDS, READ } from '../line/layout.ts'
 import { sortLine } from '../line/place.ts'
 import type { SequentialName } from '../line/sequence.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
-import { type Watched, watchChildren, watchNode } from '../session/shared-watch.ts'
+import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
 import type { LeaderInfo } from './leadership.ts'
 
 /**
@@ -19,7 +20,7 @@ import type { LeaderInfo } from './leadership.ts'
  *
  * **Failure modes.** The answer may be outdated when you get it: to act on it safely, pass the `fencingToken` along. While the
  * connection is lost, the observer keeps the last known leader. It continues in a new session; if the client has none, the
- * iterator throws.
+ * iterator throws. It needs only the permission to read, checks that three times in each session timeout, and throws without it.
  *
  * **Layout**: reads those of `LeaderLatch` and `LeaderSelector`.
  *
@@ -30,7 +31,7 @@ import type { LeaderInfo } from './leadership.ts'
 export class LeaderObserver {
   readonly path: string
   readonly #zk: ZooKeeper
-  readonly #acl: readonly Acl[]
+  readonly #acl: readonly Acl[] | null
 
   static {
     checks.checkMethods(
@@ -41,12 +42,12 @@ export class LeaderObserver {
     )
   }
 
-  /** The options apply to the directory of the candidates, if the observer has to create it. */
+  /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */
   constructor(zk: ZooKeeper, path: string, options: AccessOptions = {}) {
     ;[options = {}] = checkRecipe('LeaderObserver', { options: ACCESS }, [zk, path, options])
     this.path = checkDirectory(path)
     this.#zk = zk
-    this.#acl = aclOf(options)
+    this.#acl = options.acl === undefined ? null : aclOf(options)
   }
 
   /** The current leader; null if there is none. */
@@ -75,13 +76,25 @@ export class LeaderObserver {
     try {
       for (;;) {
         const { value: leader, changed } = await this.#watchAcrossSessions(signal)
-        if (last === undefined || leader?.path !== last?.path) yield leader
+        if (last === undefined || !isSame(leader, last)) yield leader
         last = leader
-        await unlessAborted(signal, changed)
+        const checking = new AbortController()
+        try {
+          await unlessAborted(signal, Promise.race([unlessAborted(checking.signal, changed), this.#untilOutdated(leader, checking.signal)]))
+        } finally {
+          checking.abort()
+        }
       }
     } catch (error) {
-      if (signal?.aborted !== true && !isZooKeeperError(error, 'CLOSED')) throw error
+      if (signal?.aborted === true || isZooKeeperError(error, 'CLOSED')) return
+      logEnd(this.#zk, `following the leader of ${this.path}`, error)
+      throw error
     }
+  }
+
+  async #untilOutdated(leader: LeaderInfo | null, signal: AbortSignal): Promise<void> {
+    do await untilRecheck(this.#zk, signal)
+    while (isSame(await this.#leader(signal), leader))
   }
 
   async #watchAcrossSessions(signal: AbortSignal | null): Promise<Watched<LeaderInfo | null>> {
@@ -112,18 +125,30 @@ export class LeaderObserver {
 
   async #watchList(signal: AbortSignal | null): Promise<Watched<null> | null> {
     const watched = await watchChildren(this.#zk, this.path, signal)
-    if (watched === null) {
-      await ensureDirectory(this.#zk, this.path, this.#acl, signal)
-      return null
-    }
+    if (watched === null) return this.#watchMissingDirectory(signal)
     const first = await this.#first(watched.value, signal)
     return first === null ? { value: null, changed: watched.changed } : null
+  }
+
+  async #watchMissingDirectory(signal: AbortSignal | null): Promise<Watched<null> | null> {
+    try {
+      if (this.#acl !== null) await ensureDirectory(this.#zk, this.path, this.#acl, signal)
+    } catch (error) {
+      if (!isZooKeeperError(error) || error.category !== 'server') throw error
+    }
+    const { value, changed } = await watchExistence(this.#zk, this.path, signal)
+    return value === null ? { value, changed } : null
   }
 
   async #first(names: readonly string[], signal: AbortSignal | null): Promise<SequentialName | null> {
     const line = await sortLine(this.#zk, { directory: this.path, kinds: LINE_KINDS }, names, signal)
     return line[0] ?? null
   }
+}
+
+/** A path alone may be used again, because sequence numbers restart with the directory. */
+function isSame(one: LeaderInfo | null, other: LeaderInfo | null): boolean {
+  return one?.path === other?.path && one?.fencingToken === other?.fencingToken
 }
 
 function leaderOf(path: string, { data, stat }: NodeValue): LeaderInfo {

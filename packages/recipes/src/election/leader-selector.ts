@@ -8,6 +8,7 @@ import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation } from '../session/cancellation.ts'
+import { logEnd } from '../session/keep-running.ts'
 import { recover } from '../session/persevere.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
 
@@ -85,7 +86,9 @@ export class LeaderSelector {
     try {
       for (let terms = 0; terms < termsMax && !signal.aborted; terms += 1) await this.#serve(lead, signal)
     } catch (error) {
-      if (error !== signal.reason) throw error
+      if (signal.aborted && error === signal.reason) return
+ logEnd(this.#zk, `the candidate for ${this.path}`, error)
+ throw error
     }
   }
 
@@ -105,7 +108,7 @@ export class LeaderSelector {
     options: { readonly signal: AbortSignal },
   ): Promise<void> {
     const stopping = new AbortController()
-    const outer = AbortSignal.any([options.signal, stopping.signal])
+    using outer = eitherSignal(options.signal, stopping.signal)
     await this.run(
       async (term) => {
         using ending = eitherSignal(term.signal, options.signal)
@@ -116,7 +119,7 @@ export class LeaderSelector {
           if (!isConsequence(error, ending.signal)) throw error
         }
       },
-      { signal: outer },
+      { signal: outer.signal },
     )
   }
 

@@ -26,7 +26,7 @@ export interface GroupView {
  *
  * **Failure modes.** A disconnected member stays visible until its session expires, and cannot tell when that happens. The state
  * of its `MaintainedNode` shows what it last knew. If another session uses the id, `join` waits until it is free. Disconnected
- * observers keep their last view.
+ * observers keep their last view. `changes` throws if the client has no more sessions or may not read the group.
  *
  * **Layout**: `<path>/<id>`, ephemeral, with the member's data, like Curator's GroupMember.
  *

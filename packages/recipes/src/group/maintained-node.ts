@@ -1,4 +1,4 @@
-import { type Acl, type DataInput, encodeText, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, type DataInput, encodeText, isZooKeeperError, retries, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
@@ -6,7 +6,8 @@ import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
-import { isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
+import { idle, logEnd } from '../session/keep-running.ts'
+import { isSessionOver, isTransient, persevere, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
@@ -17,18 +18,27 @@ import { Latest } from '../state/latest.ts'
  */
 const nodesOfClient = new WeakMap<ZooKeeper, Map<string, MaintainedNode>>()
 
-/** The data of one update, and its error if it was too large for a request. */
+/** The delay after the first refusal. It doubles up to RETRY_MS_MAX. */
+const RETRY_MS = 100
+const RETRY_MS_MAX = 2_000
+
+/** The data of one update, and its error if it was refused. */
 interface Content {
+  readonly input: DataInput
   readonly data: Uint8Array
-  /** The latest earlier content that is smaller. It is used if this content turns out to be too large. */
+  readonly revision: number
+  /** The latest earlier content that is smaller. It may fit if this content is refused. */
   fallback: Content | null
   refusal: ZooKeeperError | null
 }
 
+/** Returns the argument of a node's latest update that has not been refused. */
+export let inputOf: (node: MaintainedNode) => DataInput
+
 /** The state of a maintained node. */
 export type MaintainedState =
-  /** The node does not exist, or is not known to exist. */
-  | { readonly type: 'absent' }
+  /** The node does not exist, or is not known to exist with its data. `cause` is set while the servers refuse to restore it. */
+  | { readonly type: 'absent'; readonly cause?: unknown }
   /** The node exists in the current session, with the data of this revision or a later one. */
   | { readonly type: 'present'; readonly czxid: bigint; readonly revision: number }
   /** Another session owns a node at this path. The client waits for it to disappear. */
@@ -45,7 +55,8 @@ export type MaintainedState =
  *
  * **Failure modes.** While the connection is lost, others see the node until the session expires; after that they see none until
  * the next session. Without `renewSession`, maintenance ends with the session, and `states` reports `ended`. If another session
- * owns the node (for example a predecessor that has just died), the client waits until the node is gone.
+ * owns the node (for example a predecessor that has just died), the client waits until the node is gone. If the servers refuse
+ * the first create, for example at a quota, maintenance ends. Later refusals are logged and retried, at least every two seconds.
  *
  * **Layout**: `<path>`, ephemeral; missing parents are created as containers.
  *
@@ -64,10 +75,19 @@ export class MaintainedNode implements AsyncDisposable {
   /** Resolves when the node has been deleted after `close`. */
   #deleted: Promise<void> = Promise.resolve()
   #content: Content
+  /** The latest content that the servers have accepted. */
+  #written: Content | null = null
+  /** The error of the latest refused update. */
+  #refusal: ZooKeeperError | null = null
   #revision = 0
-  #wakeForUpdate: () => void = () => {}
+  /** Aborted to end the loop's current wait. */
+  #waking = new AbortController()
+  /** The number of refused attempts since the node was last present. */
+  #failures = 0
+  #wasPresent = false
 
   static {
+    inputOf = (node) => node.#content.input
     checks.checkMethods(
       MaintainedNode.prototype,
       'MaintainedNode.',
@@ -85,7 +105,7 @@ export class MaintainedNode implements AsyncDisposable {
     this.path = checkDirectory(path)
     this.#zk = zk
     this.#acl = aclOf(options)
-    this.#content = contentOf(data, null)
+    this.#content = contentOf(data, 0, null)
     const predecessor = nodesOf(zk).get(path)
     if (predecessor !== undefined && !predecessor.#ending.signal.aborted) {
       throw new ZooKeeperError('BAD_ARGUMENTS', `this client maintains ${path} already`, { path })
@@ -103,36 +123,39 @@ export class MaintainedNode implements AsyncDisposable {
     return this.#state.values(signal)
   }
 
-  /** Waits until the node exists. Rejects if it is no longer maintained. */
+  /** Waits until the node exists. Rejects if it is no longer maintained, or if the servers refuse to restore it. */
   ready(options?: WaitOptions): Promise<void> {
     return this.#untilRevision(this.#revision, options)
   }
 
   /**
    * Replaces the data, and resolves when it is written. Cancelling the call (signal, deadline) does not cancel the write. If the
-   * data is too large, the call rejects with `REQUEST_TOO_LARGE` and the node keeps earlier data.
+   * data is too large or the servers refuse it, only this call fails, and the node keeps earlier data.
    */
   async update(data: DataInput, options?: WaitOptions): Promise<void> {
-    const content = contentOf(data, this.#content)
-    this.#content = content
     this.#revision += 1
-    this.#wakeForUpdate()
+    const content = contentOf(data, this.#revision, this.#content)
+    this.#content = content
+    this.#waking.abort()
     const isMaintained = this.state.type !== 'ended'
     try {
       await this.#untilRevision(this.#revision, options)
     } catch (error) {
-      throw isMaintained ? asUncertain(error, this.path) : error
+      throw content.refusal ?? (isMaintained ? asUncertain(error, this.path) : error)
     }
     if (content.refusal !== null) throw content.refusal
+    // This update was skipped in favour of a later one, which was then refused.
+    if ((this.#written?.revision ?? 0) < content.revision) throw this.#refusal
   }
 
   /**
    * Deletes the node and stops maintaining it. Without a connection it settles at the latest when the client must assume that the
-   * session is lost; the deletion then continues.
+   * session is lost; the deletion then continues. A refused deletion is logged, and also continues.
    */
   async close(): Promise<void> {
     const closed = new ZooKeeperError('CLOSED', `${this.path} is not maintained any more`, { path: this.path })
     this.#ending.abort(closed)
+    this.#waking.abort()
     await this.#loop
   }
 
@@ -143,7 +166,11 @@ export class MaintainedNode implements AsyncDisposable {
   async #untilRevision(revision: number, options: WaitOptions | undefined): Promise<void> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.path}`, options)
     const { signal } = cancellation
+    // An earlier refusal may be outdated, so let a new attempt decide.
+    const before = this.state
+    if (this.#failures > 0) this.#waking.abort()
     for await (const state of this.#state.values(signal)) {
+      if (state.type === 'absent' && state.cause !== undefined && state !== before) throw state.cause
       if (state.type === 'present' && state.revision >= revision) return
       if (state.type === 'ended') throw state.cause
     }
@@ -159,11 +186,11 @@ export class MaintainedNode implements AsyncDisposable {
     } catch (error) {
       cause = error
     }
-    if (signal.aborted) {
-      // The delete fails only without permission or without a session. Either way, the node disappears with the session.
-      this.#deleted = this.#deleteOwn(predecessor).catch(() => undefined)
-      await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)
-    }
+    if (!signal.aborted) logEnd(this.#zk, `maintaining ${this.path}`, cause)
+    this.#ending.abort(cause)
+    const firstAttempt = this.#deleteOwn(predecessor)
+    this.#deleted = firstAttempt.catch((error: unknown) => this.#deleteAfterRefusal(error))
+    await withinSession(this.#zk, this.#zk.sessionId, firstAttempt).catch(() => undefined)
     void this.#deleted.then(() => {
       if (nodesOf(this.#zk).get(this.path) === this) nodesOf(this.#zk).delete(this.path)
     })
@@ -173,6 +200,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   async #untilDeleted(): Promise<void> {
     await this.#loop
+    this.#waking.abort()
     await this.#deleted
   }
 
@@ -181,50 +209,104 @@ export class MaintainedNode implements AsyncDisposable {
     try {
       await this.#maintain(signal)
     } catch (error) {
+      if (this.#wasPresent && isRefusal(error)) {
+        signal.throwIfAborted()
+        if (this.#failures === 0) this.#zk.logger.error(`${this.path} could not be restored; the client retries`, { error })
+        this.#state.set({ type: 'absent', cause: error })
+        return await this.#backOff()
+      }
       if (!isSessionOver(error) && !isZooKeeperError(error, 'NO_NODE')) throw error
     }
     if (this.#state.value.type === 'present') this.#state.set({ type: 'absent' })
   }
 
+  #backOff(): Promise<void> {
+    this.#waking = new AbortController()
+    return idle(this.#zk, Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** this.#failures++), this.#waking.signal)
+  }
+
   /** Creates the node and keeps its data up to date. Returns when the node is gone. */
   async #maintain(signal: AbortSignal): Promise<void> {
-    const stat = await this.#send((data) => createEphemeral(this.#zk, { path: this.path, data, acl: this.#acl }, signal))
-    if (stat === null) this.#state.set({ type: 'occupied' })
+    await this.#create(signal)
     for (;;) {
       const revision = this.#revision
-      const updated = new Promise<void>((resolve) => {
-        this.#wakeForUpdate = resolve
-      })
+      this.#waking = new AbortController()
       const watched = await watchNode(this.#zk, this.path, signal)
       if (watched === null) return
       const { data, stat } = watched.value
       if (stat.ephemeralOwner !== this.#zk.sessionId) {
+        this.#state.set({ type: 'occupied' })
         await unlessAborted(signal, watched.changed)
         return
       }
       if (equalBytes(data, this.#content.data)) {
-        this.#content.fallback = null
+        this.#accept(this.#content)
+        this.#wasPresent = true
+        this.#failures = 0
         this.#state.set(checks.withJson({ type: 'present', czxid: stat.czxid, revision }))
-        await unlessAborted(signal, Promise.race([watched.changed, updated]))
+        await unlessAborted(this.#waking.signal, watched.changed).catch(() => undefined)
       } else {
-        // After a session change another client may own the node, so skip the write and read it again.
-        await persevere(this.#zk, signal, async () => {
-          if (this.#zk.sessionId === stat.ephemeralOwner) await this.#send((latest) => this.#zk.set(this.path, latest))
-        })
+        await this.#write(stat, signal)
       }
     }
   }
 
-  /** Writes the latest content. If it is too large, only that update fails, and the fallback content is written. */
-  async #send<T>(write: (data: Uint8Array) => Promise<T>): Promise<T> {
+  async #create(signal: AbortSignal): Promise<void> {
     for (;;) {
       const content = this.#content
       try {
-        return await write(content.data)
+        await createEphemeral(this.#zk, { path: this.path, data: content.data, acl: this.#acl }, signal)
+        return
       } catch (error) {
-        if (!isZooKeeperError(error, 'REQUEST_TOO_LARGE') || content.fallback === null) throw error
-        content.refusal = error
-        if (this.#content === content) this.#content = content.fallback
+        this.#fallBack(content, error)
+      }
+    }
+  }
+
+  /** Makes one attempt. Another client may own the node by the next one, so the caller reads it again first. */
+  async #write({ version }: Stat, signal: AbortSignal): Promise<void> {
+    const content = this.#content
+    try {
+      await unlessAborted(signal, this.#zk.set(this.path, content.data, { version, retry: retries.none }))
+      this.#accept(content)
+    } catch (error) {
+      if (isTransient(error)) await recover(this.#zk, signal, 1)
+      else if (!isZooKeeperError(error, 'BAD_VERSION')) this.#fallBack(content, error)
+    }
+  }
+
+  #accept(content: Content): void {
+    content.fallback = null
+    this.#written = content
+  }
+
+  /** Fails the update of a refused content, and returns to an earlier content. Throws the error if there is none to try. */
+  #fallBack(content: Content, error: unknown): void {
+    if (!isRefusal(error)) throw error
+    let earlier = content.fallback
+    while (earlier !== null && earlier.refusal !== null) earlier = earlier.fallback
+    if (earlier === null || earlier.revision < (this.#written?.revision ?? 0)) earlier = this.#written
+    if (earlier === null || earlier === content) {
+      if (this.#content === content) throw error
+      return
+    }
+    content.refusal = error
+    this.#refusal = error
+    this.#zk.logger.warn(`an update of ${this.path} was refused`, { error })
+    if (this.#content === content) this.#content = earlier
+  }
+
+  /** Retries until the node is deleted, its session ends, or a successor in this client takes it over. */
+  async #deleteAfterRefusal(error: unknown): Promise<void> {
+    if (!isRefusal(error) || !this.#wasPresent) return
+    this.#zk.logger.error(`${this.path} could not be deleted; the client retries`, { error })
+    const { sessionId } = this.#zk
+    while (this.#zk.sessionId === sessionId && nodesOf(this.#zk).get(this.path) === this) {
+      await this.#backOff()
+      try {
+        return await this.#deleteOwn(null)
+      } catch (next) {
+        if (!isRefusal(next)) return
       }
     }
   }
@@ -248,16 +330,22 @@ export async function maintain(node: MaintainedNode, options: WaitOptions | unde
   }
 }
 
-function contentOf(input: DataInput, previous: Content | null): Content {
+/** Whether a request was refused, for example by an ACL, a quota, a full memory or the limit on its size. */
+function isRefusal(error: unknown): error is ZooKeeperError {
+  return isZooKeeperError(error) && error.code !== 'NO_NODE' && (error.category === 'server' || error.code === 'REQUEST_TOO_LARGE')
+}
+
+function contentOf(input: DataInput, revision: number, previous: Content | null): Content {
   const data = asBytes(input)
   let fallback = previous
   while (fallback !== null && fallback.data.length >= data.length) fallback = fallback.fallback
-  return { data, fallback, refusal: null }
+  return { input, data, revision, fallback, refusal: null }
 }
 
 function asBytes(data: DataInput): Uint8Array {
   if (data === null) return new Uint8Array(0)
-  return typeof data === 'string' ? encodeText(data) : data.slice()
+  // Not `slice`, which does not copy a Buffer.
+  return typeof data === 'string' ? encodeText(data) : new Uint8Array(data)
 }
 
 function equalBytes(left: Uint8Array, right: Uint8Array): boolean {

@@ -7,6 +7,7 @@ import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, untilAborted } from '../session/cancellation.ts'
+import { logEnd } from '../session/keep-running.ts'
 import { shareOf } from './shares.ts'
 
 /** Options of a member. */
@@ -34,7 +35,8 @@ const OPTIONS = rules.options<PartitionerOptions>({ id: childName, ...ACCESS_TAB
  * **Failure modes**: those of `Lock`, for each shard. The shards of a member that dies are free when its session expires. Work
  * that ignores its signal delays the handover, and may overlap with the next owner's after a lost session, so fence its writes
  * with `lease.fencingToken`. All members must name the same shards: otherwise one may have no owner. If the work throws, `run`
- * rejects with the same error, unless the aborted signal caused it.
+ * rejects with the same error, unless the aborted signal caused it. It also rejects if the servers refuse a shard's lock or the
+ * list of members. If they refuse to recreate the member's node, the member logs that, and has no shards until a retry succeeds.
  *
  * **Layout**: a group at `<path>/members`, and a lock for each shard at `<path>/shards/<shard>`.
  *
@@ -80,6 +82,7 @@ export class Partitioner {
     using ending = eitherSignal(stopping.signal, failing.signal)
     const failures: unknown[] = []
     const fail = (error: unknown): void => {
+      if (!isConsequence(error, ending.signal)) logEnd(this.#zk, `taking part in ${this.path}`, error)
       if (!ending.signal.aborted) failures.push(error)
       failing.abort(error)
     }

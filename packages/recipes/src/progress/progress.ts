@@ -145,6 +145,11 @@ export class ProgressBoard implements AsyncDisposable {
     return decodeAll(this.#cache.children)
   }
 
+  /** The error that keeps this view from following the servers, or null. The view then keeps its last value. */
+  get failure(): unknown {
+    return this.#cache.failure
+  }
+
   /** Waits until all reports have been read once. */
   async ready(options?: WaitOptions): Promise<ReadonlyMap<string, WorkerProgress>> {
     const { children } = await this.#cache.ready(options)

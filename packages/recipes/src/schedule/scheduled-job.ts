@@ -6,7 +6,7 @@ import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
-import { backoffMs, keepRunning } from '../session/keep-running.ts'
+import { backoffMs, keepRunning, logEnd } from '../session/keep-running.ts'
 import { persevere } from '../session/persevere.ts'
 
 /** Options of a scheduled job. */
@@ -117,7 +117,10 @@ export class ScheduledJob {
     await keepRunning(this.#zk, shutdown.signal, async () => {
       await using lease = await lock.acquire({ signal: shutdown.signal })
       return await this.#lead(handler, lease, shutdown.signal)
-    })
+    }).catch((error: unknown) => {
+logEnd(this.#zk, `running ${this.path}`, error)
+throw error
+})
   }
 
   /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */

@@ -1,10 +1,11 @@
-// The common parts of recipes that call a program's handler until the program stops.
+// The common parts of recipes that run until the program stops.
 
-import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { isSessionOver, isTransient, recover } from './persevere.ts'
+import { isZooKeeperError, whenAborted, type ZooKeeper } from '@tskeeper/client'
+import { isFinal, isSessionOver, isTransient, recover } from './persevere.ts'
 
 const BACKOFF_MS = 1_000
 const BACKOFF_MS_MAX = 60_000
+const RECHECK_MS_MIN = 200
 
 /**
  * Repeats `step` until it returns false, the signal is aborted or the client is closed. Continues after lost connections and in
@@ -24,6 +25,37 @@ export async function keepRunning(zk: ZooKeeper, signal: AbortSignal, step: () =
   } catch (error) {
     if (!signal.aborted && !isZooKeeperError(error, 'CLOSED')) throw error
   }
+}
+
+/** Logs the error that ended a loop, unless the program closed the client. `what` is for example "following /workers". */
+export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
+  if (zk.state !== 'closed') zk.logger.error(`${what} has stopped`, { error })
+}
+
+/** Waits for `delayMs`, or until the signal is aborted or the session ends, so that no timer outlives the client. Never rejects. */
+export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const look = (): void => {
+      if (signal.aborted || isFinal(zk)) finish()
+    }
+    const finish = (): void => {
+      timer.cancel()
+      for (const stop of stops) stop()
+      resolve()
+    }
+    const timer = zk.runtime.timers.after(delayMs, finish)
+    const stops = [whenAborted(signal, finish), zk.on('state', look)]
+    look()
+  })
+}
+
+/**
+ * Waits until a reader should check its view, which is as often as an idle client pings. Watches are not enough: a change of an
+ * ACL fires none, and servers drop the events of nodes that the client may not read.
+ */
+export async function untilRecheck(zk: ZooKeeper, signal: AbortSignal): Promise<void> {
+  await idle(zk, Math.max(RECHECK_MS_MIN, zk.negotiatedTimeoutMs / 3), signal)
+  signal.throwIfAborted()
 }
 
 /** The default delay after a handler has failed. Jitter shortens it by up to half, which spreads jobs that failed together. */

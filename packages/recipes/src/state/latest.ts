@@ -1,3 +1,5 @@
+import { whenAborted } from '@tskeeper/client'
+
 /** Holds the latest of a series of values. A slow reader skips values but always gets the last, so no queue builds up. */
 export class Latest<T> {
   #value: T
@@ -58,11 +60,11 @@ export class Latest<T> {
     return new Promise((resolve) => {
       const wake = (): void => {
         this.#waiting.delete(wake)
-        signal?.removeEventListener('abort', wake)
+        stopListening()
         resolve()
       }
       this.#waiting.add(wake)
-      signal?.addEventListener('abort', wake)
+      const stopListening = whenAborted(signal, wake)
     })
   }
 

@@ -1,0 +1,37 @@
+// The two kinds of observation that a `Follower` can keep in memory.
+
+import type { NodeValue, Observation, Stat, TreeObservation, ZooKeeper } from '@tskeeper/client'
+import { parentOf } from '../line/directory.ts'
+
+/** Observes a path, and compares observations. */
+export interface Source<O> {
+  observe(zk: ZooKeeper, path: string, signal: AbortSignal): AsyncIterable<O>
+  /** The Stat of the node at `path` in an observation. */
+  statOf(observation: O, path: string): Stat | undefined
+  /** Whether the observation may show a node at `path` as missing although it is only unreadable. */
+  mayHideRefusal(observation: O, path: string): boolean
+  /** The number of that node's children in an observation. */
+  childCount(observation: O, path: string): number
+  /** Turns the first result of a new `observe` into the successor of `last`. Its `gap` is false if nothing differs. */
+  resume(last: O, first: O): O
+}
+
+export const NODE: Source<Observation<NodeValue>> = {
+  observe: (zk, path, signal) => zk.observe(path, { signal, resume: false }),
+  statOf: ({ value }) => value?.stat,
+  mayHideRefusal: () => false,
+  childCount: () => 0,
+  resume: (last, { value }) => ({ value, gap: last.value?.stat.mzxid !== value?.stat.mzxid }),
+}
+
+export const TREE: Source<TreeObservation> = {
+  observe: (zk, path, signal) => zk.observeTree(path, { signal }),
+  statOf: ({ nodes }, path) => nodes.get(path)?.stat,
+  mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
+  childCount: ({ nodes }, path) => [...nodes.keys()].filter((node) => parentOf(node) === path).length,
+  resume(last, { nodes }) {
+    const paths = [...new Set([...last.nodes.keys(), ...nodes.keys()])]
+    const changed = paths.filter((path) => last.nodes.get(path)?.stat.mzxid !== nodes.get(path)?.stat.mzxid)
+    return { nodes, changed, gap: changed.length > 0 }
+  },
+}

@@ -1,0 +1,100 @@
+import { OPEN_ACL, Perm } from '@tskeeper/client'
+import { silentLogger } from '@tskeeper/protocol'
+import { expect, test, vi } from 'vitest'
+import * as recipes from '../../src/index.ts'
+import { until, World } from '../support/test-world.ts'
+
+const NO_AUTH = { code: 'NO_AUTH' }
+const UNREADABLE = [{ perms: Perm.all & ~Perm.read, scheme: 'world', id: 'anyone' }]
+
+/** A client that records its errors, and whose views check their paths after 20 ms. */
+async function readerIn(world: World, renewSession = false) {
+  const error = vi.fn()
+  const zk = await world.client({ logger: { ...silentLogger, error }, renewSession })
+  const { timers } = zk.runtime
+  const after: typeof timers.after = (ms, callback) => timers.after(ms === zk.negotiatedTimeoutMs / 3 ? 20 : ms, callback)
+  vi.spyOn(zk, 'runtime', 'get').mockReturnValue({ ...zk.runtime, timers: { ...timers, after } })
+  return { zk, error }
+}
+
+test('every view reports a withdrawn permission, recovers, and reports the end of its session', async () => {
+  await using world = await World.start()
+  const [{ zk, error }, owner] = [await readerIn(world), await world.client()]
+  await owner.create('/top', 'old')
+  const tree = new recipes.TreeCache(zk, '/top')
+  const subscription = new recipes.Configuration(zk, '/top', recipes.textCodec).subscribe()
+  const caches = [new recipes.NodeCache(zk, '/top'), new recipes.ChildrenCache(zk, '/top'), new recipes.ProgressBoard(zk, '/top')]
+  const views = [tree, subscription, ...caches, new recipes.ServiceProvider(zk, '/top', { payload: () => null })]
+  const iterators = [new recipes.Group(zk, '/top').changes(), new recipes.LeaderObserver(zk, '/top').changes()]
+  await Promise.all([tree.ready(), subscription.ready(), ...iterators.map((iterator) => iterator.next())])
+
+  await owner.setAcl('/top', UNREADABLE)
+  await owner.set('/top', 'new')
+  for (const iterator of iterators) await expect(iterator.next()).rejects.toMatchObject(NO_AUTH)
+  await until(() => views.every(({ failure }) => failure !== null))
+  for (const { failure } of views) expect(failure).toMatchObject(NO_AUTH)
+  expect(error).toHaveBeenCalledTimes(views.length + iterators.length)
+  expect(subscription.value).toBe('old')
+
+  await owner.setAcl('/top', OPEN_ACL)
+  await until(() => views.every(({ failure }) => failure === null))
+  expect(subscription.value).toBe('new')
+  expect(await tree.ready()).toMatchObject({ changed: ['/top'], gap: true })
+
+  error.mockClear()
+  await world.expire(zk)
+  await until(() => error.mock.calls.length === views.length)
+  for (const { failure } of views) expect(failure).toMatchObject({ code: 'SESSION_EXPIRED' })
+})
+
+test('a cache notices deletions that an ACL has hidden, also in its next session', async () => {
+  await using world = await World.start()
+  const [{ zk }, owner] = [await readerIn(world, true), await world.client()]
+  await using cache = new recipes.ChildrenCache(zk, '/top')
+  await cache.ready()
+  await world.expire(zk)
+  await owner.create('/top/child', '', { withParents: true })
+  await until(() => cache.children.size === 1)
+  await owner.setAcl('/top/child', UNREADABLE)
+  await owner.delete('/top/child')
+  await until(() => cache.children.size === 0)
+  expect(cache.failure).toBeNull()
+})
+
+test('an unreadable tree is empty and has a failure', async () => {
+  await using world = await World.start()
+  const { zk } = await readerIn(world)
+  await zk.create('/top', '', { acl: UNREADABLE })
+  await using cache = new recipes.TreeCache(zk, '/top')
+  expect((await cache.ready()).nodes.size).toBe(0)
+  await until(() => cache.failure !== null)
+  expect(cache.failure).toMatchObject(NO_AUTH)
+})
+
+test('a subscription reports that its node is deleted, and follows the next one', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/top', 'old')
+  await using subscription = new recipes.Configuration(zk, '/top', recipes.textCodec).subscribe()
+  await subscription.ready()
+  await zk.delete('/top')
+  await until(() => subscription.failure !== null)
+  expect([subscription.value, subscription.failure]).toMatchObject(['old', { code: 'NO_NODE' }])
+  await zk.create('/top', 'new')
+  await until(() => subscription.value === 'new')
+  expect(subscription.failure).toBeNull()
+})
+
+test.each([{}, { acl: OPEN_ACL }])('an observer that may not create its directory sees each leader of one path (%j)', async (options) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/top', '', { acl: [{ perms: Perm.read | Perm.admin, scheme: 'world', id: 'anyone' }] })
+  const changes = new recipes.LeaderObserver(zk, '/top/leader', options).changes()
+  expect((await changes.next()).value).toBeNull()
+  await zk.setAcl('/top', OPEN_ACL)
+  for (const id of ['first', 'second']) {
+    await zk.create('/top/leader/lock-0000000000', id, { withParents: true })
+    expect((await changes.next()).value?.id).toBe(id)
+    await zk.delete('/top/leader/lock-0000000000')
+  }
+})
