@@ -78,10 +78,10 @@ export class ChildrenCache implements AsyncDisposable {
 
 function viewOf(path: string, { nodes, gap }: TreeObservation): ChildrenView {
   const prefix = `${path}/`
-    const children = checks.withJson(new Map<string, NodeValue>())
-    for (const [nodePath, value] of nodes) {
-      const isChild = nodePath.startsWith(prefix) && !nodePath.includes('/', prefix.length)
-      if (isChild) children.set(nodePath.slice(prefix.length), value)
-    }
-    return { children, gap }
+  const children = checks.withJson(new Map<string, NodeValue>())
+  for (const [nodePath, value] of nodes) {
+    const isChild = nodePath.startsWith(prefix) && !nodePath.includes('/', prefix.length)
+    if (isChild) children.set(nodePath.slice(prefix.length), value)
+  }
+  return { children, gap }
 }

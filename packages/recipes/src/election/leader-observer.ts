@@ -5,7 +5,7 @@ import { checkDirectory, childPath, ensureDirectory, listDirectory, readNode } f
 import { KAZOO_READ, LINE_KINDS, READ } from '../line/layout.ts'
 import { sortLine } from '../line/place.ts'
 import type { SequentialName } from '../line/sequence.ts'
-import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { firstOf, type WaitOptions, within } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
 import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
@@ -80,7 +80,7 @@ export class LeaderObserver {
         last = leader
         const checking = new AbortController()
         try {
-          await unlessAborted(signal, Promise.race([unlessAborted(checking.signal, changed), this.#untilOutdated(leader, checking.signal)]))
+          await firstOf(signal, [changed, this.#untilOutdated(leader, checking.signal)])
         } finally {
           checking.abort()
         }

@@ -87,8 +87,8 @@ export class LeaderSelector {
       for (let terms = 0; terms < termsMax && !signal.aborted; terms += 1) await this.#serve(lead, signal)
     } catch (error) {
       if (signal.aborted && error === signal.reason) return
- logEnd(this.#zk, `the candidate for ${this.path}`, error)
- throw error
+      logEnd(this.#zk, `the candidate for ${this.path}`, error)
+      throw error
     }
   }
 

@@ -1,13 +1,22 @@
-import { type Acl, type DataInput, encodeText, isZooKeeperError, retries, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  type Acl,
+  type DataInput,
+  encodeText,
+  isZooKeeperError,
+  type Stat,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
+import { SameNode } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
-import { isSessionOver, isTransient, persevere, recover, untilConnected } from '../session/persevere.ts'
+import { isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
@@ -255,7 +264,8 @@ export class MaintainedNode implements AsyncDisposable {
     for (;;) {
       const content = this.#content
       try {
-        await createEphemeral(this.#zk, { path: this.path, data: content.data, acl: this.#acl }, signal)
+        const stat = await createEphemeral(this.#zk, { path: this.path, data: content.data, acl: this.#acl }, signal)
+        if (stat !== null && this.#written === null) this.#accept(content)
         return
       } catch (error) {
         this.#fallBack(content, error)
@@ -263,15 +273,14 @@ export class MaintainedNode implements AsyncDisposable {
     }
   }
 
-  /** Makes one attempt. Another client may own the node by the next one, so the caller reads it again first. */
-  async #write({ version }: Stat, signal: AbortSignal): Promise<void> {
+  async #write({ ephemeralOwner: sessionId, czxid }: Stat, signal: AbortSignal): Promise<void> {
     const content = this.#content
+    const node = new SameNode(this.#zk, { path: this.path, sessionId, czxid })
+    const attempt = (): Promise<boolean> => node.attempt((once) => this.#zk.set(this.path, content.data, once))
     try {
-      await unlessAborted(signal, this.#zk.set(this.path, content.data, { version, retry: retries.none }))
-      this.#accept(content)
+      if (await persevere(this.#zk, signal, attempt)) this.#accept(content)
     } catch (error) {
-      if (isTransient(error)) await recover(this.#zk, signal, 1)
-      else if (!isZooKeeperError(error, 'BAD_VERSION')) this.#fallBack(content, error)
+      this.#fallBack(content, error)
     }
   }
 
@@ -314,8 +323,15 @@ export class MaintainedNode implements AsyncDisposable {
   async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
-    const stat = await persevere(this.#zk, null, () => this.#zk.exists(this.path))
-    if (stat?.ephemeralOwner === sessionId) await deleteWithSession(this.#zk, this.path, sessionId)
+    const isOwn = await persevere(this.#zk, null, async () => {
+      try {
+        return (await this.#zk.exists(this.path))?.ephemeralOwner === sessionId
+      } catch (error) {
+        if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+        return (await this.#zk.getEphemerals(this.path)).includes(this.path)
+      }
+    })
+    if (isOwn) await deleteWithSession(this.#zk, this.path, sessionId)
   }
 }
 
@@ -332,7 +348,9 @@ export async function maintain(node: MaintainedNode, options: WaitOptions | unde
 
 /** Whether a request was refused, for example by an ACL, a quota, a full memory or the limit on its size. */
 function isRefusal(error: unknown): error is ZooKeeperError {
-  return isZooKeeperError(error) && error.code !== 'NO_NODE' && (error.category === 'server' || error.code === 'REQUEST_TOO_LARGE')
+  return (
+    isZooKeeperError(error) && error.code !== 'NO_NODE' && (error.category === 'server' || error.code === 'REQUEST_TOO_LARGE')
+  )
 }
 
 function contentOf(input: DataInput, revision: number, previous: Content | null): Content {

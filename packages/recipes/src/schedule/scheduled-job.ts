@@ -118,9 +118,9 @@ export class ScheduledJob {
       await using lease = await lock.acquire({ signal: shutdown.signal })
       return await this.#lead(handler, lease, shutdown.signal)
     }).catch((error: unknown) => {
-logEnd(this.#zk, `running ${this.path}`, error)
-throw error
-})
+      logEnd(this.#zk, `running ${this.path}`, error)
+      throw error
+    })
   }
 
   /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */

@@ -1,5 +1,4 @@
-import { OPEN_ACL, Perm } from '@tskeeper/client'
-import { silentLogger } from '@tskeeper/protocol'
+import { OPEN_ACL, Perm, silentLogger } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import * as recipes from '../../src/index.ts'
 import { until, World } from '../support/test-world.ts'
@@ -85,16 +84,19 @@ test('a subscription reports that its node is deleted, and follows the next one'
   expect(subscription.failure).toBeNull()
 })
 
-test.each([{}, { acl: OPEN_ACL }])('an observer that may not create its directory sees each leader of one path (%j)', async (options) => {
-  await using world = await World.start()
-  const zk = await world.client()
-  await zk.create('/top', '', { acl: [{ perms: Perm.read | Perm.admin, scheme: 'world', id: 'anyone' }] })
-  const changes = new recipes.LeaderObserver(zk, '/top/leader', options).changes()
-  expect((await changes.next()).value).toBeNull()
-  await zk.setAcl('/top', OPEN_ACL)
-  for (const id of ['first', 'second']) {
-    await zk.create('/top/leader/lock-0000000000', id, { withParents: true })
-    expect((await changes.next()).value?.id).toBe(id)
-    await zk.delete('/top/leader/lock-0000000000')
-  }
-})
+test.each([{}, { acl: OPEN_ACL }])(
+  'an observer that may not create its directory sees each leader of one path (%j)',
+  async (options) => {
+    await using world = await World.start()
+    const zk = await world.client()
+    await zk.create('/top', '', { acl: [{ perms: Perm.read | Perm.admin, scheme: 'world', id: 'anyone' }] })
+    const changes = new recipes.LeaderObserver(zk, '/top/leader', options).changes()
+    expect((await changes.next()).value).toBeNull()
+    await zk.setAcl('/top', OPEN_ACL)
+    for (const id of ['first', 'second']) {
+      await zk.create('/top/leader/lock-0000000000', id, { withParents: true })
+      expect((await changes.next()).value?.id).toBe(id)
+      await zk.delete('/top/leader/lock-0000000000')
+    }
+  },
+)

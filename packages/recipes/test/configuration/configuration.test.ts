@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { Configuration, jsonCodec } from '../../src/index.ts'
-import { until, World } from '../support/test-world.ts'
+import { Configuration, jsonCodec, textCodec } from '../../src/index.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/config/limits'
 
@@ -94,4 +94,18 @@ test('waiting for a good value ends with its deadline, and with the subscription
   const waiting = expect(subscription.ready()).rejects.toMatchObject({ code: 'CLOSED' })
   await subscription.close()
   await waiting
+})
+
+test("publishing with a version does not repeat its write on a successor's node", async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.proxied(), await world.client()]
+  await zk.create('/replaced', 'old')
+  const lost = world.proxy.loseReplyTo(Opcode.setData)
+  const publishing = new Configuration(zk, '/replaced', textCodec).publish('mine', { version: 0 })
+  await lost
+  world.proxy.block()
+  await other.transaction().delete('/replaced').create('/replaced', 'theirs').commit()
+  world.proxy.unblock()
+  await expect(publishing).rejects.toMatchObject({ code: 'BAD_VERSION', mayHaveBeenApplied: true })
+  expect((await other.get('/replaced')).text()).toBe('theirs')
 })

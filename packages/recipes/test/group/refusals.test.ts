@@ -1,5 +1,4 @@
-import { OPEN_ACL, Perm, READ_ACL } from '@tskeeper/client'
-import { silentLogger } from '@tskeeper/protocol'
+import { OPEN_ACL, Perm, READ_ACL, silentLogger } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { LeaderLatch, LeaderSelector, MaintainedNode, Partitioner, ScheduledJob, ServiceRegistry } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
