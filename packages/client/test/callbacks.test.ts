@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { asError, messageOf } from '../src/callbacks.ts'
-import { isZooKeeperError, type LogFields, silentLogger } from '../src/portable.ts'
+import { isZooKeeperError, type LogFields, silentLogger, whenAborted } from '../src/portable.ts'
 import { VirtualWorld } from './virtual-world.ts'
 
 function fail(): never {
@@ -46,4 +46,26 @@ test('thrown values that cannot be inspected are described and logged', () => {
     logger.error('failed', { error })
     expect(warnings.splice(0)).toEqual(['client: failed: null'])
   }
+})
+
+test('a callback that throws does not keep the others of its signal from running', () => {
+  const controller = new AbortController()
+  const calls: string[] = []
+  whenAborted(controller.signal, fail)
+  whenAborted(controller.signal, () => void calls.push('second'))
+  controller.abort()
+  expect(calls).toEqual(['second'])
+})
+
+test('a client goes on after a failed attempt whose error is its own cause', async () => {
+  const world = new VirtualWorld()
+  const [client, server] = [world.client(), world.server('a:2181')]
+  server.mode = 'silent'
+  const connecting = client.connect()
+  await world.run(10)
+  server.mode = 'accept'
+  const error = new Error('round')
+  server.last.breakOff(Object.assign(error, { cause: error }))
+  await Promise.all([connecting, world.run(3_000)])
+  expect(client.state).toBe('connected')
 })

@@ -363,3 +363,13 @@ test('watches are removed locally if the connection breaks during their removal'
   expect(removal.isSettled).toBe(true)
   expect(on.events).toEqual(['data-watch-removed /data'])
 })
+
+test('a persistent watch whose request times out is removed from the server, unless another callback needs it', async () => {
+  const world = new VirtualWorld()
+  const client = world.client()
+  await Promise.all([client.connect(), world.run(10)])
+  for (const path of ['/alone', '/shared']) outcomeOf(client.addWatch(path, 'persistent', () => {}, { deadlineMs: 5 }))
+  outcomeOf(client.addWatch('/shared', 'persistent', () => {}))
+  await world.run(100)
+  expect(world.server('a:2181').last.request(Op.removeWatches).body.readString()).toBe('/alone')
+})

@@ -7,6 +7,7 @@ import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
 import { EXTRAS, extrasOf, withExtras } from '../scenario/extras-plan.ts'
 import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
+import { hasLeases, leaseScenario } from '../scenario/lease-plan.ts'
 import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
 import { withOperators } from '../scenario/operator-plan.ts'
 import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
@@ -30,6 +31,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --retries                             clients use retryWrites in every run, instead of every fifth
              --keeper                              clients use Keeper's extensions in every run, instead of every seventh
              --roaming                             clients restart their xids on each connection in every run, instead of every eleventh
+             --leases                              runs only scenarios with locks, late replies and failing links
              --extras any|none|NAME,...            adds random, no or these rare settings and faults to every run:
                                                    ${EXTRAS.join(', ')}
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)`
@@ -52,6 +54,7 @@ const options = parseOptions({
     retries: { type: 'boolean', default: false },
     keeper: { type: 'boolean', default: false },
     roaming: { type: 'boolean', default: false },
+    leases: { type: 'boolean', default: false },
     jobs: { type: 'string', default: '1' },
     worker: { type: 'boolean', default: false },
     scenario: { type: 'string' },
@@ -95,6 +98,7 @@ async function run(): Promise<number> {
 
 function scenarioOf(seed: number): Scenario {
   if (hasStalls(seed) && scenarioWords().length === 0) return stallingScenario(seed)
+  if (options.leases || (hasLeases(seed) && scenarioWords().length === 0)) return leaseScenario(seed)
   const plain = plainScenario(seed)
   const roaming = options.roaming || hasRoaming(seed) ? withRoaming(plain) : plain
   const scenario = options.keeper || hasKeeper(seed) ? withKeeper(roaming) : roaming
@@ -114,7 +118,9 @@ function scenarioWords(): string[] {
   return [
     ...changes,
     ...(options.extras === undefined ? [] : ['--extras', options.extras]),
-    ...(['operators', 'retries', 'keeper', 'roaming'] as const).filter((name) => options[name]).map((name) => `--${name}`),
+    ...(['operators', 'retries', 'keeper', 'roaming', 'leases'] as const)
+      .filter((name) => options[name])
+      .map((name) => `--${name}`),
   ]
 }
 

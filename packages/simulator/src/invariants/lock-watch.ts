@@ -1,31 +1,40 @@
-// Checks exclusive locks: no client acquires a lock while another believes that it holds it, and fencing tokens only increase.
+// Judges leases as programs see them. A program holds a lock from the grant until the lease's signal fires. An exclusive holder
+// overlaps with no other holder, and its token exceeds all earlier ones of that lock.
 
 import type { Lease } from '@tskeeper/recipes'
 import { Violation } from './violation.ts'
 
+type Mode = 'exclusive' | 'shared'
+
+interface WatchedLock {
+  readonly holders: Set<{ readonly who: string; readonly mode: Mode }>
+  /** The smallest token that the next holder of each mode may have. */
+  readonly tokenMin: Record<Mode, bigint>
+}
+
 export class LockWatch {
-  private readonly holders = new Map<string, { readonly who: string; readonly lease: Lease }>()
-  private readonly tokens = new Map<string, bigint>()
+  private readonly locks = new Map<string, WatchedLock>()
 
-  granted(who: string, path: string, lease: Lease): void {
-    if (lease.signal.aborted) return
-    const holder = this.holders.get(path)
-    if (holder !== undefined && !holder.lease.signal.aborted) {
-      throw new Violation('exclusive locks', `${who} acquires ${path} while ${holder.who} holds it`)
-    }
-    const token = this.tokens.get(path) ?? 0n
-    if (lease.fencingToken <= token) {
-      throw new Violation(
-        'fencing tokens grow',
-        `${who} gets ${path} with the token ${lease.fencingToken}, which does not exceed ${token}`,
-      )
-    }
-    this.tokens.set(path, lease.fencingToken)
-    this.holders.set(path, { who, lease })
-  }
-
-  /** Call this before the client releases the lease. */
-  released(path: string, lease: Lease): void {
-    if (this.holders.get(path)?.lease === lease) this.holders.delete(path)
+  /** Only a grant can begin an overlap, so these checks cover all times. */
+  granted(
+    who: string,
+    path: string,
+    { signal, fencingToken }: Pick<Lease, 'signal' | 'fencingToken'>,
+    mode: Mode = 'exclusive',
+  ): void {
+    if (signal.aborted) return
+    const lock: WatchedLock = this.locks.get(path) ?? { holders: new Set(), tokenMin: { exclusive: 1n, shared: 1n } }
+    this.locks.set(path, lock)
+    const { holders, tokenMin } = lock
+    const rival = [...holders].find((other) => mode === 'exclusive' || other.mode === 'exclusive')
+    if (rival !== undefined) throw new Violation('exclusive locks', `${who} acquires ${path} while ${rival.who} holds it`)
+    if (fencingToken < tokenMin[mode])
+      throw new Violation('fencing tokens grow', `${who} gets ${path} with the token ${fencingToken}, below ${tokenMin[mode]}`)
+    if (fencingToken >= tokenMin.exclusive) tokenMin.exclusive = fencingToken + 1n
+    if (mode === 'exclusive') tokenMin.shared = fencingToken
+    const holder = { who, mode }
+    holders.add(holder)
+    // Reading `aborted` would make the lease check its clock, and so hide a late event. Simulated clients never pause.
+    signal.addEventListener('abort', () => holders.delete(holder))
   }
 }

@@ -8,6 +8,7 @@ import { ELECTIONS } from './elections.ts'
 import { KEEPER } from './keeper.ts'
 import { LEADER_CHANGES } from './leader-changes.ts'
 import { LEADERSHIP } from './leadership.ts'
+import { LEASES } from './leases.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
@@ -42,4 +43,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...KEEPER,
   ...ROAMING,
   ...TOOLS,
+  ...LEASES,
 ]

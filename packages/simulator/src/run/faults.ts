@@ -152,6 +152,10 @@ export class Faults {
         return null
       case 'no-name-server':
         return network.stopNameServer(fault.isHanging)
+      case 'late-replies':
+        return this.atAllServers(({ address }) => this.slow(address, (clients[fault.client] as Machine).address, fault.extraMs))
+      case 'mute-client':
+        return this.atAllServers((server) => this.cut(clients[fault.client] as Machine, server, true))
       case 'reset-client':
         this.disconnect(clients[fault.client] as Machine)
         return null
@@ -314,17 +318,17 @@ export class Faults {
   }
 
   private flaky(client: Machine, extraMs: number, bytes: number): () => void {
-    const { ensemble, network } = this.parts
     this.disconnect(client)
-    network.breakNext(client.address, bytes)
-    const ends = ensemble.nodes.map((node) => this.slow(client.address, node.machine.address, extraMs))
-    return () => {
-      for (const end of ends) end()
-    }
+    this.parts.network.breakNext(client.address, bytes)
+    return this.atAllServers(({ address }) => this.slow(client.address, address, extraMs))
   }
 
   private lag(server: ServerNode, extraMs: number): () => void {
-    const ends = this.parts.ensemble.nodes.map((other) => this.slow(other.machine.address, server.machine.address, extraMs))
+    return this.atAllServers(({ address }) => this.slow(address, server.machine.address, extraMs))
+  }
+
+  private atAllServers(begin: (server: Machine) => () => void): () => void {
+    const ends = this.parts.ensemble.nodes.map(({ machine }) => begin(machine))
     return () => {
       for (const end of ends) end()
     }

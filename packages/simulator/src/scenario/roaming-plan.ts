@@ -70,7 +70,7 @@ function readerSteps(random: SeededRandom, { atMs, from, key }: Move): Operation
 }
 
 /** Sorts the steps, and makes each one wait for the preceding one. */
-function planOf(steps: readonly Operation[]): Operation[] {
+export function planOf(steps: readonly Operation[]): Operation[] {
   const sorted = steps.toSorted((a, b) => a.waitMs - b.waitMs)
   return sorted.map((step, index) => ({ ...step, waitMs: step.waitMs - (sorted[index - 1]?.waitMs ?? 0) }))
 }

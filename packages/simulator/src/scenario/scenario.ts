@@ -42,6 +42,10 @@ export type Fault = { readonly atMs: number; readonly durationMs: number } & (
   /** The messages of the other servers reach this one later. */
   | { readonly kind: 'lag'; readonly server: number; readonly extraMs: number }
   | { readonly kind: 'cut-client'; readonly client: number; readonly server: number }
+  /** The messages of all servers reach the client later. */
+  | { readonly kind: 'late-replies'; readonly client: number; readonly extraMs: number }
+  /** The client's messages reach no server. Replies that are under way still arrive. */
+  | { readonly kind: 'mute-client'; readonly client: number }
   /** The client loses its connection and looks for another server. */
   | { readonly kind: 'reset-client'; readonly client: number }
   /** Like `reset-client`, but the client's messages are also delayed, and its next connection breaks after receiving `bytes`. */
@@ -112,6 +116,8 @@ export const COUNTING_WRITES = [
 ] as const
 export type CountingWrite = (typeof COUNTING_WRITES)[number]
 
+export const LEASE_WAYS = ['read', 'write', 'downgrade', 'multi'] as const
+
 /** An operation of a client, `waitMs` after the start of the preceding one. */
 export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'create' | 'create-ephemeral' | 'delete' }
@@ -121,6 +127,13 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'get-created' }
   | { readonly kind: 'multi'; readonly keys: readonly number[]; readonly fails: boolean }
   | { readonly kind: 'lock'; readonly holdMs: number }
+  /** Holds the lock of `keys`. Only `multi` has several keys. */
+  | {
+      readonly kind: 'lease'
+      readonly way: (typeof LEASE_WAYS)[number]
+      readonly keys: readonly number[]
+      readonly holdMs: number
+    }
   | { readonly kind: 'close' }
   /** Creates a container, or a TTL node if `ttlMs` is set. The related operations use the newest such node or its children. */
   | { readonly kind: 'make-reaped'; readonly ttlMs: number }

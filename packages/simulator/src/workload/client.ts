@@ -12,6 +12,7 @@ import { CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { KeeperWork } from './keeper-work.ts'
+import { holdLease } from './lease-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 import { RoamingWork } from './roaming-work.ts'
 import { TreeWork } from './tree-work.ts'
@@ -216,6 +217,8 @@ export class WorkloadClient {
         )
       case 'lock':
         return this.lock(session, operation.holdMs)
+      case 'lease':
+        return holdLease(this.parts, session.zk, session.view.who, operation)
       case 'close':
         return this.close(session)
       case 'count':
@@ -356,7 +359,6 @@ export class WorkloadClient {
     await new Promise<void>((resolve) => {
       machine.after(holdMs, resolve)
     })
-    locks.released(LOCK_PATH, lease)
     await lease.release()
     return `token ${lease.fencingToken.toString(16)}`
   }

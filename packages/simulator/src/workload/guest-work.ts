@@ -180,7 +180,6 @@ export class GuestWork {
     const { locks } = this.parts
     locks.granted(who, LEADER_PATH, term)
     await this.pause(holdMs)
-    locks.released(LEADER_PATH, term)
     return `token ${term.fencingToken.toString(16)}`
   }
 

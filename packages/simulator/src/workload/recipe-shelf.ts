@@ -7,6 +7,7 @@ import {
   FifoQueue,
   LeaderLatch,
   LeaderSelector,
+  type Lease,
   Lock,
   ReadWriteLock,
   type TakenEntry,
@@ -23,6 +24,10 @@ export class RecipeShelf {
   /** Returns a lock or a write lock, depending on the session. The two kinds must exclude each other. */
   lock(zk: ZooKeeper, path: string): Acquirable {
     return zk.sessionId % 2n === 0n ? new Lock(zk, path) : new ReadWriteLock(zk, path).write
+  }
+
+  downgrade(zk: ZooKeeper, path: string, writing: Lease, deadlineMs: number): Promise<Lease> {
+    return new ReadWriteLock(zk, path).downgrade(writing, { deadlineMs })
   }
 
   queue(zk: ZooKeeper, path: string): WorkQueue {

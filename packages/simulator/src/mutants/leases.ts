@@ -1,0 +1,97 @@
+// Bugs in the signals and tokens of leases. The client's classes are private, so its bugs forge replies to its pings.
+
+import type { TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
+import { REPLY_HEADER_SIZE, Xid } from '@tskeeper/protocol'
+import { type Lease, type MultiLease, MultiLock, ReadWriteLock } from '@tskeeper/recipes'
+import type { Original } from '../probe/instead-of.ts'
+import { leaseScenario } from '../scenario/lease-plan.ts'
+import { RecipeShelf } from '../workload/recipe-shelf.ts'
+import { VirtualTransport } from '../world/machine-client-runtime.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+const XID_AT = 4
+
+export const LEASES: readonly Mutant[] = [
+  mutant(
+    'ping-confirms-later-ping',
+    'the late reply to a ping also confirms the pings that were sent after it',
+    VirtualTransport,
+    'connect',
+    (own) => confirmingPings(own, (xid) => xid === Xid.ping),
+  ),
+  mutant(
+    'reply-confirms-later-ping',
+    'the late reply to a request also confirms the pings that were sent after it',
+    VirtualTransport,
+    'connect',
+    (own) => confirmingPings(own, (xid) => xid > 0),
+  ),
+  mutant(
+    'downgrade-takes-new-token',
+    "a downgraded lease has the zxid of its new node as its token, which exceeds a waiting writer's",
+    RecipeShelf,
+    'downgrade',
+    (own) =>
+      async function (this: object, ...call: Parameters<RecipeShelf['downgrade']>): Promise<Lease> {
+        const reading = (await own.apply(this, call)) as Lease
+        const stat = await call[0].exists(reading.path).catch(() => null)
+        return Object.defineProperty(reading, 'fencingToken', { value: stat?.czxid ?? reading.fencingToken })
+      },
+  ),
+  mutant(
+    'downgrade-signals-late',
+    "a writer's signal fires only when the reply to its downgrade arrives",
+    ReadWriteLock,
+    'downgrade',
+    (own) =>
+      function (this: object, ...call: Parameters<ReadWriteLock['downgrade']>): Promise<Lease> {
+        const { signal } = call[0]
+        // Node calls the listeners of a signal through its method `dispatchEvent`.
+        Object.defineProperty(signal, 'dispatchEvent', { configurable: true, value: () => true })
+        return (own.apply(this, call) as Promise<Lease>).finally(() => {
+          Reflect.deleteProperty(signal, 'dispatchEvent')
+          signal.dispatchEvent(new Event('abort'))
+        })
+      },
+  ),
+  mutant(
+    'one-token-for-all-locks',
+    'a multi-lock gives each of its locks the largest token',
+    MultiLock,
+    'acquire',
+    (own) =>
+      async function (this: object, ...call: Parameters<MultiLock['acquire']>): Promise<MultiLease> {
+        const joint = (await own.apply(this, call)) as MultiLease
+        for (const lease of joint.leases) Object.defineProperty(lease, 'fencingToken', { value: joint.fencingToken })
+        return joint
+      },
+  ),
+].map((bug) => ({ ...bug, scenarioOf: leaseScenario }))
+
+/** Adds a reply to a ping behind each reply whose xid is chosen. The client takes it for the reply to its oldest open ping. */
+function confirmingPings(connect: Original, isChosen: (xid: number) => boolean): VirtualTransport['connect'] {
+  return function (this: object, target: TransportTarget, handler: TransportHandler): TransportConnection {
+    let input = Buffer.alloc(0)
+    const deliver = (frame: Buffer): void =>
+      handler.onData(frame, new DataView(frame.buffer, frame.byteOffset, frame.length), frame.length)
+    const forging: TransportHandler = {
+      onOpen: () => handler.onOpen(),
+      onDrain: () => handler.onDrain(),
+      onClose: (error) => handler.onClose(error),
+      onData(bytes, _view, length) {
+        input = Buffer.concat([input, bytes.subarray(0, length)])
+        while (input.length >= XID_AT && input.length >= XID_AT + input.readInt32BE(0)) {
+          const frame = input.subarray(0, XID_AT + input.readInt32BE(0))
+          input = input.subarray(frame.length)
+          deliver(frame)
+          if (!isChosen(frame.readInt32BE(XID_AT))) continue
+          const forged = Buffer.from(frame.subarray(0, XID_AT + REPLY_HEADER_SIZE))
+          forged.writeInt32BE(REPLY_HEADER_SIZE, 0)
+          forged.writeInt32BE(Xid.ping, XID_AT)
+          deliver(forged)
+        }
+      },
+    }
+    return connect.call(this, target, forging) as TransportConnection
+  }
+}

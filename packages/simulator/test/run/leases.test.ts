@@ -1,0 +1,22 @@
+import { expect, test } from 'vitest'
+import { simulate } from '../../src/run/simulation.ts'
+import { leaseScenario } from '../../src/scenario/lease-plan.ts'
+import { LEASE_WAYS } from '../../src/scenario/scenario.ts'
+
+/** This limit only ends tests that hang. */
+const RUN_LIMIT_MS = 300_000
+
+test(
+  'leases of every kind keep their promises while replies are late and links fail',
+  async () => {
+    let lines = ''
+    for (const seed of [1, 2, 3]) {
+      const { failure, transcript } = await simulate(leaseScenario(seed), { isTranscriptKept: true })
+      expect(failure).toBe(null)
+      lines += transcript.join('\n')
+    }
+    for (const way of LEASE_WAYS) expect(lines).toMatch(new RegExp(`lease ${way} .* was held`))
+    expect(lines).toContain('was lost')
+  },
+  RUN_LIMIT_MS,
+)
