@@ -248,6 +248,14 @@ export class Connection implements TransportHandler {
     this.#scheduleFlush()
   }
 
+  isSettingWatch(serverPath: string): boolean {
+    for (let index = 0; index < this.#pending.size; index++) {
+      const request = this.#pending.at(index)
+      if (request?.serverPath === serverPath && request.watch !== null) return true
+    }
+    return false
+  }
+
   /** Writes a frame with a reserved xid (ping or auth), which is not tracked in `#pending`. */
   sendSpecial(xid: number, op: number, writeBody: (out: ByteWriter) => void): void {
     const out = this.#output.writer

@@ -224,6 +224,12 @@ export class Session implements ConnectionOwner, ServerUser {
     if (!this.#isOver) this.#waiting.send((request) => this.#trySend(request))
   }
 
+  /** Whether the server's watches on a path can be removed now, without removing one that a callback needs or a request sets. */
+  canRemoveWatches(serverPath: string): boolean {
+    if (this.#hasOldServers || this.#lost.isAsking || !this.#waiting.isEmpty || this.watches.table.has(serverPath)) return false
+    return this.#ready?.isSettingWatch(serverPath) === false
+  }
+
   /** Adds an identity. */
   addAuth(credentials: AuthCredentials): Promise<void> {
     if (this.#isOver || this.#closing !== null) return Promise.reject(this.#overError('addAuth'))

@@ -16,6 +16,10 @@ export class WaitingRequests {
     this.#lengthMax = lengthMax
   }
 
+  get isEmpty(): boolean {
+    return this.#requests.length === 0
+  }
+
   /** Queues a request. It is encoded now, because the caller may modify its data later. */
   add(request: AnyRequest): void {
     const out = new ByteWriter()

@@ -71,10 +71,11 @@ export class WatchTable {
     return removeFrom(this.#tables[mode], path, watcher)
   }
 
-  /** Removes a one-shot callback from all paths. */
-  removeOneShot(watcher: WatchFn): void {
+  /** Removes a one-shot callback from one path, or from all. */
+  removeOneShot(watcher: WatchFn, only?: string): void {
     const { data, exists, children } = this.#tables
-    for (const table of [data, exists, children]) for (const path of table.keys()) removeFrom(table, path, watcher)
+    for (const table of [data, exists, children])
+      for (const path of only === undefined ? table.keys() : [only]) removeFrom(table, path, watcher)
   }
 
   /** Whether anything is watched at exactly this path. */

@@ -85,6 +85,8 @@ export interface PreparerOptions {
 export interface MemoryRoom {
   /** Whether about `bytes` more can be allocated. */
   take(bytes: number): boolean
+  /** Whether a small allowance has `bytes` left, after `take` has refused them. */
+  takeAllowance?(bytes: number): boolean
   /** Like `take`, for a new ACL. ACLs are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
 }
@@ -217,7 +219,8 @@ export class ChangePreparer {
     const asked = this.askedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
     if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
     if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
-    if (!this.hasMemory(length, length - 1 - tree.parentLength, size)) return NO_MEMORY
+    if (!this.hasMemory(length, length - 1 - tree.parentLength, size) && !this.hasAllowance(type, flags, length, size))
+      return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
 
     const parentCversion = asked > 0 && asked > counter ? asked : (counter + 1) | 0
@@ -500,6 +503,12 @@ export class ChangePreparer {
     const { memory } = this.options
     if (memory === undefined || memory.take(RECORD_BYTES + pathLength + dataLength)) return true
     return this.database.tree.nodes.hasFree(pathLength, nameLength, dataLength, this.view.waitingCount)
+  }
+
+  /** A consumer needs an empty ephemeral node and its container before it can delete a job, and so free memory. */
+  private hasAllowance(type: number, flags: number, pathLength: number, dataLength: number): boolean {
+    if (dataLength > 0 || !(isEphemeralMode(flags) || type === Op.createContainer)) return false
+    return this.options.memory?.takeAllowance?.(RECORD_BYTES + pathLength) === true
   }
 
   private hasMemoryForAcl(acl: AclList): boolean {

@@ -18,6 +18,16 @@ function limitedBench(): { readonly bench: Workbench; readonly fill: () => void 
   }
 }
 
+test('the allowance of a full server covers an empty ephemeral node, but no data and no persistent node', () => {
+  const bench = new Workbench({}, { memory: { take: () => false, takeAcl: () => false, takeAllowance: () => true } })
+  const codes = [
+    bench.run(bench.create('/job', '')),
+    bench.run(bench.create('/data', 'x', 1, 5n)),
+    bench.run(bench.create('/claim', '', 1, 5n)),
+  ]
+  expect(codes).toEqual([SYSTEM_ERROR, SYSTEM_ERROR, 0])
+})
+
 test('writes that need more memory are refused, alone or in a multi, and all others succeed', () => {
   const { bench, fill } = limitedBench()
   for (const path of ['/changed', '/fresh', '/gone']) bench.apply(bench.create(path, 'x'.repeat(40)))

@@ -16,7 +16,7 @@ import { createEphemeral } from '../line/ephemeral.ts'
 import { isPlaceLost, PlaceLostError } from '../line/place.ts'
 import { deleteSurely } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
-import { isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import { isOutOfRoom, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
 
 const READY = 'ready'
@@ -212,7 +212,13 @@ export class DoubleBarrier {
       try {
         const stat = await unlessAborted(signal, this.#zk.exists(this.#readyPath))
         if (stat === null || stat.czxid !== roundZxid) return
-        const marked = await unlessAborted(signal, this.#zk.set(this.#readyPath, '', { version: stat.version }))
+        const marked = await unlessAborted(signal, this.#zk.set(this.#readyPath, '', { version: stat.version })).catch(
+          (error: unknown) => {
+            // A full server may refuse even this write, and the round must still end.
+            if (isOutOfRoom(error)) return stat
+            throw error
+          },
+        )
         if (marked.czxid !== roundZxid) continue
         await unlessAborted(signal, this.#zk.delete(this.#readyPath, { version: marked.version }))
       } catch (error) {

@@ -9,16 +9,23 @@ import {
   OPEN_ACL,
   retries,
   TransactionError,
-  type ZooKeeper,
+  ZooKeeper,
 } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
+import { checks, reasonOf } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, nameOf, readNode } from '../line/directory.ts'
 import { forThisBlock, NodeLease, untilGivenBack } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { Cancellation, firstOf, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
-import { isSessionOver, isTransient, recover, untilConnected } from '../session/persevere.ts'
+import {
+  isOutOfRoom,
+  isSessionOver,
+  isTransient,
+  persevereAcrossSessions,
+  recover,
+  untilConnected,
+} from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
@@ -27,6 +34,7 @@ import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { compareEntries, type EntryName, entryKind, keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type FailedJob, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
+import { SpareRoom } from './spare-room.ts'
 import { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
@@ -41,6 +49,19 @@ const FAILURES_MAX = 1_000
 interface NextLook {
   readonly changes: readonly Promise<void>[]
   readonly delayMs: number | null
+}
+
+/**
+ * The claims without a mark that are being made, by session and path. Such a claim needs no bytes of a quota. It is recognised
+ * by its owner, so a session makes only one at a time for each entry.
+ */
+const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
+
+function unmarkedClaimsOf(zk: ZooKeeper): Set<string> {
+  if (zk.parent instanceof ZooKeeper) return unmarkedClaimsOf(zk.parent)
+  const paths = unmarkedClaims.get(zk) ?? new Set<string>()
+  unmarkedClaims.set(zk, paths)
+  return paths
 }
 
 const KINDLESS = { kind: 'taken', kinds: ['taken'], data: '' } as const
@@ -166,9 +187,25 @@ export class EntryQueue<T = never> {
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
     using cancellation = new Cancellation(this.zk, `waiting for an entry of ${this.path}`, options)
     const { signal } = cancellation
-    for (;;) {
-      const entry = (await this.#poll(signal)) ?? (await this.#takeInLine(signal))
-      if (entry !== null && (await this.#isStillHeld(entry, signal))) return entry
+    for (let refusals = 0, claimsZxid = -1n; ; ) {
+      let hasPolled = false
+      try {
+        const first = await this.#poll(signal)
+        hasPolled = true
+        const entry = first ?? (await this.#takeInLine(signal))
+        if (entry !== null && (await this.#isStillHeld(entry, signal))) return entry
+      } catch (error) {
+        if (!isOutOfRoom(error)) throw error
+        // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
+        if (!hasPolled) {
+          const stat = await persevereAcrossSessions(this.zk, signal, () => this.zk.exists(this.#claims))
+          const { numChildren = 0, pzxid = 0n } = stat ?? {}
+          if (numChildren === 0 && pzxid === claimsZxid) throw error
+          claimsZxid = pzxid
+          checks.warn(reasonOf(error), this.zk)
+        }
+        await recover(this.zk, signal, ++refusals)
+      }
     }
   }
 
@@ -320,6 +357,36 @@ export class EntryQueue<T = never> {
       claimPath: childPath(this.#claims, name.name),
       mark: makeUuid(this.zk.runtime.random),
     }
+    try {
+      return await this.#claimSurely(claim)
+    } catch (error) {
+      if (!isOutOfRoom(error)) throw error
+      return await this.#claimAtLimit({ ...claim, mark: '' })
+    }
+  }
+
+  /** Claims an entry at a hard quota or with a full memory. */
+  async #claimAtLimit(claim: Claim): Promise<TakenEntry | null> {
+    const running = unmarkedClaimsOf(this.zk)
+    const key = this.zk.chroot + claim.claimPath
+    if (running.has(key)) return null
+    running.add(key)
+    try {
+      if ((await readNode(this.zk, claim.claimPath, null)) !== null) return null
+      for (let refusals = 1; ; refusals += 1) {
+        try {
+          return await this.#claimSurely(claim)
+        } catch (error) {
+          if (!isZooKeeperError(error) || !isOutOfRoom(error)) throw error
+          await SpareRoom.forEntry(this.zk, this.path, claim.name).freeForClaim(error, refusals, this.#claims)
+        }
+      }
+    } finally {
+      running.delete(key)
+    }
+  }
+
+  async #claimSurely(claim: Claim): Promise<TakenEntry | null> {
     for (let failures = 1, isAmbiguous = false; ; failures += 1) {
       try {
         return await this.#claimOnce(claim, isAmbiguous)
@@ -377,7 +444,10 @@ export class EntryQueue<T = never> {
       sessionId: claim.stat.ephemeralOwner,
       czxid: claim.stat.czxid,
     })
-    const entry = await readNode(this.zk, path, null)
+    const entry = await readNode(this.zk, path, null).catch(async (error: unknown) => {
+      await lease.release()
+      throw error
+    })
     if (entry !== null) {
       const { count, undo } = countAttempt(this.zk, path, entry.stat, isCounted)
       const queue = { path: this.path, acl: this.#acl, attemptsMax: this.#attemptsMax }
@@ -398,6 +468,6 @@ interface Claim {
   /** The entry's path. */
   readonly path: string
   readonly claimPath: string
-  /** A unique id stored in the claim node. It distinguishes this attempt from others, including this client's. */
+  /** A unique id stored in the claim node. It distinguishes this attempt from others, including this client's. Empty at a limit. */
   readonly mark: string
 }

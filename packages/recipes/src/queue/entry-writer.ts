@@ -20,6 +20,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
 import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
@@ -27,6 +28,7 @@ import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { keyMarkOf } from './entry-name.ts'
+import { SpareRoom } from './spare-room.ts'
 
 /** A new entry. */
 export interface NewEntry {
@@ -67,6 +69,8 @@ interface Receipt {
 /** The limits of one transaction, far below the servers' request size limit. */
 const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
+/** With room for fewer nodes below a hard quota, entries are not batched. It covers simultaneous batches of 16 producers. */
+const BATCH_ROOM_MIN = 16 * BATCH_ENTRIES_MAX
 /** The longest pause after another producer was faster. It is short, because a producer that waits longer keeps losing. */
 const OVERTAKEN_MS_MAX = 20
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
@@ -80,6 +84,9 @@ export class EntryWriter {
   readonly #entries: string
   readonly #receipts: string
   readonly #pending: PendingEntry[] = []
+  readonly #spare: SpareRoom
+  /** `forbidden` if an ACL keeps this client from using spare nodes. */
+  #spareState: 'missing' | 'reserved' | 'forbidden' = 'missing'
   #isWriting = false
   #receipt: Receipt | null = null
 
@@ -87,6 +94,7 @@ export class EntryWriter {
     this.#zk = zk
     this.#entries = `${path}/entries`
     this.#receipts = `${path}/receipts`
+    this.#spare = new SpareRoom(zk, path)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
@@ -132,9 +140,10 @@ export class EntryWriter {
   /** Never rejects. Each entry's outcome goes to its own promise. */
   async #writePending(): Promise<void> {
     this.#isWriting = true
-    for (let batch = this.#takeBatch(); batch.length > 0; batch = this.#takeBatch()) {
+    while (this.#pending.length > 0) {
+      const batch = this.#takeBatch(this.#pending.length > 1 && (await this.#hasRoomForBatch()) ? BATCH_ENTRIES_MAX : 1)
       try {
-        const paths = await this.#write(batch)
+        const paths = await this.#writeWithinQuota(batch)
         for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
       } catch (error) {
         for (const entry of batch) entry.reject(error)
@@ -143,11 +152,16 @@ export class EntryWriter {
     this.#isWriting = false
   }
 
+  /** A batch that exceeds a quota would use up the consumers' room: see `spare-room.ts`. */
+  async #hasRoomForBatch(): Promise<boolean> {
+    return (await checks.quotaRoom(this.#zk, this.#entries).catch(() => 0)) >= BATCH_ROOM_MIN
+  }
+
   /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. All or none have keys. */
-  #takeBatch(): PendingEntry[] {
+  #takeBatch(countMax: number): PendingEntry[] {
     const [first] = this.#pending
     let count = 0
-    for (let byteCount = 0; count < BATCH_ENTRIES_MAX; count += 1) {
+    for (let byteCount = 0; count < countMax; count += 1) {
       const entry = this.#pending[count]
       if (entry === undefined || entry.acl !== first?.acl || (entry.key === null) !== (first.key === null)) break
       byteCount += byteCountMax(entry.data)
@@ -156,7 +170,34 @@ export class EntryWriter {
     return this.#pending.splice(0, count)
   }
 
-  async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
+  /** If a quota is too small for the spare nodes, an empty queue still takes an entry. */
+  async #writeWithinQuota(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
+    try {
+      return await this.#write(batch, true)
+    } catch (error) {
+      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || error.mayHaveBeenApplied) throw error
+      const isEmpty = await this.#zk.exists(this.#entries).then(
+        (stat) => (stat?.numChildren ?? 0) === 0,
+        () => false,
+      )
+      if (!isEmpty) throw error
+      await this.#spare.free()
+      this.#spareState = 'missing'
+      return await this.#write(batch, false)
+    }
+  }
+
+  async #reserve(acl: readonly Acl[]): Promise<void> {
+    try {
+      await this.#spare.reserve(acl)
+      this.#spareState = 'reserved'
+    } catch (error) {
+      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+      this.#spareState = 'forbidden'
+    }
+  }
+
+  async #write(batch: readonly PendingEntry[], needsSpare: boolean): Promise<(string | null)[]> {
     let isLost = false
     let plan: Plan | null = null
     try {
@@ -164,6 +205,7 @@ export class EntryWriter {
         // Stop retrying if all callers have cancelled and the batch was certainly not added.
         if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
+        if (needsSpare && this.#spareState === 'missing') await this.#reserve(batch[0]?.acl ?? [])
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
         try {
@@ -208,6 +250,7 @@ export class EntryWriter {
   async #commit({ added, keysVersion }: Plan, receipt: Receipt): Promise<(string | null)[]> {
     const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
     if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
+    if (this.#spareState === 'reserved') transaction.check(this.#spare.firstPath, -1)
     for (const { prefix, data, acl } of added) {
       transaction.create(childPath(this.#entries, prefix), data, { mode: 'persistent-sequential', acl })
     }
@@ -233,7 +276,9 @@ export class EntryWriter {
 
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
-    if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
+    const isSpare = error instanceof TransactionError && error.path === this.#spare.firstPath
+    if (isSpare) this.#spareState = error.code === 'NO_NODE' ? 'missing' : 'forbidden'
+    else if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error))
       await pause(this.#zk, this.#zk.runtime.random.next() * Math.min(failures, OVERTAKEN_MS_MAX), null)
     else if (isTransient(error)) await recover(this.#zk, null, failures)
@@ -241,8 +286,9 @@ export class EntryWriter {
     else throw error
   }
 
-  /** Deletes the receipt now, instead of at the end of the session. */
+  /** Deletes the receipt and the spare nodes now, instead of at the end of the session. */
   #retire(): void {
+    if (this.#spareState === 'reserved') void this.#spare.free()
     const receipt = this.#receipt
     this.#receipt = null
     if (receipt !== null) deleteInSession(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)

@@ -10,6 +10,7 @@ import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
 import { type EntryName, entryKind, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
+import { SpareRoom } from './spare-room.ts'
 
 /** The queue of an entry. */
 interface Origin {
@@ -55,8 +56,8 @@ const NO_DELAY: Rule = rules.lenient(
 /**
  * A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted.
  *
- * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject at a hard
- * quota, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then holds the claim
+ * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
+ * quota has no room for the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then holds the claim
  * for the delay. An exhausted entry that cannot be moved stays claimed until the session ends.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
@@ -242,7 +243,7 @@ export class TakenEntry implements AsyncDisposable {
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
     const claim = new SameNode(this.#zk, { path: this.#claim.path, sessionId: this.#claim.sessionId, czxid: this.fencingToken })
-    for (let failures = 1, isAmbiguous = false; ; failures += 1) {
+    for (let failures = 1, isAmbiguous = false, hasFreed = false; ; failures += 1) {
       try {
         if (homeless !== undefined) await this.#createDirectory(homeless)
         await this.#commit(claim, successor, hasReasons, changes)
@@ -255,6 +256,7 @@ export class TakenEntry implements AsyncDisposable {
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransient(error)) await recover(this.#zk, null, failures)
+        else if (!hasFreed && (await this.#makeRoom(error))) hasFreed = true
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
         else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
@@ -262,6 +264,12 @@ export class TakenEntry implements AsyncDisposable {
     }
     this.#claim.noteDeleted()
     await this.#claim.release()
+  }
+
+  async #makeRoom(refusal: unknown): Promise<boolean> {
+    return (
+      isZooKeeperError(refusal, 'QUOTA_EXCEEDED') && (await SpareRoom.forEntry(this.#zk, this.#queue.path, this.#name).free())
+    )
   }
 
   async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {

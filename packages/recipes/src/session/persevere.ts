@@ -13,6 +13,11 @@ export function isTransient(error: unknown): boolean {
   return isZooKeeperError(error) && (error.category === 'connection' || error.isRetryable)
 }
 
+/** Whether a server refused a write because of a hard quota or a full memory. */
+export function isOutOfRoom(error: unknown): boolean {
+  return isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'SYSTEM_ERROR')
+}
+
 /** Whether the error means that the session expired. A client with `renewSession` can continue in a new one. */
 export function isSessionOver(error: unknown): boolean {
   return isZooKeeperError(error, 'SESSION_EXPIRED') || isZooKeeperError(error, 'UNKNOWN_SESSION')

@@ -3,82 +3,114 @@
 // so recipes always act on fresh data.
 
 import { isZooKeeperError, type NodeValue, type Stat, type ZooKeeper } from '@tskeeper/client'
-import { unlessAborted } from './cancellation.ts'
-import { persevere } from './persevere.ts'
+import { checks } from '../arguments.ts'
+import { isAbandoned, unlessAborted } from './cancellation.ts'
+import { persevere, untilConnected } from './persevere.ts'
 
 interface SharedWatch {
+  readonly path: string
   readonly fire: () => void
+  /** Stops sharing the watch. */
+  readonly forget: () => void
+  /** Whether a read has set the watch. */
+  isSet: boolean
   /** Settles at the first event. */
   readonly fired: Promise<void>
 }
 
-const watchesOfClient = new WeakMap<ZooKeeper, Map<string, SharedWatch>>()
+interface ClientWatches {
+  readonly byKey: Map<string, SharedWatch>
+  /** How many more watches are made before the next sweep. */
+  untilSweep: number
+}
+
+/** A client keeps this many watches that no caller waits for, because a caller that gave up often tries again. */
+const ABANDONED_MAX = 8
+
+const watchesOfClient = new WeakMap<ZooKeeper, ClientWatches>()
 
 /** A value that was read, and a promise of its next change. */
 export interface Watched<T> {
   readonly value: T
-  /** Settles at the first change after the read, or when the session is over. Never rejects. */
+  /** Settles at the first change after the read, or when the session is over. May settle early. Never rejects. */
   readonly changed: Promise<void>
 }
 
 /** Reads a node, and watches its data and its existence; null if it does not exist (and is not watched then). */
 export function watchNode(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<NodeValue> | null> {
-  return readShared(zk, `node ${path}`, signal, (watch) => zk.get(path, { watch }))
+  return readShared(zk, 'node', path, signal, (watch) => zk.get(path, { watch }))
 }
 
 /** Reads a node's children and watches the list; null if the node does not exist (and is not watched then). */
 export function watchChildren(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<string[]> | null> {
-  return readShared(zk, `children ${path}`, signal, (watch) => zk.children(path, { watch }))
+  return readShared(zk, 'children', path, signal, (watch) => zk.children(path, { watch }))
 }
 
 /** Whether a node exists, and a watch for its creation, change or deletion. */
 export async function watchExistence(zk: ZooKeeper, path: string, signal: AbortSignal | null): Promise<Watched<Stat | null>> {
-  const watched = await readShared(zk, `existence ${path}`, signal, (watch) => zk.exists(path, { watch }))
+  const watched = await readShared(zk, 'existence', path, signal, (watch) => zk.exists(path, { watch }))
   // `watched` is never null here, because `exists` does not fail with NO_NODE. The fallback only satisfies the type.
   return watched ?? watchExistence(zk, path, signal)
 }
 
 async function readShared<T>(
   zk: ZooKeeper,
-  key: string,
+  kind: string,
+  path: string,
   signal: AbortSignal | null,
   read: (watch: () => void) => Promise<T>,
 ): Promise<Watched<T> | null> {
-  const shared = sharedWatch(zk, key)
-  try {
-    const value = await unlessAborted(
-      signal,
-      persevere(zk, signal, () => read(shared.fire)),
-    )
-    return { value, changed: shared.fired }
-  } catch (error) {
-    if (!isZooKeeperError(error, 'NO_NODE')) throw error
-    watchesOfClient.get(zk)?.delete(key)
-    return null
+  const attempt = async (): Promise<Watched<T> | null> => {
+    const shared = sharedWatch(zk, `${kind} ${path}`, path)
+    try {
+      const value = await read(shared.fire)
+      shared.isSet = true
+      // A cancelled caller never waits, so the watch must be marked as abandoned here.
+      if (signal?.aborted === true) await unlessAborted(signal, shared.fired).catch(() => undefined)
+      return { value, changed: shared.fired }
+    } catch (error) {
+      // A failed read sets no watch, so no event would remove the entry.
+      if (!shared.isSet) shared.forget()
+      if (isZooKeeperError(error, 'NO_NODE')) return null
+      throw error
+    }
   }
+  // A read would stay in the client's queue for the whole outage, even if the caller gives up.
+  if (zk.state === 'suspended') await untilConnected(zk, signal)
+  return await persevere(zk, signal, attempt)
 }
 
-function sharedWatch(zk: ZooKeeper, key: string): SharedWatch {
-  let watches = watchesOfClient.get(zk)
-  if (watches === undefined) {
-    watches = new Map()
-    watchesOfClient.set(zk, watches)
-  }
-  const known = watches.get(key)
+function sharedWatch(zk: ZooKeeper, key: string, path: string): SharedWatch {
+  const watches = watchesOfClient.get(zk) ?? { byKey: new Map<string, SharedWatch>(), untilSweep: ABANDONED_MAX }
+  watchesOfClient.set(zk, watches)
+  const { byKey } = watches
+  const known = byKey.get(key)
   if (known !== undefined) return known
-  const made = makeWatch(() => watches.delete(key))
-  watches.set(key, made)
-  return made
-}
-
-function makeWatch(forget: () => void): SharedWatch {
+  if (--watches.untilSweep <= 0) sweep(zk, watches)
   let resolve: () => void = () => {}
   const fired = new Promise<void>((settle) => {
     resolve = settle
   })
+  const forget = (): void => {
+    if (byKey.get(key) === made) byKey.delete(key)
+  }
   const fire = (): void => {
     forget()
     resolve()
   }
-  return { fire, fired }
+  const made: SharedWatch = { path, fire, fired, forget, isSet: false }
+  byKey.set(key, made)
+  return made
+}
+
+/** Removes the oldest abandoned watches from the client and the server. Their nodes may never change. */
+function sweep(zk: ZooKeeper, watches: ClientWatches): void {
+  const abandoned = [...watches.byKey.values()].filter(({ fired }) => isAbandoned(fired))
+  for (const { path, fire } of abandoned.slice(0, -ABANDONED_MAX)) {
+    checks.forgetWatch(zk, path, fire)
+    // A caller that has read the node and is about to wait must read it again.
+    fire()
+  }
+  // A sweep visits all watches, so the interval grows with their number.
+  watches.untilSweep = watches.byKey.size
 }

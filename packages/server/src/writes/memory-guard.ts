@@ -1,6 +1,6 @@
 // Keeps the process within its memory limit. A server that accepts too much data crashes, and crashes again at each start when it
 // replays its log, so the data cannot even be deleted. The guard therefore keeps a reserve free for reads, deletes and restarts.
-// Requests may use about half of that reserve; data may use none of it.
+// Requests may use about half of that reserve; data may use only a small allowance.
 //
 // The guard measures the process instead of adding up allocations. Callers announce their allocations, and the guard measures
 // again every few megabytes.
@@ -20,6 +20,8 @@ const RESERVE_MAX = 1024 * MIB
 const RESERVE_SHARE_MAX = 0.25
 /** The most bytes that may be allocated between two measurements. */
 const CREDIT_MAX = 4 * MIB
+/** The bytes that a full server still gives to empty ephemeral nodes and containers. Freed nodes are reused without counting. */
+const ALLOWANCE_BYTES = MIB / 4
 /** The interval between measurements while new data is being refused. */
 const LOOK_AGAIN_MS = 100
 /** The time until the memory of a closed connection is free, including its memory in an I/O thread. */
@@ -65,6 +67,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   private spareCredit: number
   private bufferCredit: number
   private watchCredit: number
+  private allowance = ALLOWANCE_BYTES
   private isFull = false
   /** Null until the first ACL. */
   private aclBytesMax: number | null = null
@@ -94,6 +97,12 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   take(bytes: number): boolean {
     this.dataCredit -= bytes
     return this.dataCredit >= 0 || this.lookForData()
+  }
+
+  takeAllowance(bytes: number): boolean {
+    if (bytes > this.allowance) return false
+    this.allowance -= bytes
+    return true
   }
 
   /** The sizes of ACLs are summed instead of measured, because a heap measurement would include garbage. */
@@ -129,6 +138,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
   private become(isFull: boolean, level: Level): void {
     if (isFull === this.isFull) return
     this.isFull = isFull
+    this.allowance = ALLOWANCE_BYTES
     const { logger } = this.parts
     if (isFull)
       logger.error(

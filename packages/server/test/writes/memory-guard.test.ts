@@ -46,6 +46,12 @@ test('new data is refused before the memory runs out, and accepted again when th
   ])
 })
 
+test('a full server has an allowance of 256 KiB', () => {
+  const server = new Process()
+  while (server.take(10_000));
+  expect(Array.from({ length: 300 }, () => server.guard.takeAllowance(1024)).filter(Boolean)).toHaveLength(256)
+})
+
 test('memory is measured once for many writes, and not for each refused write', () => {
   const server = new Process()
   for (let i = 0; i < 10_000; i++) server.take(1000)

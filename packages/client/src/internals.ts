@@ -1,0 +1,32 @@
+// Access to a client's session for the recipes. These are not methods, which could collide with those of a program's subclass.
+
+import type { Chroot } from './chroot.ts'
+import { nodesUntilQuota } from './operations/quota-room.ts'
+import { removeWatches } from './operations/watch-operations.ts'
+import type { Session } from './session/session.ts'
+import type { EventPathMapper } from './watch/event-paths.ts'
+import type { WatchFn, WatchKind } from './watch/watch-event.ts'
+
+/** The private parts of each client. */
+export const partsOfClient: WeakMap<
+  object,
+  { readonly session: Session; readonly chroot: Chroot; readonly mapPaths: EventPathMapper }
+> = new WeakMap()
+
+/** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
+export function forgetWatch(client: object, path: string, watch: WatchFn): void {
+  const parts = partsOfClient.get(client)
+  if (parts === undefined) return
+  const { session } = parts
+  const serverPath = parts.chroot.toServer(path)
+  session.watches.table.removeOneShot(parts.mapPaths(watch), serverPath)
+  // After a lost connection or NO_WATCHER, the server has no such watch either.
+  if (session.canRemoveWatches(serverPath))
+    session.request<WatchKind, undefined>(removeWatches, path, serverPath, 'any').catch(() => undefined)
+}
+
+/** See `nodesUntilQuota`. Quotas are stored outside the client's chroot. */
+export async function quotaRoom(client: object, path: string): Promise<number> {
+  const parts = partsOfClient.get(client)
+  return parts === undefined ? Number.POSITIVE_INFINITY : await nodesUntilQuota(parts.session, parts.chroot.toServer(path))
+}

@@ -1,0 +1,90 @@
+import { type ClientOptions, Perm, retries } from '@tskeeper/client'
+import { describe, expect, test } from 'vitest'
+import { AtomicCounter, Barrier, FifoQueue, NameRegistry } from '../../src/index.ts'
+import { Opcode, World } from '../support/test-world.ts'
+
+const CLIENTS: [string, ClientOptions][] = [
+  ['the defaults', {}],
+  ['retryWrites', { retryWrites: true }],
+  ['a policy that repeats writes', { retry: retries.bounded({ repeatsAmbiguousWrites: true }) }],
+]
+
+/** Runs `meanwhile` between the loss and the reconnect, and waits for the call. */
+async function interrupt<T>(world: World, loss: Promise<void>, call: Promise<unknown>, meanwhile: () => Promise<T>): Promise<T> {
+  await loss
+  world.proxy.block()
+  const result = await meanwhile()
+  world.proxy.unblock()
+  await call
+  return result
+}
+
+describe.each(CLIENTS)('with %s', (_, options) => {
+  test("a repeated release leaves the next consumer's claim", async () => {
+    await using world = await World.start()
+    const other = new FifoQueue(await world.client(), '/jobs')
+    await other.put('job')
+    const first = await new FifoQueue(await world.proxied(options), '/jobs').take()
+    await interrupt(world, world.proxy.loseReplyTo(Opcode.delete), first.release(), () => other.take())
+    expect(await other.poll()).toBeNull()
+  })
+
+  test('a lost acknowledgement is not repeated after an operator has deleted the claim', async () => {
+    await using world = await World.start()
+    const zk = await world.client()
+    const other = new FifoQueue(zk, '/jobs')
+    await other.put('job')
+    const first = await new FifoQueue(await world.proxied(options), '/jobs').take()
+    const interrupted = interrupt(world, world.proxy.loseRequest(Opcode.multi), first.acknowledge(), async () => {
+      await zk.delete(first.path.replace('/entries/', '/taken/'))
+      await other.take()
+    })
+    await expect(interrupted).rejects.toMatchObject({ code: 'SESSION_EXPIRED' })
+    await first.release()
+    expect(await zk.children('/jobs/taken')).toHaveLength(1)
+  })
+
+  test("a repeated close leaves the name's next owner, even if its node cannot be read", async () => {
+    await using world = await World.start()
+    const zk = await world.client()
+    const binding = await new NameRegistry(await world.proxied(options), '/names').bind('a', 'first')
+    await interrupt(world, world.proxy.loseReplyTo(Opcode.delete), binding.close(), () =>
+      zk.create('/names/a', '', { mode: 'ephemeral', acl: [{ perms: Perm.write, scheme: 'world', id: 'anyone' }] }),
+    )
+    expect(await zk.children('/names')).toEqual(['a'])
+  })
+
+  test('a repeated open leaves a gate that was shut again, and opens the same gate', async () => {
+    await using world = await World.start()
+    const zk = await world.client()
+    const barrier = new Barrier(await world.proxied(options), '/gate')
+    await barrier.shut()
+    await interrupt(world, world.proxy.loseReplyTo(Opcode.delete), barrier.open(), () => zk.create('/gate'))
+    expect(await zk.exists('/gate')).not.toBeNull()
+    await Promise.all([world.proxy.loseRequest(Opcode.delete), barrier.open()])
+    expect(await zk.exists('/gate')).toBeNull()
+  })
+})
+
+test('open needs no permission to read, and a later shut does not overtake it', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const barrier = new Barrier(zk, '/gate', { acl: [{ perms: Perm.write, scheme: 'world', id: 'anyone' }] })
+  await barrier.shut()
+  await Promise.all([barrier.open(), barrier.shut()])
+  expect(await zk.children('/')).toContain('gate')
+  await barrier.open()
+  expect(await zk.children('/')).not.toContain('gate')
+})
+
+test('an increment is not repeated on a new counter at the same path', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const counter = new AtomicCounter(await world.proxied(), '/count')
+  const interrupted = interrupt(world, world.proxy.loseReplyTo(Opcode.multi), counter.increment(), async () => {
+    await zk.delete('/count', { recursive: true })
+    await zk.create('/count', '70')
+  })
+  await expect(interrupted).rejects.toMatchObject({ code: 'NO_NODE', mayHaveBeenApplied: true })
+  expect(await counter.get()).toBe(70n)
+})
