@@ -13,6 +13,9 @@ export const partsOfClient: WeakMap<
   { readonly session: Session; readonly chroot: Chroot; readonly mapPaths: EventPathMapper }
 > = new WeakMap()
 
+/** ZooKeeper 3.4 cannot remove watches. With a substitute, the session learns that without reporting a lost connection. */
+const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
+
 /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
 export function forgetWatch(client: object, path: string, watch: WatchFn): void {
   const parts = partsOfClient.get(client)
@@ -22,7 +25,7 @@ export function forgetWatch(client: object, path: string, watch: WatchFn): void 
   session.watches.table.removeOneShot(parts.mapPaths(watch), serverPath)
   // After a lost connection or NO_WATCHER, the server has no such watch either.
   if (session.canRemoveWatches(serverPath))
-    session.request<WatchKind, undefined>(removeWatches, path, serverPath, 'any').catch(() => undefined)
+    session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
 }
 
 /** See `nodesUntilQuota`. Quotas are stored outside the client's chroot. */

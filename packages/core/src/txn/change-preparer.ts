@@ -219,7 +219,10 @@ export class ChangePreparer {
     const asked = this.askedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
     if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
     if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
-    if (!this.hasMemory(length, length - 1 - tree.parentLength, size) && !this.hasAllowance(type, flags, length, size))
+    if (
+      !this.hasMemory(length, length - 1 - tree.parentLength, size) &&
+      !this.hasAllowance(type, isEphemeralMode(flags), length, size)
+    )
       return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
 
@@ -506,8 +509,8 @@ export class ChangePreparer {
   }
 
   /** A consumer needs an empty ephemeral node and its container before it can delete a job, and so free memory. */
-  private hasAllowance(type: number, flags: number, pathLength: number, dataLength: number): boolean {
-    if (dataLength > 0 || !(isEphemeralMode(flags) || type === Op.createContainer)) return false
+  private hasAllowance(type: number, isEphemeral: boolean, pathLength: number, dataLength: number): boolean {
+    if (dataLength > 0 || !(isEphemeral || type === Op.createContainer)) return false
     return this.options.memory?.takeAllowance?.(RECORD_BYTES + pathLength) === true
   }
 

@@ -14,7 +14,7 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { isPlaceLost, PlaceLostError } from '../line/place.ts'
-import { deleteSurely } from '../line/protected-create.ts'
+import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { isOutOfRoom, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchExistence, watchNode } from '../session/shared-watch.ts'
@@ -122,7 +122,7 @@ export class DoubleBarrier {
     if (this.#zk.state !== 'connected') return this.#deleteLater(path)
     using timeout = new Cancellation(this.#zk, `deleting ${path}`, { deadlineMs: WITHDRAWAL_MS_MAX })
     // Ignore failures, so that the caller sees the original error. The deletion continues, or the node expires with its session.
-    await unlessAborted(timeout.signal, deleteSurely(this.#zk, path)).catch(() => undefined)
+    await unlessAborted(timeout.signal, this.#deleteMember(path)).catch(() => undefined)
   }
 
   async #join(path: string, signal: AbortSignal): Promise<Member> {
@@ -247,6 +247,11 @@ export class DoubleBarrier {
 
   /** Deletes a node in the background. If that fails, the node expires with its session. */
   #deleteLater(path: string): void {
-    deleteSurely(this.#zk, path).catch(() => undefined)
+    this.#deleteMember(path).catch(() => undefined)
+  }
+
+  /** The node's create may still be under way, in any session. After a refusal, `deleteWithSession` keeps trying. */
+  #deleteMember(path: string): Promise<void> {
+    return deleteSurely(this.#zk, path).catch(() => deleteWithSession(this.#zk, path, this.#zk.sessionId))
   }
 }

@@ -6,9 +6,10 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, type ZooKeeper } from '@tskeeper/client'
+import { pause } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
-import { withinSession } from '../session/session-watch.ts'
+import { watchSession, withinSession } from '../session/session-watch.ts'
 import { childPath, inDirectory } from './directory.ts'
 import { SameNode } from './same-node.ts'
 
@@ -26,6 +27,10 @@ export interface ProtectedCreate {
   /** Records the create, if the caller's error must report it. */
   readonly changes?: Changes
 }
+
+/** The delay after a refused delete. It doubles up to the maximum. */
+const REFUSED_MS = 50
+const REFUSED_MS_MAX = 30_000
 
 /** No other client deletes the node. If it is missing, it was never created, so repeating the create is safe. */
 const RETRY = retries.bounded({ repeatsAmbiguousWrites: true })
@@ -75,13 +80,32 @@ export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint, 
   return withinSession(zk, sessionId, deleteWithSession(zk, path, sessionId, czxid))
 }
 
-/** Deletes an ephemeral node of this client, but not a successor at its path. See `NodeIdentity` for `czxid`. */
+/**
+ * Deletes an ephemeral node of this client, but not a successor at its path. See `NodeIdentity` for `czxid`. If the servers refuse,
+ * it rejects and keeps trying in the background, because the node may block other clients.
+ */
 export async function deleteWithSession(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
   const node = new SameNode(zk, { path, sessionId, ...(czxid !== undefined && { czxid }) })
+  const remove = (): Promise<boolean> =>
+    persevere(zk, null, () => node.attempt((once) => zk.delete(path, { ...once, missingOk: true })))
   try {
-    await persevere(zk, null, () => node.attempt((once) => zk.delete(path, { ...once, missingOk: true })))
+    await remove()
   } catch (error) {
     // The session has ended, which deletes the node anyway.
-    if (!isZooKeeperError(error) || error.category !== 'session') throw error
+    if (isZooKeeperError(error) && error.category === 'session') return
+    zk.logger.warn(`could not delete ${path}; the client keeps trying until its session ends`, { path, error })
+    void repeatInSession(zk, sessionId, remove)
+    throw error
   }
+}
+
+/** Repeats `attempt` until it succeeds or the session ends. Never rejects. */
+async function repeatInSession(zk: ZooKeeper, sessionId: bigint, attempt: () => Promise<unknown>): Promise<void> {
+  const end = new AbortController()
+  const session = watchSession(zk, sessionId, { onDoubt: () => undefined, onEnd: () => end.abort() })
+  for (let delayMs = REFUSED_MS; !end.signal.aborted; delayMs = Math.min(2 * delayMs, REFUSED_MS_MAX)) {
+    const [{ status }] = await Promise.allSettled([pause(zk, delayMs, end.signal).then(attempt)])
+    if (status === 'fulfilled') break
+  }
+  session.stop()
 }

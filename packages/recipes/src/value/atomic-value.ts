@@ -22,6 +22,25 @@ import { withinSession } from '../session/session-watch.ts'
 import { type Codec, encodeFor, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
+/** The most markers that a client keeps at one path, for programs that make an object for each update and never close it. */
+const MARKERS_MAX = 4
+/** The most paths for which a client counts its markers. */
+const MARKED_PATHS_MAX = 64
+
+/** The functions that delete a client's markers, by path, oldest first. */
+const markersOfClient = new WeakMap<ZooKeeper, Map<string, Set<() => void>>>()
+
+function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void): void {
+  const paths = markersOfClient.get(zk) ?? new Map<string, Set<() => void>>()
+  const drops = (paths.get(path) ?? new Set()).add(dropNewest)
+  paths.delete(path)
+  markersOfClient.set(zk, paths.set(path, drops))
+  if (paths.size > MARKED_PATHS_MAX) paths.delete(paths.keys().next().value ?? path)
+  for (const drop of [...drops].slice(0, -MARKERS_MAX)) {
+    drops.delete(drop)
+    drop()
+  }
+}
 
 /** A value with the version of the node that has it. */
 export interface Versioned<T> {
@@ -176,10 +195,18 @@ export class AtomicValue<T> implements AsyncDisposable {
     return this.close()
   }
 
+  /** Deletes the marker between two writes. The next write creates it again. */
+  readonly #dropMarker = (): void => {
+    this.#queue = this.#deleteMarker().catch(() => undefined)
+  }
+
   async #deleteMarker(): Promise<void> {
     await this.#queue
     const session = this.#markerSession
     this.#markerSession = null
+    const paths = markersOfClient.get(this.#zk)
+    const drops = paths?.get(this.path)
+    if (drops?.delete(this.#dropMarker) === true && drops.size === 0) paths?.delete(this.path)
     if (session !== null) await deleteWithSession(this.#zk, this.#marker, session)
   }
 
@@ -297,6 +324,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#czxid = (await this.#stat(signal)).czxid
     const stat = await createEphemeral(this.#zk, { path: this.#marker, data: '', acl: this.#acl }, signal)
     this.#markerSession = stat?.ephemeralOwner ?? null
+    limitMarkers(this.#zk, this.path, this.#dropMarker)
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {

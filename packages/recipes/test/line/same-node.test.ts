@@ -1,4 +1,4 @@
-import { type ClientOptions, Perm, retries } from '@tskeeper/client'
+import { type ClientOptions, OPEN_ACL, Perm, retries, silentLogger } from '@tskeeper/client'
 import { describe, expect, test } from 'vitest'
 import { AtomicCounter, Barrier, FifoQueue, NameRegistry } from '../../src/index.ts'
 import { Opcode, World } from '../support/test-world.ts'
@@ -75,6 +75,18 @@ test('open needs no permission to read, and a later shut does not overtake it', 
   expect(await zk.children('/')).toContain('gate')
   await barrier.open()
   expect(await zk.children('/')).not.toContain('gate')
+})
+
+test('a refused release is repeated in the background', async () => {
+  await using world = await World.start()
+  const zk = await world.client({ logger: silentLogger })
+  const queue = new FifoQueue(zk, '/jobs')
+  await queue.put('job')
+  const entry = await queue.take()
+  await zk.setAcl('/jobs/taken', [{ perms: Perm.all & ~Perm.delete, scheme: 'world', id: 'anyone' }])
+  await expect(entry.release()).rejects.toMatchObject({ code: 'NO_AUTH' })
+  await zk.setAcl('/jobs/taken', OPEN_ACL)
+  expect((await queue.take()).attempt).toBe(2)
 })
 
 test('an increment is not repeated on a new counter at the same path', async () => {
