@@ -182,6 +182,7 @@ export class EntryWriter {
       )
       if (!isEmpty) throw error
       await this.#spare.free()
+      await this.#spare.freeDirectories()
       this.#spareState = 'missing'
       return await this.#write(batch, false)
     }

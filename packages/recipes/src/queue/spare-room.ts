@@ -96,15 +96,22 @@ export class SpareRoom {
 
   /**
    * The last resort, for example if an earlier release has filled the queue: deletes the producers' receipts, which they create
-   * again, and empty containers, which the servers would delete later. Skips the nodes that it may not delete.
+   * again. Skips the nodes that it may not delete.
    */
   async #freeBookkeeping(): Promise<void> {
     const zk = this.#zk
     const receipts = `${this.#queue}/receipts`
     const names = await listDirectory(zk, receipts, null).catch(() => [])
     await Promise.allSettled(names.map((name) => deleteSurely(zk, childPath(receipts, name))))
+    await this.freeDirectories()
+  }
+
+  /** Deletes empty containers, which the servers would delete later. */
+  async freeDirectories(): Promise<void> {
+    const zk = this.#zk
     await Promise.allSettled(
-      [receipts, this.#directory, `${this.#queue}/waiting`].map(async (path) => {
+      ['receipts', 'spare', 'waiting'].map(async (name) => {
+        const path = childPath(this.#queue, name)
         // `delete` would remove a pinned value, too.
         if ((await isContainer(zk, path, null)) === true && (await zk.exists(path))?.numChildren === 0) await zk.delete(path)
       }),
