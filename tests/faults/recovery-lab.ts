@@ -123,7 +123,7 @@ export class RecoveryLab implements AsyncDisposable {
     throw new FaultFound(`on server ${id}, "${command}" ends with ${exitCode}: ${output}\n${this.log(id).slice(-2000)}`)
   }
 
-  /** Checks that the command fails, and that its output or the server's log names the reason. */
+  /** Checks that the command fails, and that its output or the server's log names the reason. `start` waits only a second for a failure. */
   async refused(id: number, command: string, reason: RegExp): Promise<void> {
     const { exitCode, output } = await this.execute(id, command)
     if (exitCode === 0 || !reason.test(output + this.log(id)))

@@ -136,7 +136,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.create(1, '/kept')
     await lab.run('# zk1\nzkServer.sh stop')
     lab.writeAlone(1, 'zoo.cfg')
-    await lab.refused(1, 'zkServer.sh start', /the transaction logs of .* Set dataLogDir=\S+txnlog/)
+    await lab.refused(1, 'zkServer.sh start-foreground', /the transaction logs of .* Set dataLogDir=\S+txnlog/)
     await lab.run(putBack)
     await lab.whenServing([1])
     expect(await lab.has(1, '/kept'), 'the server does not have its logs')
@@ -172,7 +172,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.run('# zk3\nzkServer.sh stop')
     const main = readFileSync(lab.path(3, '/etc/tskeeper/zoo.cfg'), 'utf8')
     writeFileSync(/^dynamicConfigFile=(.*)$/m.exec(main)?.[1] ?? '', '')
-    await lab.refused(3, 'zkServer.sh start', /the dynamic configuration names no server/)
+    await lab.refused(3, 'zkServer.sh start-foreground', /the dynamic configuration names no server/)
     await lab.run(fill)
     await lab.whenServing([1, 2, 3])
   },
