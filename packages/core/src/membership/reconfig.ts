@@ -6,7 +6,7 @@ import { ConfigError, parseWholeNumber } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
 import { type Membership, parseMembershipText } from './membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from './quorum-verifier.ts'
-import { formatClient, formatServerLine, type Member, parseServerLine } from './server-line.ts'
+import { formatClient, type Member, parseServerLine } from './server-line.ts'
 
 /** The leader's current configurations. */
 export interface ReconfigState {
@@ -75,7 +75,7 @@ function planReconfig(
   if (lastSeen.version !== state.committed.version) return refusal(ErrorCode.RECONFIG_IN_PROGRESS)
   if (request.curConfigId !== -1 && request.curConfigId !== lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
-  if (membership === null || hasNewClash(membership, lastSeen.membership)) return refusal(ErrorCode.BAD_ARGUMENTS)
+  if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)
   const next = makeQuorumVerifier({ ...membership, version: zxid })
   const votersMin = rules.isStandaloneEnabled ? 2 : 1
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
@@ -136,28 +136,6 @@ function parseJoiner(text: string, isMultiAddressEnabled: boolean): Member {
 
 function parseId(text: string): number {
   return parseWholeNumber(text, 0, Number.MAX_SAFE_INTEGER, 'a server id must be a whole number')
-}
-
-/** Whether a new or changed line claims a port twice. Unchanged lines pass, so that a bad list can be corrected in steps. */
-function hasNewClash(next: Membership, present: Membership): boolean {
-  const members = [...next.members.values()]
-  return members.some((member) => {
-    const before = present.members.get(member.id)
-    if (before !== undefined && formatServerLine(before) === formatServerLine(member)) return false
-    return hasClientsOnPeerPort(member) || members.some((other) => other !== member && sharesAddress(member, other))
-  })
-}
-
-/** An observer never opens its quorum port. */
-function hasClientsOnPeerPort({ role, addresses, client, secureClient }: Member): boolean {
-  return addresses.some(({ host, quorumPort, electionPort }) =>
-    [client, secureClient].some(
-      (own) =>
-        own !== null &&
-        (own.port === electionPort || (own.port === quorumPort && role === 'participant')) &&
-        (own.host === host || isAnyAddress(own.host) || isAnyAddress(host)),
-    ),
-  )
 }
 
 /** Whether two servers have an address in common, ignoring wildcard and loopback addresses. */

@@ -1,6 +1,6 @@
 // Validates the settings of an ensemble member before any port or file is opened.
 
-import { ConfigError, isAnyAddress, type Membership } from '@tskeeper/core'
+import { type ClientAddress, ConfigError, isAnyAddress, type Member, type Membership } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 
@@ -32,6 +32,31 @@ export function checkEnsemble(facts: EnsembleFacts, logger: Logger): void {
     if (!(error instanceof ConfigError) || facts.membership.version === 0) throw error
     logger.warn(`The committed list of members needs a reconfig: ${error.message}`)
   }
+}
+
+/** Describes the first port that the list uses twice; null if there is none. */
+export function portClashOf(membership: Membership): string | null {
+  try {
+    checkPortsOfMembers(membership)
+  } catch (error) {
+    if (error instanceof ConfigError) return error.message
+    throw error
+  }
+  for (const member of membership.members.values()) {
+    const clash = [member.client, member.secureClient].find((address) => isPeerPort(address, member))
+    if (clash) return `port ${clash.port} is used twice: server.${member.id} names it for clients and for other members`
+  }
+  return null
+}
+
+/** Whether the member needs this address for other members. An observer never opens its quorum port. */
+export function isPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
+  if (address === null) return false
+  return addresses.some(
+    ({ host, quorumPort, electionPort }) =>
+      (address.port === electionPort || (address.port === quorumPort && role === 'participant')) &&
+      (address.host === host || isAnyAddress(address.host) || isAnyAddress(host)),
+  )
 }
 
 function checkId({ myId, dataDir, areExtendedTypesEnabled }: EnsembleFacts): void {

@@ -2,18 +2,7 @@
 // same mistake produces the same message.
 
 import { isAbsolute } from 'node:path'
-import {
-  type ClientAddress,
-  ConfigError,
-  defaultTimeoutLimits,
-  expandIpv6,
-  isAnyAddress,
-  isIpv4,
-  type Member,
-  type MemberRole,
-  type Membership,
-  parseRole,
-} from '@tskeeper/core'
+import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseRole } from '@tskeeper/core'
 import { type Logger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
@@ -24,12 +13,20 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import { isSameDirectory } from '../runtime/node/machine.ts'
 import { readAdminSettings, readMetricsEndpoint } from './admin-settings.ts'
 import { checkEnsemble } from './check-ensemble.ts'
+import {
+  agreeOnClientAddress,
+  agreeOnSecureAddress,
+  overlaps,
+  readListener,
+  withoutAddressesOf,
+  withUsablePorts,
+} from './client-addresses.ts'
 import { entryOfFileKey } from './config-table.ts'
 import { formerMember } from './former-member.ts'
 import { shownLine } from './hidden-secrets.ts'
 import { refuseIgnoredProtections } from './ignored-protections.ts'
 import { logFormatOf } from './log-format.ts'
-import { isInForce, type MembershipRecord, readRecord, recordPath } from './membership-record.ts'
+import { recordInForce } from './membership-record.ts'
 import { lastOfEach, type Property, readLines } from './properties-file.ts'
 import { readQuorumSettings } from './quorum-settings.ts'
 import { checkDistributed, readMembership } from './read-membership.ts'
@@ -112,7 +109,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     isStandaloneEnabled: standaloneEnabled,
     logger,
   })
-  const record = recordInForce(listed.membership, directories.dataDir, sources)
+  const record = recordInForce(listed.membership, directories.dataDir, disk, logger)
   const membership = record?.committed ?? listed.membership
   const lastSeen = record === null ? listed.lastSeen : record.proposed
   refuseLoneServer([...origin.repeated, ...listed.repeated], membership)
@@ -123,15 +120,11 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   const removed: Member | null = inFiles === undefined ? null : { ...inFiles, role: 'participant' }
   const former = ownMember === null ? (removed ?? findFormerMember(sources, origin, settings, myId, dynamicConfigFile)) : null
   const listener = record === null ? configured : withoutAddressesOf(ownMember, configured)
-  const named = agreeOnClientAddress(listener, ownMember ?? (listener.port === null ? former : null))
   const isCommitted = membership !== null && membership.version > 0
-  const lacksKeys =
-    isCommitted &&
-    Boolean(ownMember?.secureClient) &&
-    configured.securePort === null &&
-    readClientTls(settings, false).keyStore.path === null
-  if (lacksKeys) logger.warn(`The TLS port of the committed line server.${myId} stays closed: ssl.keyStore.location is not set`)
-  const secure = agreeOnSecureAddress(listener, lacksKeys ? null : ownMember)
+  const hasKeys = (): boolean => configured.securePort !== null || readClientTls(settings, false).keyStore.path !== null
+  const line = isCommitted && ownMember !== null ? withUsablePorts(ownMember, hasKeys, logger) : ownMember
+  const named = agreeOnClientAddress(listener, line ?? (listener.port === null ? former : null))
+  const secure = agreeOnSecureAddress(listener, line)
   const isLineForTls = listener.port === null && overlaps(named, secure)
   if (isLineForTls) logger.info(`The line server.${myId} names the TLS port ${secure.port}, so there is no plain client port`)
   const client = isLineForTls ? listener : named
@@ -245,28 +238,6 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
   return config
 }
 
-/** The change of members that the configuration files lack, unless an operator has edited their list since. */
-function recordInForce(listed: Membership | null, dataDir: string, { disk, logger }: ConfigSources): MembershipRecord | null {
-  if (listed === null) return null
-  const record = readRecord(disk, dataDir)
-  if (record === null) return null
-  if (isInForce(record, listed)) {
-    logger.warn(`The members are read from ${recordPath(dataDir)}, because the configuration could not be written`)
-    return record
-  }
-  logger.warn(`${recordPath(dataDir)} is ignored, because the members in the configuration have been edited since`)
-  return null
-}
-
-/** Drops the addresses that a rewrite of the main file would have removed. */
-function withoutAddressesOf(own: Member | null, listener: ListenerAddresses): ListenerAddresses {
-  return {
-    ...listener,
-    ...(own?.client ? { port: null, host: '' } : {}),
-    ...(own?.secureClient ? { securePort: null, secureHost: '' } : {}),
-  }
-}
-
 /** Invalid ensemble settings also stop a standalone server, because they show that the configuration is not as intended. */
 function checkKeysOfEnsemble(settings: Settings): void {
   if (settings.integer('electionAlg') !== 3) {
@@ -309,13 +280,6 @@ function readDirectories(settings: Settings, sources: ConfigSources): Pick<Serve
   return { dataDir, dataLogDir }
 }
 
-interface ListenAddress {
-  /** Null for none. */
-  readonly port: number | null
-  /** Empty for all addresses. */
-  readonly host: string
-}
-
 /**
  * The possible names of a configured directory on disk, with the one to use first. Apache's server and our first release read
  * UTF-8 as ISO-8859-1, so they created `Ã©` for `é`. That misread name is used if it is the only one that exists, or the only one
@@ -352,33 +316,6 @@ function resolveDirectory(text: string, sources: ConfigSources): string {
     `The data of ${path} are in ${misread}, as Apache's server reads that name: to use the configured name, stop the server and rename the directory`,
   )
   return misread
-}
-
-interface ListenerAddresses {
-  readonly port: number | null
-  readonly host: string
-  readonly securePort: number | null
-  readonly secureHost: string
-}
-
-function readListener(settings: Settings, logger: Logger): ListenerAddresses {
-  const secure = settings.port('secureClientPort')
-  // 0 means any free port, as in Apache's server. Together with a TLS port, it means no plain port.
-  const plain = secure === null ? settings.anyPort('clientPort') : settings.port('clientPort')
-  const [port, host] = readAddress(settings, logger, 'clientPort', plain)
-  const [securePort, secureHost] = readAddress(settings, logger, 'secureClientPort', secure)
-  return { port, host, securePort, secureHost }
-}
-
-function readAddress(settings: Settings, logger: Logger, portKey: string, port: number | null): [number | null, string] {
-  const hostKey = `${portKey}Address`
-  const host = settings.address(hostKey)
-  if (port === null) {
-    logger.info(`${portKey} is not set`)
-    if (settings.isSet(hostKey))
-      throw new ConfigError(`${hostKey} is set but ${portKey} is not set`, `add ${portKey}=2181 or remove ${hostKey}`)
-  } else logger.info(`${hostKey} is ${host}:${port}`)
-  return [port, isAnyAddress(host) ? '' : host]
 }
 
 type Times = Pick<ServerConfig, 'tickTimeMs' | 'minSessionTimeoutMs' | 'maxSessionTimeoutMs'>
@@ -449,38 +386,6 @@ function readCompression(settings: Settings): SnapshotCompression {
   return method === 'gz' || method === 'snappy' ? method : 'none'
 }
 
-/**
- * The client address can be set in the main file, in this server's `server.N` line, or in both. If both are set they must agree,
- * but the main file may use the wildcard address.
- */
-function agreeOnClientAddress(listener: ListenAddress, own: Member | null): ListenAddress {
-  return agreeOnAddress({ port: listener.port, host: listener.host }, own, own?.client ?? null, 'client')
-}
-
-/** Like `agreeOnClientAddress`, for the TLS port. */
-function agreeOnSecureAddress({ securePort, secureHost }: ListenerAddresses, own: Member | null): ListenAddress {
-  return agreeOnAddress({ port: securePort, host: secureHost }, own, own?.secureClient ?? null, 'secureClient')
-}
-
-function agreeOnAddress(
-  listener: ListenAddress,
-  own: Member | null,
-  fromLine: ClientAddress | null,
-  kind: 'client' | 'secureClient',
-): ListenAddress {
-  if (own === null || fromLine === null) return listener
-  const lineHost = isAnyAddress(fromLine.host) ? '' : fromLine.host
-  if (listener.port === null || listener.port === 0) return { port: fromLine.port === 0 ? null : fromLine.port, host: lineHost }
-  const isSameHost = listener.host === '' || sameHost(listener.host, lineHost)
-  if (isSameHost && listener.port === fromLine.port) return listener
-  const name = kind === 'client' ? 'client' : 'secure client'
-  throw new ConfigError(
-    `${name} address for this server (id = ${own.id}) in static config file is ${describe(listener.host, listener.port, '0.0.0.0/0.0.0.0')} ` +
-      `is different from ${name} address found in dynamic file: ${describe(lineHost, fromLine.port, '/0.0.0.0')}`,
-    `remove ${kind}Port and ${kind}PortAddress, or make them agree with the line server.${own.id}`,
-  )
-}
-
 /** Older configuration files exist only with `reconfigEnabled` and a dynamic file. */
 function findFormerMember(
   { disk, workingDirectory }: ConfigSources,
@@ -493,24 +398,6 @@ function findFormerMember(
   const dynamicPath = resolvePath(workingDirectory, dynamicConfigFile)
   const isMultiAddressEnabled = settings.boolean('multiAddress.enabled')
   return formerMember(myId, { disk, configPath, dynamicPath, isMultiAddressEnabled })
-}
-
-/** Whether two listeners would conflict. */
-function overlaps(one: ListenAddress, other: ListenAddress): boolean {
-  return one.port !== null && one.port === other.port && (one.host === '' || other.host === '' || sameHost(one.host, other.host))
-}
-
-function sameHost(one: string, other: string): boolean {
-  return describe(one, 0, '').split('/').at(-1) === describe(other, 0, '').split('/').at(-1)
-}
-
-/** Formats an address like Java: `name/ip:port`. Names other than `localhost` are not resolved. */
-function describe(host: string, port: number, anyAddress: string): string {
-  if (host === '') return `${anyAddress}:${port}`
-  if (isIpv4(host)) return `/${host}:${port}`
-  const expanded = expandIpv6(host)
-  if (expanded !== null) return `/[${expanded}]:${port}`
-  return host === 'localhost' ? `localhost/127.0.0.1:${port}` : `${host}/<unresolved>:${port}`
 }
 
 function agreeOnRole(configured: MemberRole, own: Member | null, logger: Logger): MemberRole {

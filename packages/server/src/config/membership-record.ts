@@ -1,6 +1,7 @@
 // The file `membership.json` in the data directory. It exists only while the configuration files lack a reconfiguration.
 
 import { ConfigError, formatMembership, type Membership, parseMembershipText } from '@tskeeper/core'
+import type { Logger } from '@tskeeper/protocol/basics'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 
@@ -48,4 +49,17 @@ export function readRecord(disk: Pick<Disk, 'exists' | 'readFile'>, dataDir: str
   } catch {
     throw new ConfigError(`${path} is damaged`, 'write the present members into the configuration, then remove this file')
   }
+}
+
+/** The change of members that the configuration files lack, unless an operator has edited their list since. */
+export function recordInForce(listed: Membership | null, dataDir: string, disk: Disk, logger: Logger): MembershipRecord | null {
+  if (listed === null) return null
+  const record = readRecord(disk, dataDir)
+  if (record === null) return null
+  if (isInForce(record, listed)) {
+    logger.warn(`The members are read from ${recordPath(dataDir)}, because the configuration could not be written`)
+    return record
+  }
+  logger.warn(`${recordPath(dataDir)} is ignored, because the members in the configuration have been edited since`)
+  return null
 }

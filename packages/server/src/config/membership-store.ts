@@ -7,6 +7,7 @@ import { DiskError } from '@tskeeper/storage/disk/disk'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
+import { portClashOf } from './check-ensemble.ts'
 import { DynamicConfigFiles, type DynamicConfigFilesOptions } from './dynamic-config-files.ts'
 import { isInForce, isSameList, type MembershipRecord, readRecord, recordPath, writeRecord } from './membership-record.ts'
 import { parseProperties } from './properties-file.ts'
@@ -59,6 +60,8 @@ export class MembershipStore {
   }
 
   activated({ membership }: QuorumVerifier): void {
+    const clash = portClashOf(membership)
+    if (clash !== null) this.parts.logger.warn(`The committed list of members needs a reconfig: ${clash}`)
     this.committed = membership
     if (this.next !== null && this.next.version <= membership.version) this.next = null
     this.store(() => this.writeCommitted())

@@ -186,7 +186,7 @@ function storeOn(disk: MemoryDisk) {
   const { lastSeenMembership, dynamicConfigFile } = loadOn(disk)
   const store = new MembershipStore(parts, membersOf(disk), lastSeenMembership)
   store.start(dynamicConfigFile === null)
-  return { store, sideJobs, retry: () => due() }
+  return { store, sideJobs, logger: parts.logger, retry: () => due() }
 }
 
 function unwritable(code = 'ENOSPC') {
@@ -280,6 +280,14 @@ test('a committed list with a port used twice, and a TLS port without keys, only
   const logger = new RecordingLogger()
   expect(loadConfig(PATH, { disk, logger, workingDirectory: '/srv', properties: new Map() }).secureClientPort).toBeNull()
   expect(logger.text('warn')).toMatch(/stays closed.*port 2888 of a is used twice/s)
+})
+
+test.each([2888, 3888])('a committed client port %i yields to the ports of the members', (port) => {
+  const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+  const { store, logger } = storeOn(disk)
+  store.activated(verifier(CHANGED.replace('2181', String(port))))
+  expect(logger.text('warn')).toContain(`needs a reconfig: port ${port} is used twice`)
+  expect(loadOn(disk).clientPort).toBeNull()
 })
 
 function refusing(disk: MemoryDisk, code: string): MemoryDisk['open'] {

@@ -1,0 +1,112 @@
+// Decides where a server listens for clients, from the main file and its own `server.N` line.
+
+import { type ClientAddress, ConfigError, expandIpv6, isAnyAddress, isIpv4, type Member } from '@tskeeper/core'
+import type { Logger } from '@tskeeper/protocol/basics'
+import { isPeerPort } from './check-ensemble.ts'
+import type { Settings } from './settings.ts'
+
+interface ListenAddress {
+  /** Null for none. */
+  readonly port: number | null
+  /** Empty for all addresses. */
+  readonly host: string
+}
+
+interface ListenerAddresses {
+  readonly port: number | null
+  readonly host: string
+  readonly securePort: number | null
+  readonly secureHost: string
+}
+
+export function readListener(settings: Settings, logger: Logger): ListenerAddresses {
+  const secure = settings.port('secureClientPort')
+  // 0 means any free port, as in Apache's server. Together with a TLS port, it means no plain port.
+  const plain = secure === null ? settings.anyPort('clientPort') : settings.port('clientPort')
+  const [port, host] = readAddress(settings, logger, 'clientPort', plain)
+  const [securePort, secureHost] = readAddress(settings, logger, 'secureClientPort', secure)
+  return { port, host, securePort, secureHost }
+}
+
+function readAddress(settings: Settings, logger: Logger, portKey: string, port: number | null): [number | null, string] {
+  const hostKey = `${portKey}Address`
+  const host = settings.address(hostKey)
+  if (port === null) {
+    logger.info(`${portKey} is not set`)
+    if (settings.isSet(hostKey))
+      throw new ConfigError(`${hostKey} is set but ${portKey} is not set`, `add ${portKey}=2181 or remove ${hostKey}`)
+  } else logger.info(`${hostKey} is ${host}:${port}`)
+  return [port, isAnyAddress(host) ? '' : host]
+}
+
+/** Drops the addresses that a rewrite of the main file would have removed. */
+export function withoutAddressesOf(own: Member | null, listener: ListenerAddresses): ListenerAddresses {
+  return {
+    ...listener,
+    ...(own?.client ? { port: null, host: '' } : {}),
+    ...(own?.secureClient ? { securePort: null, secureHost: '' } : {}),
+  }
+}
+
+/** Drops the client addresses that cannot be served, because a member must be able to start with a committed line. */
+export function withUsablePorts(own: Member, hasKeys: () => boolean, logger: Logger): Member {
+  const usable = (address: ClientAddress | null, needsKeys: boolean): ClientAddress | null => {
+    if (address === null) return null
+    const isTaken = isPeerPort(address, own)
+    if (!isTaken && (!needsKeys || hasKeys())) return address
+    const reason = isTaken ? 'other members connect to it' : 'ssl.keyStore.location is not set'
+    logger.warn(`Port ${address.port} of the committed line server.${own.id} stays closed to clients: ${reason}`)
+    return null
+  }
+  return { ...own, client: usable(own.client, false), secureClient: usable(own.secureClient, true) }
+}
+
+/**
+ * The client address can be set in the main file, in this server's `server.N` line, or in both. If both are set they must agree,
+ * but the main file may use the wildcard address.
+ */
+export function agreeOnClientAddress(listener: ListenAddress, own: Member | null): ListenAddress {
+  return agreeOnAddress({ port: listener.port, host: listener.host }, own, own?.client ?? null, 'client')
+}
+
+/** Like `agreeOnClientAddress`, for the TLS port. */
+export function agreeOnSecureAddress({ securePort, secureHost }: ListenerAddresses, own: Member | null): ListenAddress {
+  return agreeOnAddress({ port: securePort, host: secureHost }, own, own?.secureClient ?? null, 'secureClient')
+}
+
+function agreeOnAddress(
+  listener: ListenAddress,
+  own: Member | null,
+  fromLine: ClientAddress | null,
+  kind: 'client' | 'secureClient',
+): ListenAddress {
+  if (own === null || fromLine === null) return listener
+  const lineHost = isAnyAddress(fromLine.host) ? '' : fromLine.host
+  if (listener.port === null || listener.port === 0) return { port: fromLine.port === 0 ? null : fromLine.port, host: lineHost }
+  const isSameHost = listener.host === '' || sameHost(listener.host, lineHost)
+  if (isSameHost && listener.port === fromLine.port) return listener
+  const name = kind === 'client' ? 'client' : 'secure client'
+  throw new ConfigError(
+    `${name} address for this server (id = ${own.id}) in static config file is ${describe(listener.host, listener.port, '0.0.0.0/0.0.0.0')} ` +
+      `is different from ${name} address found in dynamic file: ${describe(lineHost, fromLine.port, '/0.0.0.0')}`,
+    `remove ${kind}Port and ${kind}PortAddress, or make them agree with the line server.${own.id}`,
+  )
+}
+
+/** Whether two listeners would conflict. */
+export function overlaps(one: ListenAddress, other: ListenAddress): boolean {
+  return one.port !== null && one.port === other.port && (one.host === '' || other.host === '' || sameHost(one.host, other.host))
+}
+
+function sameHost(one: string, other: string): boolean {
+  return describe(one, 0, '').split('/').at(-1) === describe(other, 0, '').split('/').at(-1)
+}
+
+/** Formats an address like Java: `name/ip:port`. Names other than `localhost` are not resolved. */
+function describe(host: string, port: number, anyAddress: string): string {
+  if (host === '') return `${anyAddress}:${port}`
+  if (isIpv4(host)) return `/${host}:${port}`
+  const expanded = expandIpv6(host)
+  if (expanded !== null) return `/[${expanded}]:${port}`
+  return host === 'localhost' ? `localhost/127.0.0.1:${port}` : `${host}/<unresolved>:${port}`
+}
