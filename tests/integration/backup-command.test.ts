@@ -4,6 +4,7 @@ import fs, { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } fr
 import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
+import { Database } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -70,6 +71,17 @@ test('--keep removes only older backups and abandoned downloads, and never a new
       .map((name) => join(directory, name))
       .toSorted(),
   ).toEqual([join(directory, running), join(directory, future), second.path, join(directory, 'backup-by-hand.snap')].toSorted())
+})
+
+test('--keep removes nothing while the members differ without a majority', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: UNLIMITED, tellsClientPorts: true })
+  await ensemble.whenServing()
+  let digest = 0n
+  const differing = vi.spyOn(Database.prototype, 'presentDigests').mockImplementation(() => [{ zxid: 1, digest: digest++ }])
+  onTestFinished(() => differing.mockRestore())
+  const outcome = await backUp(ensemble.clientPort(1), '.', '--keep', '1')
+  expect(outcome).toMatchObject({ code: 0, error: expect.stringContaining('The older backups stay') })
+  expect(readdirSync(directory)).toContain(OLD)
 })
 
 test('a missing login names the variable', async () => {

@@ -560,6 +560,7 @@ test('directories are made by zkServer-initialize.sh, and by zkServer.sh init', 
     stdout: `ZooKeeper data directory already exists at ${dataDir} (or use --force to force re-initialization)\n`,
   })
   writeFileSync(join(dataDir, 'version-2', 'snapshot.0'), '')
+  writeFileSync(join(dataDir, 'membership.json'), '{}')
   expect(await run('tskeeper', ['server', 'init', config, '--force'])).toMatchObject({
     exitCode: 0,
     stdout:

@@ -37,7 +37,7 @@ export { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 export { quorumStatus } from './admin/console/ensemble-survey.ts'
 export { parseSrvrAnswer, type SrvrAnswer, softwareName } from './admin/console/srvr-answer.ts'
 export type { SecurityChecklist, SecurityItem } from './admin/http/commands/security-checklist.ts'
-export { SyncJudge, type SyncReport } from './admin/member-sync.ts'
+export { fingerprintOf, SyncJudge, type SyncReport } from './admin/member-sync.ts'
 export { sharedLimits } from './config/shared-limits.ts'
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from './config/version.ts'
 export { EXTRA_AUTHORITIES } from './runtime/node/default-authorities.ts'
@@ -88,7 +88,7 @@ export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Pro
 export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPortOptions> {
   return (await import('./security/tls/own-port.ts')).ownPortOptions(sources)
 }
-export { fingerprintOf } from './admin/member-sync.ts'
+export { portClashOf } from './config/check-ensemble.ts'
 export { recordPath } from './config/membership-record.ts'
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'

@@ -63,6 +63,23 @@ test("a member without room for its leader's snapshot serves nothing, backs off,
   expect(count(trio, `"leader's snapshot" works again`)).toBe(1)
 })
 
+test('set-aside data are not deleted for a snapshot that would not fit anyway', async () => {
+  const trio = await Trio.start({ preAllocSize: '1' })
+  await trio.openSession(trio.leaderId)
+  expect(await restore(trio)).toBe('restored')
+  await trio.pass(2000)
+  trio.connect(trio.leaderId, 0n, create(1, `/${'n'.repeat(50_000)}`))
+  await trio.pass(500)
+  const node = trio.node(trio.followerIds[0])
+  const setAside = (): string[] => [...node.disk.disk.list('/data/set-aside')]
+  const before = setAside()
+  expect(before).toHaveLength(1)
+  leaveRoom(trio, [node.id], 10_000)
+  expect(await restore(trio)).toBe('restored')
+  await trio.pass(3000)
+  expect([node.server?.mode, setAside()]).toEqual([null, before])
+})
+
 test('followers that cannot store a restored backup continue with their own data', async () => {
   const trio = await start()
   leaveRoom(trio, trio.followerIds, 30_000)

@@ -1,3 +1,4 @@
+import { areComparable } from '../members/digests.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
@@ -6,7 +7,7 @@ import { checkDiskSpeed } from './checks/disk-speed.ts'
 import { checkFiles } from './checks/files.ts'
 import { checkLeaders } from './checks/leaders.ts'
 import { checkLimits } from './checks/limits.ts'
-import { checkMembership } from './checks/membership.ts'
+import { checkListedPorts, checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
 import { checkPurging } from './checks/purging.ts'
 import { checkQuorum } from './checks/quorum.ts'
@@ -14,7 +15,7 @@ import { checkConnections, checkResources } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
 import { checkSetAside } from './checks/set-aside.ts'
 import { checkSideJobs } from './checks/side-jobs.ts'
-import { checkContact, checkData } from './checks/sync.ts'
+import { checkContact, checkData, isContactKnown } from './checks/sync.ts'
 import { checkVersions } from './checks/versions.ts'
 import { checkVoters } from './checks/voters.ts'
 import type { Check } from './finding.ts'
@@ -23,9 +24,9 @@ import type { Check } from './finding.ts'
 export const CHECKS: readonly Check[] = [
   { name: 'quorum', needsDiagnosis: false, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
-  { name: 'contact with the leader', needsDiagnosis: true, run: checkContact },
-  { name: 'data', needsDiagnosis: true, run: checkData },
-  { name: 'members', needsDiagnosis: true, run: checkMembership },
+  { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isContactKnown, run: checkContact },
+  { name: 'data', needsDiagnosis: true, isConclusive: areComparable, run: checkData },
+  { name: 'members', needsDiagnosis: true, run: (facts) => [...checkMembership(facts), ...checkListedPorts(facts)] },
   { name: 'ports', needsDiagnosis: false, run: checkPorts },
   { name: 'configuration file', needsDiagnosis: false, run: checkFiles },
   { name: 'room on disks', needsDiagnosis: true, run: checkDiskRoom },

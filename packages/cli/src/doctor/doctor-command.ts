@@ -10,10 +10,11 @@ import { knownFrom, namedStart, ownStart, withMembershipReader } from '../find-e
 import { askEnsemble } from '../members/ask-ensemble.ts'
 import { withDigests } from '../members/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../members/facts.ts'
+import { followerCountOf } from '../members/standing.ts'
 import { checkFiles } from './checks/files.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
-import type { Finding, Severity } from './finding.ts'
+import type { Check, Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
 import { examineOwnName, readOwnFile, usualConfigPath } from './own-file.ts'
 
@@ -75,13 +76,17 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
   const members = await Promise.all(asked.members.map(withDigests))
-  return { facts: { ...asked, members, file: own?.facts ?? null }, keytabs, ownName }
+  return {
+    facts: { ...asked, members, followerCount: await followerCountOf(members), file: own?.facts ?? null },
+    keytabs,
+    ownName,
+  }
 }
 
 function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArguments, environment: Environment): number {
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
-  const checks = [
+  const checks: Check[] = [
     ...CHECKS.filter(({ run }) => run !== checkFiles || facts.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
@@ -89,15 +94,16 @@ function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArgu
   ]
   const results = checks
     .filter(({ needsDiagnosis }) => isExamined || !needsDiagnosis)
-    .map(({ name, run }) => ({
+    .map(({ name, run, isConclusive }) => ({
       name,
+      isProven: isConclusive?.(facts) ?? true,
       findings: run(facts),
     }))
   const order: readonly Severity[] = ['error', 'warning', 'note']
   const findings = results
     .flatMap(({ name, findings: found }) => found.map((finding): Finding & { check: string } => ({ check: name, ...finding })))
     .toSorted((left, right) => order.indexOf(left.severity) - order.indexOf(right.severity))
-  const passed = results.filter(({ findings: found }) => found.length === 0).map(({ name }) => name)
+  const passed = results.filter(({ findings: found, isProven }) => isProven && found.length === 0).map(({ name }) => name)
   const members = facts.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
   environment.out(
     isJson

@@ -18,5 +18,7 @@ export interface Check {
   readonly name: string
   /** The check needs the admin port. If no member returned a diagnosis, it is skipped instead of being reported as passed. */
   readonly needsDiagnosis: boolean
+  /** If this returns false, a check without findings has proven nothing, and is not reported as passed. */
+  readonly isConclusive?: (facts: EnsembleFacts) => boolean
   readonly run: (facts: EnsembleFacts) => readonly Finding[]
 }

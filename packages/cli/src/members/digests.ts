@@ -55,6 +55,12 @@ export function differenceOf({ members, membership }: Omit<EnsembleFacts, 'file'
   return { zxid, groups, minority: votesOf(largest) * 2 > voters.size ? others.flat() : [] }
 }
 
+/** Whether there are several members, and all report a digest for one zxid. */
+export function areComparable({ members }: EnsembleFacts): boolean {
+  const [first, ...others] = members.map(({ diagnosis }) => digestsOf(diagnosis))
+  return others.length > 0 && [...(first?.keys() ?? [])].some((zxid) => others.every((at) => at.has(zxid)))
+}
+
 /** Reports each member whose digest differs from its leader's last transaction, unless all members agree now. */
 export function suspicionsOf(members: readonly MemberFacts[]): string[] {
   const newest = new Set(members.map(({ diagnosis }) => diagnosis?.digests?.at(-1)?.digest))

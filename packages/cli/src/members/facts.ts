@@ -8,6 +8,8 @@ export interface EnsembleFacts {
   readonly members: readonly MemberFacts[]
   /** Null for a standalone server, and if no member reports it. */
   readonly membership: Membership | null
+  /** From a leader that counts its followers, but does not name them. */
+  readonly followerCount?: number | null
   /** The local configuration file; null if none was read. */
   readonly file: FileFacts | null
 }
@@ -63,8 +65,10 @@ export interface Diagnosis {
   readonly avg_latency?: number
   readonly max_latency?: number
   readonly purge_interval_hours?: number
-  /** This field and the next three are missing in earlier releases. The epoch is null until the member serves in it. */
+  /** This field and the next five are missing in earlier releases. The epoch is null until the member serves in it. */
   readonly epoch?: number | null
+  readonly snapshot_compression?: string
+  readonly master_id?: number | null
   readonly learner_ids?: readonly number[] | null
   /** Oldest first. */
   readonly digests?: readonly { readonly zxid: number; readonly digest: number }[]

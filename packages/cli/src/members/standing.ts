@@ -49,12 +49,15 @@ export async function measure({ members, membership }: Ensemble): Promise<Standi
   const first = members.map(readingOf)
   const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each) : each)))
   const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each))))
-  const [leader] = readings.filter(({ role }) => role === 'leader').toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  const isCounted = leader !== undefined && leader.facts.diagnosis?.learner_ids === undefined
-  return standingOf(
-    { members: await Promise.all(readings.map(({ facts }) => withDigests(facts))), membership },
-    isCounted ? await askFollowerCount(leader.facts) : null,
-  )
+  const answers = await Promise.all(readings.map(({ facts }) => withDigests(facts)))
+  return standingOf({ members: answers, membership }, await followerCountOf(answers))
+}
+
+/** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */
+export async function followerCountOf(members: readonly MemberFacts[]): Promise<number | null> {
+  const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
+  const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
+  return leader === undefined || leader.facts.diagnosis?.learner_ids !== undefined ? null : askFollowerCount(leader.facts)
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
@@ -95,8 +98,8 @@ export function isReliable({ isUp, whyDetached, facts }: MemberStanding): boolea
 }
 
 function reportOf({ facts: { id, diagnosis }, role, zxid }: Reading, followerCount: number | null): SyncReport {
-  const { epoch = null, leader_id: leaderId = null, learner_ids: learnerIds = null } = diagnosis ?? {}
-  return { id, role, zxid, epoch, leaderId, learnerIds, followerCount }
+  const { epoch = null, leader_id: leaderId = null, master_id: masterId = null, learner_ids: learnerIds = null } = diagnosis ?? {}
+  return { id, role, zxid, epoch, leaderId, masterId, learnerIds, followerCount }
 }
 
 async function readAgain(reading: Reading): Promise<Reading> {

@@ -8,7 +8,7 @@ import { checkDiskSpeed } from '../../src/doctor/checks/disk-speed.ts'
 import { checkFiles } from '../../src/doctor/checks/files.ts'
 import { checkLeaders } from '../../src/doctor/checks/leaders.ts'
 import { checkLimits } from '../../src/doctor/checks/limits.ts'
-import { checkMembership } from '../../src/doctor/checks/membership.ts'
+import { checkListedPorts, checkMembership } from '../../src/doctor/checks/membership.ts'
 import { checkPorts } from '../../src/doctor/checks/ports.ts'
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
 import { checkResources } from '../../src/doctor/checks/resources.ts'
@@ -242,4 +242,11 @@ test('a member with TLS that finds no leader gets a hint about the names in cert
   expect(remedyWith({ clients: 200 })).not.toContain('TLS')
   const unexamined = exampleMember(1, { diagnosis: null, client: { kind: 'not serving' } })
   expect(checkQuorum({ members: [unexamined], membership: null, file: null })[0]?.remedy).toContain('hostnameVerification')
+})
+
+test('a committed list that uses a port twice is a warning', () => {
+  const facts = exampleFacts([exampleMember(1)])
+  const membership = parseMembershipText('server.1=a:2888:3888\nserver.2=a:2888:3888', true)
+  expect(checkListedPorts(facts)).toEqual([])
+  expect(checkListedPorts({ ...facts, membership })[0]?.problem).toContain('port 2888 of a is used twice')
 })

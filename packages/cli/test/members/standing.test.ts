@@ -1,6 +1,7 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
-import { checkContact, checkData } from '../../src/doctor/checks/sync.ts'
+import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
+import { areComparable } from '../../src/members/digests.ts'
 import type { Diagnosis } from '../../src/members/facts.ts'
 import { isReliable, standingOf } from '../../src/members/standing.ts'
 import { exampleFacts, exampleMember } from '../doctor/example-facts.ts'
@@ -93,4 +94,16 @@ test('observers that have copied a damaged leader make no majority', () => {
   const lines = [1, 2, 3, 4, 5].map((id) => `server.${id}=zk${id}:2888:3888:${id > 3 ? 'observer' : 'participant'}`)
   const { difference } = standingOf({ members, membership: parseMembershipText(lines.join('\n'), true) })
   expect(difference?.minority.map(({ id }) => id)).toEqual([1, 4, 5])
+})
+
+test('a follower that names no learners vouches only for an observer that it feeds', () => {
+  const fedBy = (id: number) => idle({ learner_ids: [2] }, { learner_ids: null }, { server_state: 'observer', master_id: id })
+  expect([lags(fedBy(1))[2], lags(fedBy(2))[2]]).toEqual([null, 0])
+})
+
+test('doctor passes contact and data only if the reports prove them', () => {
+  const uncounted = apache(START, OLD, OLD)
+  expect([idle(), uncounted, { ...uncounted, followerCount: 2 }].map(isContactKnown)).toEqual([true, false, true])
+  expect(checkContact({ ...uncounted, followerCount: 1 })).toHaveLength(2)
+  expect([digests(), digests(1)].map((third) => areComparable(idle(digests(1, 2), digests(1), third)))).toEqual([false, true])
 })

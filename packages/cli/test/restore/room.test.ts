@@ -22,3 +22,11 @@ test('members that cannot tell are named in warnings', () => {
   const members = [{ ...exampleMember(1), diagnosis: null }, exampleMember(2, {}, { disks: [] })]
   expect(checkRoom(members, 1)).toEqual([1, 2].map((id) => expect.stringContaining(`server ${id} does not report`)))
 })
+
+test('a member that compresses, or whose file system reports no size, cannot tell', () => {
+  const members = [
+    exampleMember(1, {}, { disks: [disk], snapshot_compression: 'gz' }),
+    exampleMember(2, {}, { disks: [{ ...disk, free_bytes: 0, reserve_bytes: 0 }] }),
+  ]
+  expect(checkRoom(members, 11 * MIB).join('')).toMatch(/without compression, server 1 needs.*server 2 does not report/s)
+})

@@ -241,7 +241,9 @@ export class Database implements DatabaseState {
 
   /** The tree's digest under each zxid that names its state. Empty while the tree contains a part of a later transaction. */
   presentDigests(): DigestRecord[] {
-    if (!this.options.isDigestEnabled || this.unfinished !== null || this.lastZxid < this.comparableFrom) return []
+    // A snapshot's digest names the first exact state. A leader's snapshot has none, and is exact one transaction earlier.
+    const exactFrom = this.snapshotDigest === 0n ? this.comparableFrom - 1 : this.comparableFrom
+    if (!this.options.isDigestEnabled || this.unfinished !== null || this.lastZxid < exactFrom) return []
     const digest = this.tree.digest.toBigInt()
     return [...new Set([this.lastTransactionZxid, this.lastZxid])].filter((zxid) => zxid > 0).map((zxid) => ({ zxid, digest }))
   }

@@ -158,7 +158,7 @@ export class Leader<Link extends object> {
 
   /** Returns true if the link is open, and its learner has not missed a heartbeat. */
   isHeard(link: Link): boolean {
-    return (this.learners.get(link)?.silentBeats ?? Number.POSITIVE_INFINITY) < 2
+    return this.learners.get(link)?.isHeard === true
   }
 
   /** This server and its active learners. */

@@ -49,6 +49,11 @@ export class LearnerState {
     return this.phase === 'newLeader' || this.phase === 'starting' || this.phase === 'broadcast'
   }
 
+  /** True unless the learner has missed a heartbeat. */
+  get isHeard(): boolean {
+    return this.silentBeats < 2
+  }
+
   /** True while the leader expects packets from the learner. Silence matters only then. */
   get owesPackets(): boolean {
     return this.phase !== 'epoch' && this.phase !== 'quorum' && this.phase !== 'starting'

@@ -55,6 +55,11 @@ export class ObserverMaster<Link extends object> {
     return this.observers.observing
   }
 
+  /** The synchronised observers that have not missed a heartbeat. */
+  heardSids(): number[] {
+    return [...this.observers].flatMap(([, { phase, isHeard, sid }]) => (phase === 'broadcast' && isHeard ? (sid ?? []) : []))
+  }
+
   /** The observer at the other end; null while it is unknown. */
   sidOf(link: Link): number | null {
     return this.observers.get(link)?.sid ?? null

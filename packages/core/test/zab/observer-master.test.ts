@@ -140,3 +140,15 @@ test('when the follower ends all observers are closed', () => {
 
   expect(bench.effects.take()).toEqual([4, 5].map((sid) => `s${sid} closed: its master is not synchronised any more`))
 })
+
+test('only synchronised observers that answer count as heard', () => {
+  const bench = new Bench()
+  const answering = bench.join(4)
+  bench.join(5)
+  bench.open(6)
+  expect(bench.master.heardSids()).toEqual([4, 5])
+  bench.master.heartbeat()
+  bench.send(answering, Packet.ping, 0)
+  bench.master.heartbeat()
+  expect(bench.master.heardSids()).toEqual([4])
+})

@@ -10,6 +10,8 @@ export interface SyncReport {
   /** The epoch that it leads or follows. Until that epoch's first write, `zxid` may belong to an earlier one. */
   readonly epoch: number | null
   readonly leaderId: number | null
+  /** The leader or observer master that feeds it. */
+  readonly masterId: number | null
   /** The learners that it has synchronised and is in contact with. */
   readonly learnerIds: readonly number[] | null
   /** The number of synchronised followers, from a leader that does not name them. */
@@ -38,7 +40,7 @@ export class SyncJudge {
     if (member.leaderId !== null && leader.id !== null && member.leaderId !== leader.id)
       return `It follows server ${member.leaderId}, but server ${leader.id} leads.`
     if (leader.learnerIds !== null && member.id !== null)
-      return this.isHeard(member.id, member.role) ? null : 'The leader is not in contact with it.'
+      return this.isHeard(member.id, member) ? null : 'The leader is not in contact with it.'
     const count = this.reports.filter(({ role }) => role === 'follower').length
     if (member.role !== 'follower' || leader.followerCount === null || leader.followerCount >= count) return null
     return `The leader is in contact with only ${leader.followerCount} of ${count} followers, and does not name them.`
@@ -74,12 +76,12 @@ export class SyncJudge {
   }
 
   /** An observer may learn from a follower instead of the leader. */
-  private isHeard(id: number, role: string | null): boolean {
+  private isHeard(id: number, { role, masterId }: SyncReport): boolean {
     if (this.leader?.learnerIds?.includes(id) === true) return true
     if (role === 'follower') return false
-    return this.reports.some(
-      (master) => master.role === 'follower' && (master.learnerIds?.includes(id) ?? true) && this.whyDetached(master) === null,
-    )
+    return this.reports
+      .filter((master) => master.role === 'follower' && (masterId ?? master.id) === master.id)
+      .some((master) => (master.learnerIds?.includes(id) ?? true) && this.whyDetached(master) === null)
   }
 }
 

@@ -11,6 +11,7 @@ export type SideJob =
   | 'configuration files'
   | 'audit log'
   | 'session journal'
+  | 'tracing'
   | 'client port'
   | 'TLS client port'
   | `keys for ${string}`

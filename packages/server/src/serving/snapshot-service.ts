@@ -16,7 +16,7 @@ import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
-import { noRoomError, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
+import { noRoomError, RESERVED_INODES, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
@@ -59,8 +59,6 @@ const PAUSE_MS = 250
 /** The backoff after a failed snapshot doubles between these limits. */
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 60_000
-/** The inodes that snapshots leave for logs, epoch files and a set-aside folder. */
-const RESERVED_INODES = 16
 
 export interface WrittenSnapshot {
   readonly zxid: number

@@ -124,6 +124,8 @@ export interface EnsembleView {
 /** The epoch in which a member serves, and the learners that it has synchronised and is in contact with. */
 export interface Contact {
   readonly epoch: number
+  /** The leader or observer master that feeds it; null for the leader. */
+  readonly masterId: number | null
   readonly learnerIds: readonly number[]
 }
 

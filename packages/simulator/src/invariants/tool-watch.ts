@@ -23,7 +23,7 @@ export class ToolWatch {
   private readonly history: ReplicatedHistory
   private readonly tickMs: number
   private nextLookMs = 0
-  /** Since when each follower has been unable to reach the running leader. */
+  /** Since when each learner has been unable to reach its running leader or observer master. */
   private readonly cuts = new Map<ServerNode, { readonly leader: ServerNode; readonly sinceMs: number }>()
 
   constructor(network: VirtualNetwork, nodes: readonly ServerNode[], history: ReplicatedHistory, tickMs: number) {
@@ -58,7 +58,8 @@ export class ToolWatch {
         if (isInSync) return `status shows ${name} in sync, but it lacks ${hexText(last)}`
         if (judge.isComplete(member, member.zxid)) return `backup accepts the data of ${name}, which lack ${hexText(last)}`
       }
-      if (member.role === 'follower' && this.isLongCut(member.node, leader.node) && isInSync)
+      const master = answers.find(({ id }) => id === member.masterId) ?? leader
+      if (member !== leader && this.isLongCut(member.node, master.node) && isInSync)
         return `status shows ${name} in sync, but it is cut off from the leader`
     }
     return null

@@ -5,6 +5,8 @@ import { type Disk, DiskError } from '../disk/disk.ts'
 const MIB = 1024 * 1024
 const RESERVE_SHARE = 0.05
 const RESERVE_BYTES_MAX = 256 * MIB
+/** The inodes that snapshots leave for logs, epoch files and a set-aside folder. */
+export const RESERVED_INODES = 16
 /** A stored node has two lengths, an ACL id and a Stat beside its path and data. */
 const NODE_BYTES = 76
 

@@ -1,7 +1,21 @@
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText, portClashOf } from '@tskeeper/server/tools'
 import { capital, diagnosed, type EnsembleFacts } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'
+
+/** Reports a list that uses a port twice, which `reconfig` can commit. */
+export function checkListedPorts({ membership }: EnsembleFacts): readonly Finding[] {
+  const clash = membership === null ? null : portClashOf(membership)
+  if (clash === null) return []
+  return [
+    {
+      severity: 'warning',
+      problem: `In the list of members, ${clash}.`,
+      meaning: 'A member cannot join, or serves no clients after its next restart.',
+      remedy: 'Correct the line with tskeeper shell reconfig, before you restart a member.',
+    },
+  ]
+}
 
 /** Reports members that disagree about the membership. */
 export function checkMembership(facts: EnsembleFacts): readonly Finding[] {

@@ -5,7 +5,7 @@ import type { Finding } from '../finding.ts'
 
 /** Reports members that serve although the present leader is not in contact with them. */
 export function checkContact(facts: EnsembleFacts): readonly Finding[] {
-  return standingOf(facts)
+  return standingOf(facts, facts.followerCount)
     .members.filter(({ whyDetached }) => whyDetached !== null)
     .map(({ facts: { name }, whyDetached }) => ({
       severity: 'warning',
@@ -13,6 +13,11 @@ export function checkContact(facts: EnsembleFacts): readonly Finding[] {
       meaning: 'Its clients may read old data, and it does not help the quorum. This can also appear briefly after an election.',
       remedy: 'Repeat the command. If the problem persists, check the network between this member and the leader.',
     }))
+}
+
+/** Whether a leader has named or counted its followers. */
+export function isContactKnown(facts: EnsembleFacts): boolean {
+  return facts.followerCount != null || standingOf(facts).leader?.facts.diagnosis?.learner_ids != null
 }
 
 /** Reports members whose trees differ. */

@@ -307,6 +307,7 @@ export class ServerMetrics {
 
   constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests
+    this.sideJobs.watch('tracing', slowRequests)
     this.stateObserver = runtime?.stateObserver ?? null
   }
 

@@ -37,6 +37,8 @@ export interface SlowRequest {
 }
 
 export class SlowRequests {
+  /** Set while the traces cannot be exported. */
+  problem: string | null = null
   readonly clock: Clock
   /** Returns the server's current role. */
   role: () => string | null = () => null

@@ -76,6 +76,7 @@ export class Tracing {
       logger.warn(`The collector at ${origin} (tracing.endpoint) takes no traces, so they are dropped: ${problem}`)
     if (problem === null && droppedCount > 0)
       logger.info(`The collector at ${origin} takes traces again; dropped: ${droppedCount}`)
+    this.requests.problem = problem === null ? null : "The collector takes no traces. The server's log says why"
     this.droppedCount = problem === null ? 0 : droppedCount + count
   }
 }

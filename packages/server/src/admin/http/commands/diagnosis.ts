@@ -45,6 +45,7 @@ export const diagnosis: Command = defineCommand(
     avg_latency: new Double(view.metrics.requests.latency.averageMs),
     max_latency: Math.ceil(view.metrics.requests.latency.maxMs),
     purge_interval_hours: config.autopurgePurgeIntervalHours,
+    snapshot_compression: config.snapshotCompression,
     client_port: view.clientPort,
     secure_client_port: view.secureClientPort,
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
@@ -68,6 +69,7 @@ function syncOf(view: ServerView): CommandFields {
   const digests = contact === null ? [] : [...view.digestHistory(), ...view.presentDigests()].slice(-DIGESTS_MAX)
   return {
     epoch: contact?.epoch ?? null,
+    master_id: contact?.masterId ?? null,
     learner_ids: contact?.learnerIds ?? null,
     digests: digests.map(({ zxid, digest }) => ({ zxid, digest: fingerprintOf(digest) })),
     digest_differs: view.isDigestDifferent,

@@ -132,7 +132,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     const { leader } = this
     const joining = leader.synchronisingSids()
     const heard = [...this.links.keys()].flatMap((link) => (leader.isHeard(link) ? (leader.sidOf(link) ?? []) : []))
-    return { epoch: this.parts.epochs.current, learnerIds: heard.filter((id) => !joining.includes(id)) }
+    return { epoch: this.parts.epochs.current, masterId: null, learnerIds: heard.filter((id) => !joining.includes(id)) }
   }
 
   get leaderReadings(): LeaderReadings | null {

@@ -117,6 +117,10 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     return [...this.links].map((link) => ({ link, serverId: master.sidOf(link), isSynced: master.observing.includes(link) }))
   }
 
+  heardIds(): number[] {
+    return this.master.heardSids()
+  }
+
   heartbeat(): void {
     this.master.heartbeat()
   }

@@ -134,8 +134,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   get contact(): Contact | null {
     if (!this.isServing) return null
-    const learnerIds = this.observerLinks.flatMap(({ serverId, isSynced }) => (isSynced ? (serverId ?? []) : []))
-    return { epoch: this.learner.leaderEpoch, learnerIds }
+    return { epoch: this.learner.leaderEpoch, masterId: this.search.masterId, learnerIds: this.observers?.heardIds() ?? [] }
   }
 
   get observerLinks(): readonly ObserverLink[] {
