@@ -75,7 +75,8 @@ export async function untilGivenBack(signal: AbortSignal, work: Promise<void>): 
 
 /** Wraps a lease for `await using`. Disposal releases it, but stops waiting for that when the signal is aborted. */
 export function forThisBlock(lease: Lease, signal: AbortSignal): AsyncDisposable {
-  return { [Symbol.asyncDispose]: () => untilGivenBack(signal, lease.release()) }
+  // A refused release is logged and repeated. To reject here would lose the claim or permit that the block returns.
+  return { [Symbol.asyncDispose]: () => untilGivenBack(signal, lease.release()).catch(() => undefined) }
 }
 
 /** A lease that is backed by one ephemeral node. */

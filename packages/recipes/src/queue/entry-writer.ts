@@ -87,6 +87,8 @@ export class EntryWriter {
   readonly #spare: SpareRoom
   /** `forbidden` if an ACL keeps this client from using spare nodes. */
   #spareState: 'missing' | 'reserved' | 'forbidden' = 'missing'
+  /** The spare node that each transaction checks. */
+  #sparePath = ''
   #isWriting = false
   #receipt: Receipt | null = null
 
@@ -190,7 +192,7 @@ export class EntryWriter {
 
   async #reserve(acl: readonly Acl[]): Promise<void> {
     try {
-      await this.#spare.reserve(acl)
+      this.#sparePath = await this.#spare.reserve(acl)
       this.#spareState = 'reserved'
     } catch (error) {
       if (!isZooKeeperError(error, 'NO_AUTH')) throw error
@@ -205,8 +207,8 @@ export class EntryWriter {
       for (let failures = 1; ; failures += 1) {
         // Stop retrying if all callers have cancelled and the batch was certainly not added.
         if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
-        const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
         if (needsSpare && this.#spareState === 'missing') await this.#reserve(batch[0]?.acl ?? [])
+        const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
         try {
@@ -251,7 +253,7 @@ export class EntryWriter {
   async #commit({ added, keysVersion }: Plan, receipt: Receipt): Promise<(string | null)[]> {
     const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
     if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
-    if (this.#spareState === 'reserved') transaction.check(this.#spare.firstPath, -1)
+    if (this.#spareState === 'reserved') transaction.check(this.#sparePath, -1)
     for (const { prefix, data, acl } of added) {
       transaction.create(childPath(this.#entries, prefix), data, { mode: 'persistent-sequential', acl })
     }
@@ -277,7 +279,7 @@ export class EntryWriter {
 
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
-    const isSpare = error instanceof TransactionError && error.path === this.#spare.firstPath
+    const isSpare = error instanceof TransactionError && error.path === this.#sparePath
     if (isSpare) this.#spareState = error.code === 'NO_NODE' ? 'missing' : 'forbidden'
     else if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error))

@@ -6,15 +6,15 @@
 // Servers compare each part of a transaction with the usage before that transaction. So a consumer must delete in a transaction of
 // its own, and a batch of entries can exceed the quota by more than the spare room.
 
-import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, isZooKeeperError, makeUuid, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { childPath, inDirectory, isContainer, listDirectory, parentOf } from '../line/directory.ts'
 import { deleteSurely } from '../line/protected-create.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions } from '../session/persevere.ts'
 import type { EntryName } from './entry-name.ts'
 import { reasonPathOf } from './failures.ts'
 
-/** Enough for a claim, a move to `failed`, and their directories. */
-const SPARE_COUNT = 6
+/** With one more node, these are enough for a claim, a move to `failed`, and their directories. */
+const FIXED_NAMES = ['1', '2', '3', '4', '5']
 /** A claim has several attempts, because producers may take the room first. */
 const REFUSALS_MAX = 8
 /** The refusals of a claim after which receipts are deleted, too. Before that, another consumer may just have made room. */
@@ -32,8 +32,6 @@ function noRoomForClaim(path: string, cause: ZooKeeperError): ZooKeeperError {
 
 /** The spare nodes of one queue. */
 export class SpareRoom {
-  /** This node stands for all, because they are created and deleted together. */
-  readonly firstPath: string
   readonly #zk: ZooKeeper
   readonly #queue: string
   readonly #directory: string
@@ -42,7 +40,6 @@ export class SpareRoom {
     this.#zk = zk
     this.#queue = queuePath
     this.#directory = `${this.#queue}/spare`
-    this.firstPath = `${this.#directory}/0`
   }
 
   /** The room for the claim of an entry. An entry that has failed uses the room of the queue that it came from. */
@@ -50,22 +47,31 @@ export class SpareRoom {
     return new SpareRoom(zk, reasonPathOf(queuePath, entry) === null ? queuePath : parentOf(queuePath))
   }
 
-  /** Creates the missing nodes. */
-  async reserve(acl: readonly Acl[]): Promise<void> {
+  /**
+   * Creates the missing nodes, and returns the path that a `put` must check. That node has a new name each time: a fixed name would
+   * also pass the check while another producer's create is pending, and quotas do not count pending nodes.
+   */
+  async reserve(acl: readonly Acl[]): Promise<string> {
     const zk = this.#zk
-    const create = async (): Promise<void> => {
+    const create = async (): Promise<string> => {
       const present = await zk.children(this.#directory)
-      if (present.includes('0')) return
+      const known = present.find((name) => !FIXED_NAMES.includes(name))
+      if (known !== undefined) return known
+      const unique = makeUuid(zk.runtime.random)
       const transaction = zk.transaction()
-      for (let index = 0; index < SPARE_COUNT; index += 1) {
-        if (!present.includes(String(index))) transaction.create(`${this.#directory}/${index}`, '', { mode: 'ephemeral', acl })
+      for (const name of [...FIXED_NAMES, unique]) {
+        if (!present.includes(name)) transaction.create(childPath(this.#directory, name), '', { mode: 'ephemeral', acl })
       }
       await transaction.commit()
+      return unique
     }
-    try {
-      await inDirectory(zk, this.#directory, acl, null, () => persevereAcrossSessions(zk, null, create))
-    } catch (error) {
-      if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
+    for (;;) {
+      try {
+        const name = await inDirectory(zk, this.#directory, acl, null, () => persevereAcrossSessions(zk, null, create))
+        return childPath(this.#directory, name)
+      } catch (error) {
+        if (!isZooKeeperError(error, 'NODE_EXISTS')) throw error
+      }
     }
   }
 
@@ -88,8 +94,9 @@ export class SpareRoom {
    * as it has any, their end will make room.
    */
   async freeForClaim(refusal: ZooKeeperError, count: number, claims: string): Promise<void> {
-    if (count > REFUSALS_MAX) throw noRoomForClaim(this.#queue, refusal)
-    if ((await this.free()) || count < LAST_RESORT_FROM) return
+    const hasFreed = await this.free()
+    if (count < LAST_RESORT_FROM) return
+    if (count > REFUSALS_MAX && !hasFreed) throw noRoomForClaim(this.#queue, refusal)
     if ((await listDirectory(this.#zk, claims, null)).length > 0) throw noRoomForClaim(this.#queue, refusal)
     await this.#freeBookkeeping()
   }

@@ -79,9 +79,9 @@ function waitersOf(promise: Promise<unknown>): Set<Waiter> {
   return waiters
 }
 
-/** Whether a promise is pending, and all calls of `firstOf` and `unlessAborted` that waited for it have ended. */
-export function isAbandoned(promise: Promise<unknown>): boolean {
-  return waitersByPromise.get(promise)?.size === 0
+/** How many calls of `firstOf` and `unlessAborted` wait for a pending promise. Null if none ever has. */
+export function waiterCount(promise: Promise<unknown>): number | null {
+  return waitersByPromise.get(promise)?.size ?? null
 }
 
 /** As `Promise.race`, but rejects with the signal's reason as soon as that is aborted, and leaves nothing on pending promises. */

@@ -4,7 +4,7 @@
 
 import { isZooKeeperError, type NodeValue, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
-import { isAbandoned, unlessAborted } from './cancellation.ts'
+import { waiterCount } from './cancellation.ts'
 import { persevere, untilConnected } from './persevere.ts'
 
 interface SharedWatch {
@@ -14,6 +14,8 @@ interface SharedWatch {
   readonly forget: () => void
   /** Whether a read has set the watch. */
   isSet: boolean
+  /** The signal of the latest reader. */
+  signal: AbortSignal | null
   /** Settles at the first event. */
   readonly fired: Promise<void>
 }
@@ -65,8 +67,7 @@ async function readShared<T>(
     try {
       const value = await read(shared.fire)
       shared.isSet = true
-      // A cancelled caller never waits, so the watch must be marked as abandoned here.
-      if (signal?.aborted === true) await unlessAborted(signal, shared.fired).catch(() => undefined)
+      shared.signal = signal
       return { value, changed: shared.fired }
     } catch (error) {
       // A failed read sets no watch, so no event would remove the entry.
@@ -98,14 +99,20 @@ function sharedWatch(zk: ZooKeeper, key: string, path: string): SharedWatch {
     forget()
     resolve()
   }
-  const made: SharedWatch = { path, fire, fired, forget, isSet: false }
+  const made: SharedWatch = { path, fire, fired, forget, isSet: false, signal: null }
   byKey.set(key, made)
   return made
 }
 
+/** Whether all waits have ended, or the caller was cancelled before it began to wait. */
+function isAbandoned({ fired, signal }: SharedWatch): boolean {
+  const count = waiterCount(fired)
+  return count === null ? signal?.aborted === true : count === 0
+}
+
 /** Removes the oldest abandoned watches from the client and the server. Their nodes may never change. */
 function sweep(zk: ZooKeeper, watches: ClientWatches): void {
-  const abandoned = [...watches.byKey.values()].filter(({ fired }) => isAbandoned(fired))
+  const abandoned = [...watches.byKey.values()].filter(isAbandoned)
   for (const { path, fire } of abandoned.slice(0, -ABANDONED_MAX)) {
     checks.forgetWatch(zk, path, fire)
     // A caller that has read the node and is about to wait must read it again.

@@ -1,6 +1,7 @@
-import { silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { OPEN_ACL, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { FifoQueue } from '../../src/index.ts'
+import { SpareRoom } from '../../src/queue/spare-room.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/app/jobs'
@@ -50,6 +51,14 @@ test.each([
     expect(added).toBeGreaterThan(0)
     expect(await drain(consumer)).toBe(added)
   }
+})
+
+test('spare nodes that are created again have a new name to check', async () => {
+  await using world = await World.start()
+  const room = new SpareRoom(await world.client(), PATH)
+  const [first, rival] = await Promise.all([room.reserve(OPEN_ACL), room.reserve(OPEN_ACL)])
+  expect([rival, await room.free(), await room.free()]).toEqual([first, true, false])
+  expect(await room.reserve(OPEN_ACL)).not.toBe(first)
 })
 
 test('entries of a full queue can be released, retried and failed', async () => {

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { firstOf, isAbandoned, unlessAborted } from '../../src/session/cancellation.ts'
+import { firstOf, unlessAborted, waiterCount } from '../../src/session/cancellation.ts'
 import { watchExistence, watchNode } from '../../src/session/shared-watch.ts'
 import { latch, World } from '../support/test-world.ts'
 
@@ -8,9 +8,9 @@ test('waits that end early leave one callback on a pending promise', async () =>
   const then = vi.spyOn(opened, 'then')
   await expect(unlessAborted(AbortSignal.abort('stop'), opened)).rejects.toBe('stop')
   await firstOf(null, [opened, Promise.resolve()])
-  expect(isAbandoned(opened)).toBe(true)
+  expect(waiterCount(opened)).toBe(0)
   const waiting = firstOf(null, [opened])
-  expect([isAbandoned(opened), then.mock.calls.length]).toEqual([false, 1])
+  expect([waiterCount(opened), then.mock.calls.length]).toEqual([1, 1])
   open()
   await waiting
 })
@@ -38,9 +38,11 @@ test('abandoned watches are removed from the server, but not those of the progra
   await zk.exists('/0', { watch: own.open })
   const waiting = firstOf(null, [(await watchExistence(zk, '/1', null)).changed])
   for (let index = 0; index < 40; index += 1) {
-    const { changed } = await watchExistence(zk, `/${index}`, null)
-    await firstOf(null, [changed, Promise.resolve()])
+    const stop = new AbortController()
+    const { changed } = await watchExistence(zk, `/${index}`, stop.signal)
+    if (index % 2 === 0) await firstOf(null, [changed, Promise.resolve()])
+    else stop.abort()
   }
-  await expect(zk.removeWatches('/2')).rejects.toMatchObject({ code: 'NO_WATCHER' })
+  for (const path of ['/2', '/3']) await expect(zk.removeWatches(path)).rejects.toMatchObject({ code: 'NO_WATCHER' })
   await Promise.all([zk.create('/0'), own.opened, zk.removeWatches('/1'), waiting])
 })
