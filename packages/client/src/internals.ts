@@ -7,18 +7,30 @@ import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-paths.ts'
 import type { WatchFn, WatchKind } from './watch/watch-event.ts'
 
-/** The private parts of each client. */
-export const partsOfClient: WeakMap<
-  object,
-  { readonly session: Session; readonly chroot: Chroot; readonly mapPaths: EventPathMapper }
-> = new WeakMap()
+interface Parts {
+  readonly session: Session
+  readonly chroot: Chroot
+  readonly mapPaths: EventPathMapper
+}
+
+/** A registered symbol, because the recipes may have loaded another copy of this module than the program. */
+const PARTS = Symbol.for('tskeeper.client.parts')
+
+/** Makes a client's private parts available to the functions below. A function hides them from printing. */
+export function exposeParts(client: object, parts: Parts): void {
+  Object.defineProperty(client, PARTS, { value: () => parts })
+}
+
+function partsOf(client: object): Parts | undefined {
+  return (client as Record<symbol, (() => Parts) | undefined>)[PARTS]?.()
+}
 
 /** ZooKeeper 3.4 cannot remove watches. With a substitute, the session learns that without reporting a lost connection. */
 const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
 
 /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
 export function forgetWatch(client: object, path: string, watch: WatchFn): void {
-  const parts = partsOfClient.get(client)
+  const parts = partsOf(client)
   if (parts === undefined) return
   const { session } = parts
   const serverPath = parts.chroot.toServer(path)
@@ -30,6 +42,6 @@ export function forgetWatch(client: object, path: string, watch: WatchFn): void 
 
 /** See `nodesUntilQuota`. Quotas are stored outside the client's chroot. */
 export async function quotaRoom(client: object, path: string): Promise<number> {
-  const parts = partsOfClient.get(client)
+  const parts = partsOf(client)
   return parts === undefined ? Number.POSITIVE_INFINITY : await nodesUntilQuota(parts.session, parts.chroot.toServer(path))
 }

@@ -5,7 +5,7 @@ import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data.ts'
 import { afterChange, isZooKeeperError } from './errors.ts'
-import { partsOfClient } from './internals.ts'
+import { exposeParts } from './internals.ts'
 import { childrenSubject, dataSubject } from './observe/node-subjects.ts'
 import { Observer } from './observe/observer.ts'
 import { Stream, watchStream } from './observe/stream.ts'
@@ -134,7 +134,7 @@ export class ZooKeeper implements AsyncDisposable {
       const mapPaths = pathMapperFor(this.#chroot, this.#session.chroot)
       this.#watches = new PersistentWatches(this.#session, mapPaths, origin.#watches)
       this.#requester = new Requester(this.#session, this.#chroot, this.#attempts, mapPaths)
-      partsOfClient.set(this, { session: this.#session, chroot: this.#chroot, mapPaths })
+      exposeParts(this, { session: this.#session, chroot: this.#chroot, mapPaths })
       return
     }
     const given = [origin as string, second as ClientOptions | undefined, ...surplus] as const
@@ -150,7 +150,7 @@ export class ZooKeeper implements AsyncDisposable {
     this.#session = new Session(servers, this.#chroot, settings)
     this.#watches = new PersistentWatches(this.#session)
     this.#requester = new Requester(this.#session, this.#chroot, settings)
-    partsOfClient.set(this, { session: this.#session, chroot: this.#chroot, mapPaths: this.#watches.mapPaths })
+    exposeParts(this, { session: this.#session, chroot: this.#chroot, mapPaths: this.#watches.mapPaths })
   }
 
   /**

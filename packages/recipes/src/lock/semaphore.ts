@@ -13,7 +13,7 @@ import {
   warnOfRivals,
 } from '../line/place.ts'
 import { parseSequence } from '../line/sequence.ts'
-import { Cancellation, unlessAborted, untilAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { Cancellation, firstOf, unlessAborted, untilAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
@@ -191,12 +191,13 @@ export class Semaphore {
   }
 
   async #untilRoom(permits: number, turnSignal: AbortSignal, signal: AbortSignal): Promise<void> {
+    const lost = untilAborted(turnSignal)
     for (;;) {
       const leases = await watchChildren(this.#zk, this.#line.directory, signal)
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
       if (leases === null) await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
       else if (this.#count(leases.value) + permits <= this.permitsMax) return
-      else await Promise.race([unlessAborted(signal, leases.changed), untilAborted(turnSignal)])
+      else await firstOf(signal, [leases.changed, lost])
     }
   }
 

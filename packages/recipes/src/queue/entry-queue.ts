@@ -9,7 +9,7 @@ import {
   OPEN_ACL,
   retries,
   TransactionError,
-  ZooKeeper,
+  type ZooKeeper,
 } from '@tskeeper/client'
 import { checks, reasonOf } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
@@ -58,7 +58,7 @@ interface NextLook {
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
 
 function unmarkedClaimsOf(zk: ZooKeeper): Set<string> {
-  if (zk.parent instanceof ZooKeeper) return unmarkedClaimsOf(zk.parent)
+  if (zk.parent?.sessionId === zk.sessionId) return unmarkedClaimsOf(zk.parent)
   const paths = unmarkedClaims.get(zk) ?? new Set<string>()
   unmarkedClaims.set(zk, paths)
   return paths
