@@ -197,9 +197,9 @@ export class MaintainedNode implements AsyncDisposable {
     }
     if (!signal.aborted) logEnd(this.#zk, `maintaining ${this.path}`, cause)
     this.#ending.abort(cause)
-    const firstAttempt = this.#deleteOwn(predecessor)
-    this.#deleted = firstAttempt.catch((error: unknown) => this.#deleteAfterRefusal(error))
-    await withinSession(this.#zk, this.#zk.sessionId, firstAttempt).catch(() => undefined)
+    // A refused delete is logged and retried. Otherwise it fails only without a session, and the node disappears with that.
+    this.#deleted = this.#deleteOwn(predecessor).catch(() => undefined)
+    await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
       if (nodesOf(this.#zk).get(this.path) === this) nodesOf(this.#zk).delete(this.path)
     })
@@ -209,7 +209,6 @@ export class MaintainedNode implements AsyncDisposable {
 
   async #untilDeleted(): Promise<void> {
     await this.#loop
-    this.#waking.abort()
     await this.#deleted
   }
 
@@ -305,21 +304,6 @@ export class MaintainedNode implements AsyncDisposable {
     if (this.#content === content) this.#content = earlier
   }
 
-  /** Retries until the node is deleted, its session ends, or a successor in this client takes it over. */
-  async #deleteAfterRefusal(error: unknown): Promise<void> {
-    if (!isRefusal(error) || !this.#wasPresent) return
-    this.#zk.logger.error(`${this.path} could not be deleted; the client retries`, { error })
-    const { sessionId } = this.#zk
-    while (this.#zk.sessionId === sessionId && nodesOf(this.#zk).get(this.path) === this) {
-      await this.#backOff()
-      try {
-        return await this.#deleteOwn(null)
-      } catch (next) {
-        if (!isRefusal(next)) return
-      }
-    }
-  }
-
   async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
@@ -331,7 +315,8 @@ export class MaintainedNode implements AsyncDisposable {
         return (await this.#zk.getEphemerals(this.path)).includes(this.path)
       }
     })
-    if (isOwn) await deleteWithSession(this.#zk, this.path, sessionId)
+    const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.path) ?? this) !== this
+    if (isOwn) await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
   }
 }
 

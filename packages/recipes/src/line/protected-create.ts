@@ -82,9 +82,16 @@ export function deleteInSession(zk: ZooKeeper, path: string, sessionId: bigint, 
 
 /**
  * Deletes an ephemeral node of this client, but not a successor at its path. See `NodeIdentity` for `czxid`. If the servers refuse,
- * it rejects and keeps trying in the background, because the node may block other clients.
+ * it rejects and keeps trying in the background, because the node may block other clients. It stops if `isAdopted` says that this
+ * client uses the node again.
  */
-export async function deleteWithSession(zk: ZooKeeper, path: string, sessionId: bigint, czxid?: bigint): Promise<void> {
+export async function deleteWithSession(
+  zk: ZooKeeper,
+  path: string,
+  sessionId: bigint,
+  czxid?: bigint,
+  isAdopted?: () => boolean,
+): Promise<void> {
   const node = new SameNode(zk, { path, sessionId, ...(czxid !== undefined && { czxid }) })
   const remove = (): Promise<boolean> =>
     persevere(zk, null, () => node.attempt((once) => zk.delete(path, { ...once, missingOk: true })))
@@ -94,7 +101,7 @@ export async function deleteWithSession(zk: ZooKeeper, path: string, sessionId: 
     // The session has ended, which deletes the node anyway.
     if (isZooKeeperError(error) && error.category === 'session') return
     zk.logger.warn(`could not delete ${path}; the client keeps trying until its session ends`, { path, error })
-    void repeatInSession(zk, sessionId, remove)
+    void repeatInSession(zk, sessionId, async () => isAdopted?.() === true || remove())
     throw error
   }
 }

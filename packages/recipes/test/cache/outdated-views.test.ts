@@ -10,9 +10,10 @@ const UNREADABLE = [{ perms: Perm.all & ~Perm.read, scheme: 'world', id: 'anyone
 async function readerIn(world: World, renewSession = false) {
   const error = vi.fn()
   const zk = await world.client({ logger: { ...silentLogger, error }, renewSession })
-  const { timers } = zk.runtime
+  const { runtime } = zk
+  const { timers } = runtime
   const after: typeof timers.after = (ms, callback) => timers.after(ms === zk.negotiatedTimeoutMs / 3 ? 20 : ms, callback)
-  vi.spyOn(zk, 'runtime', 'get').mockReturnValue({ ...zk.runtime, timers: { ...timers, after } })
+  vi.spyOn(zk, 'runtime', 'get').mockReturnValue({ ...runtime, timers: { ...timers, after } })
   return { zk, error }
 }
 

@@ -24,7 +24,7 @@ test('a refused update fails alone, and is not part of the next one', async () =
 test('a maintained node reports and retries a refused create and a refused delete', async () => {
   await using world = await World.start()
   const error = vi.fn()
-  const zk = await world.client({ logger: { ...silentLogger, error } })
+  const zk = await world.client({ logger: { ...silentLogger, error, warn: error } })
   await zk.create('/top', '')
   const node = new MaintainedNode(zk, '/top/node', 'mine')
   await node.ready()
@@ -42,8 +42,25 @@ test('a maintained node reports and retries a refused create and a refused delet
   await until(async () => (await zk.exists(node.path)) === null)
   expect(error.mock.calls.map(([message]) => message)).toEqual([
     '/top/node could not be restored; the client retries',
-    '/top/node could not be deleted; the client retries',
+    'an update of /top/node was refused',
+    'could not delete /top/node; the client keeps trying until its session ends',
   ])
+})
+
+test('the retry of a refused delete spares a node that the client maintains again', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/top', '', { acl: without(Perm.delete) })
+  const nodes = [new MaintainedNode(zk, '/top/again'), new MaintainedNode(zk, '/top/witness')] as const
+  await Promise.all(nodes.map((node) => node.ready()))
+  const before = await zk.exists('/top/again')
+  await nodes[0].close()
+  await using again = new MaintainedNode(zk, '/top/again')
+  await again.ready()
+  await nodes[1].close()
+  await zk.setAcl('/top', OPEN_ACL)
+  await until(async () => (await zk.exists('/top/witness')) === null)
+  expect(await zk.exists('/top/again')).toEqual(before)
 })
 
 test('close deletes a node that the client may no longer read', async () => {
