@@ -7,8 +7,8 @@ import type { OperationOptions } from './options.ts'
 import { type Warned, warn } from './warning-logger.ts'
 
 export { asError, inspected, messageOf, report } from './callbacks.ts'
-export { forgetWatch, quotaRoom } from './internals.ts'
 export { printedCopy, withJson } from './json-form.ts'
+export { hooksOf } from './recipe-hooks.ts'
 export { rules, type Warned, warn }
 
 function error(message: string, path: string | null): Error {

@@ -5,7 +5,6 @@ import { Chroot } from './chroot.ts'
 import { parseConnectString } from './connect-string.ts'
 import type { DataInput } from './data.ts'
 import { afterChange, isZooKeeperError } from './errors.ts'
-import { exposeParts } from './internals.ts'
 import { childrenSubject, dataSubject } from './observe/node-subjects.ts'
 import { Observer } from './observe/observer.ts'
 import { Stream, watchStream } from './observe/stream.ts'
@@ -67,6 +66,7 @@ import type { ClientRuntime } from './runtime/runtime.ts'
 import { Session } from './session/session.ts'
 import { NO_AUTH, settingsFrom } from './session/session-settings.ts'
 import { type ConnectOptions, untilConnected } from './session/until-connected.ts'
+import { installHooks } from './session-hooks.ts'
 import { CLIENT_METHODS, CLIENT_OPTIONS, clientSignature } from './signatures.ts'
 import type { Stat } from './stat.ts'
 import { type ClientState, isFinalState, type StateChange } from './state.ts'
@@ -134,7 +134,7 @@ export class ZooKeeper implements AsyncDisposable {
       const mapPaths = pathMapperFor(this.#chroot, this.#session.chroot)
       this.#watches = new PersistentWatches(this.#session, mapPaths, origin.#watches)
       this.#requester = new Requester(this.#session, this.#chroot, this.#attempts, mapPaths)
-      exposeParts(this, { session: this.#session, chroot: this.#chroot, mapPaths })
+      installHooks(this, this.#session, this.#chroot, mapPaths)
       return
     }
     const given = [origin as string, second as ClientOptions | undefined, ...surplus] as const
@@ -150,7 +150,7 @@ export class ZooKeeper implements AsyncDisposable {
     this.#session = new Session(servers, this.#chroot, settings)
     this.#watches = new PersistentWatches(this.#session)
     this.#requester = new Requester(this.#session, this.#chroot, settings)
-    exposeParts(this, { session: this.#session, chroot: this.#chroot, mapPaths: this.#watches.mapPaths })
+    installHooks(this, this.#session, this.#chroot, this.#watches.mapPaths)
   }
 
   /**

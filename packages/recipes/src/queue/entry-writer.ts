@@ -156,7 +156,8 @@ export class EntryWriter {
 
   /** A batch that exceeds a quota would use up the consumers' room: see `spare-room.ts`. */
   async #hasRoomForBatch(): Promise<boolean> {
-    return (await checks.quotaRoom(this.#zk, this.#entries).catch(() => 0)) >= BATCH_ROOM_MIN
+    const room = checks.hooksOf(this.#zk)?.quotaRoom(this.#entries)
+    return room === undefined || (await room.catch(() => 0)) >= BATCH_ROOM_MIN
   }
 
   /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. All or none have keys. */

@@ -114,7 +114,7 @@ function isAbandoned({ fired, signal }: SharedWatch): boolean {
 function sweep(zk: ZooKeeper, watches: ClientWatches): void {
   const abandoned = [...watches.byKey.values()].filter(isAbandoned)
   for (const { path, fire } of abandoned.slice(0, -ABANDONED_MAX)) {
-    checks.forgetWatch(zk, path, fire)
+    checks.hooksOf(zk)?.forgetWatch(path, fire)
     // A caller that has read the node and is about to wait must read it again.
     fire()
   }

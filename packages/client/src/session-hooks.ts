@@ -1,0 +1,25 @@
+import type { Chroot } from './chroot.ts'
+import { nodesUntilQuota } from './operations/quota-room.ts'
+import { removeWatches } from './operations/watch-operations.ts'
+import { HOOKS, type RecipeHooks } from './recipe-hooks.ts'
+import type { Session } from './session/session.ts'
+import type { EventPathMapper } from './watch/event-paths.ts'
+import type { WatchKind } from './watch/watch-event.ts'
+
+/** ZooKeeper 3.4 cannot remove watches. With a substitute, the session learns that without reporting a lost connection. */
+const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: async () => undefined }
+
+/** Gives a client its `RecipeHooks`. */
+export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
+  const hooks: RecipeHooks = {
+    forgetWatch: (path, watch) => {
+      const serverPath = chroot.toServer(path)
+      session.watches.table.removeOneShot(mapPaths(watch), serverPath)
+      // After a lost connection or NO_WATCHER, the server has no such watch either.
+      if (session.canRemoveWatches(serverPath))
+        session.request<WatchKind, undefined>(removeIfPossible, path, serverPath, 'any').catch(() => undefined)
+    },
+    quotaRoom: (path) => nodesUntilQuota(session, chroot.toServer(path)),
+  }
+  Object.defineProperty(client, HOOKS, { value: hooks })
+}
