@@ -115,7 +115,7 @@ function rareProperties({ settings = {} }: Scenario): Map<string, string> {
   return properties
 }
 
-function memoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
+export function memoryMeter(freeBytes: () => number): Pick<Runtime, 'memory'> {
   const limitBytes = MEMORY_LIMIT_BYTES
   const dataBytesMax = limitBytes - reserveOf(limitBytes)
   return { memory: { read: () => ({ usedBytes: dataBytesMax - freeBytes(), limitBytes, limitedBy: 'memoryLimit' }) } }

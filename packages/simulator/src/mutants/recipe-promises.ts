@@ -1,0 +1,123 @@
+// Bugs that break a rule that all recipes share. The harness in `test/recipes` must find them, so they are not in `MUTANTS`.
+
+import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { Configuration, FifoQueue, type JobHandler, Lock, MaintainedNode, Partitioner, ServiceProvider } from '@tskeeper/recipes'
+import type { Original } from '../probe/instead-of.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+const NEVER = new Promise<never>(() => {})
+
+/** Makes a method pass its errors to `handle`. */
+function onError<T extends object>(handle: (self: T, error: unknown, args: unknown[], own: Original) => unknown) {
+  return (own: Original) =>
+    function (this: T, ...args: unknown[]): Promise<unknown> {
+      return Promise.resolve(own.apply(this, args)).catch((error: unknown) => handle(this, error, args, own))
+    }
+}
+
+const repeatBlindly = onError<ZooKeeper>(async (zk, error, [path, data], own) => {
+  if (!isZooKeeperError(error, 'CONNECTION_LOSS')) throw error
+  await zk.connect()
+  return data instanceof Uint8Array ? own.call(zk, path, data) : own.call(zk, path)
+})
+
+export const RECIPE_PROMISES: readonly Mutant[] = [
+  mutant(
+    'delete-hits-successor',
+    'a delete is repeated after a lost reply, whoever has the path',
+    ZooKeeper,
+    'delete',
+    repeatBlindly,
+  ),
+  mutant('set-hits-successor', 'a set is repeated after a lost reply, whoever has the path', ZooKeeper, 'set', repeatBlindly),
+  mutant(
+    'refusal-disables-close',
+    'after a refused update, close leaves the node',
+    MaintainedNode,
+    'update',
+    onError<MaintainedNode>((node, error) => {
+      node.close = async () => {}
+      throw error
+    }),
+  ),
+  mutant(
+    'partitioner-ends-silently',
+    'a partitioner stops working, and its run stays pending',
+    Partitioner,
+    'run',
+    onError(() => new Promise(() => {})),
+  ),
+  mutant(
+    'provider-hides-failure',
+    'a provider does not say that its list is outdated',
+    ServiceProvider,
+    'failure',
+    () => () => null,
+  ),
+  mutant(
+    'observer-writes',
+    'a reader creates the directory that it wants to list',
+    ZooKeeper,
+    'children',
+    onError<ZooKeeper>(async (zk, error, [path]) => {
+      if (isZooKeeperError(error, 'NO_NODE')) await zk.put(String(path), '')
+      throw error
+    }),
+  ),
+  mutant(
+    'job-leaks',
+    'each job leaves a reaction on a promise that never settles',
+    FifoQueue,
+    'process',
+    (own) =>
+      function (this: FifoQueue, handler: JobHandler<Uint8Array>, options: unknown): unknown {
+        return own.call(this, (...job: Parameters<typeof handler>) => Promise.race([handler(...job), NEVER]), options)
+      },
+  ),
+  mutant(
+    'timeout-leaks',
+    'each wait that times out leaves a reaction on a promise that never settles',
+    Lock,
+    'acquire',
+    onError((_, error) => Promise.race([Promise.reject(error), NEVER])),
+  ),
+  mutant(
+    'no-spare-room',
+    'a consumer at a hard quota finds no nodes that it may delete',
+    ZooKeeper,
+    'children',
+    (own) =>
+      async function (this: ZooKeeper, path: string, options: unknown): Promise<unknown> {
+        const names = await own.call(this, path, options)
+        return /\/(spare|receipts)$/.test(path) ? [] : names
+      },
+  ),
+  mutant(
+    'logging-ends-worker',
+    "a worker ends if a job's error cannot be written to the log",
+    FifoQueue,
+    'process',
+    (own) =>
+      function (this: FifoQueue, handler: JobHandler<Uint8Array>, options: object): unknown {
+        return new Promise((resolve, reject) => {
+          const backoff = (_: number, error: unknown): number => {
+            Promise.resolve()
+              .then(() => JSON.stringify(error))
+              .catch(reject)
+            return 1
+          }
+          Promise.resolve(own.call(this, handler, { ...options, backoff })).then(resolve, reject)
+        })
+      },
+  ),
+  mutant(
+    'invalid-becomes-null',
+    'a schema sees only the JSON form of a value',
+    Configuration,
+    'publish',
+    (own) =>
+      function (this: Configuration<unknown>, value: unknown): unknown {
+        return own.call(this, JSON.parse(JSON.stringify(value)))
+      },
+  ),
+]

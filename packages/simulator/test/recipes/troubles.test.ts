@@ -1,0 +1,87 @@
+// Runs the table of recipes through all troubles. docs/internals/simulator.md has the rules.
+
+import assert from 'node:assert/strict'
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
+import { RECIPE_PROMISES } from '../../src/mutants/recipe-promises.ts'
+import { growthOf } from './cycles.ts'
+import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
+import { atEachRequest } from './trial.ts'
+import { TROUBLES, type Trouble } from './troubles.ts'
+
+/** With this variable, every trouble strikes at every request, with so many seeds. */
+const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
+const CYCLES = Number(process.env['TSKEEPER_RECIPE_CYCLES'] ?? 2)
+const STRIDE = 8
+
+beforeAll(() => {
+  // The trials cause many errors, and Vitest's long stack traces are slow.
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 2
+  return () => void (Error.stackTraceLimit = stackTraceLimit)
+})
+
+describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }) => {
+  test('has a role', () => expect(roles).not.toEqual({}))
+
+  describe.each(Object.entries(roles))('as %s', (_, role) => {
+    test.each(Object.entries<Trouble>(TROUBLES))('keeps its promises after %s', async (title, trouble) => {
+      const stride = SEEDS === undefined && title !== 'a lost reply' ? STRIDE : 1
+      // Recipes that share code start at different requests.
+      const first = 1 + ((name.length + title.length) % Math.min(stride, 3))
+      for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
+        expect(await atEachRequest(role, trouble, { seed, first, stride })).toBeGreaterThan(0)
+      }
+    })
+
+    test('piles nothing up', { timeout: 60_000 + 500 * CYCLES }, async () => {
+      const growth = await growthOf(role, CYCLES)
+      expect(growth, growth.join('; ')).toEqual([])
+    })
+  })
+
+  if (queue !== undefined) {
+    test.each(Object.entries(LIMITS))('can be drained at %s', async (_, limit) => {
+      expect(await fillAndDrain(queue, limit)).toBeGreaterThanOrEqual(5)
+    })
+  }
+
+  if (store !== undefined) {
+    test('refuses values that would change on their way', async () => expect(await acceptedValues(store)).toEqual([7]))
+  }
+})
+
+describe('planted bugs', () => {
+  const roleOf = (recipe: string, role: string) => RECIPE_TABLE[recipe]?.roles[role] ?? assert.fail('no such role')
+  const strike = (recipe: string, role: string, trouble: keyof typeof TROUBLES) => () =>
+    atEachRequest(roleOf(recipe, role), TROUBLES[trouble])
+  const repeat = (recipe: string, role: string) => () => growthOf(roleOf(recipe, role), 2)
+  const finders: readonly (readonly [bug: string, finding: string, check: () => Promise<unknown>])[] = [
+    ['delete-hits-successor', "successor's node", strike('FifoQueue', 'taker', 'a lost reply')],
+    ['delete-hits-successor', "successor's node", strike('Barrier', 'gatekeeper', 'a lost reply')],
+    ['set-hits-successor', "successor's node", strike('NameRegistry', 'owner', 'a lost reply and a takeover')],
+    ['refusal-disables-close', 'close leaves no node', strike('ServiceRegistry', 'owner', 'a hard quota')],
+    ['partitioner-ends-silently', 'hangs', strike('Partitioner', 'member', 'an expiry')],
+    ['provider-hides-failure', 'says that it has ended', strike('ServiceProvider', 'reader', 'an expiry')],
+    ['observer-writes', 'could go on', strike('LeaderObserver', 'reader', 'read-only rights')],
+    ['job-leaks', 'working: the heap', repeat('FifoQueue', 'worker')],
+    ['timeout-leaks', 'waiting in vain: the heap', repeat('Lock', 'holder')],
+    [
+      'no-spare-room',
+      'raise the hard quota',
+      () => fillAndDrain(RECIPE_TABLE['FifoQueue']?.queue ?? assert.fail(), LIMITS['a hard quota of nodes']),
+    ],
+    ['logging-ends-worker', 'could go on', strike('FifoQueue', 'worker', 'an expiry with callbacks that throw')],
+    ['invalid-becomes-null', 'Invalid Date', () => acceptedValues(RECIPE_TABLE['Configuration']?.store ?? assert.fail())],
+  ]
+
+  test('each one has a check that finds it', () => {
+    expect(new Set(finders.map(([bug]) => bug))).toEqual(new Set(RECIPE_PROMISES.map(({ name }) => name)))
+  })
+
+  test.each(finders)('%s is found: %s', async (bug, finding, check) => {
+    onTestFinished(RECIPE_PROMISES.find(({ name }) => name === bug)?.plant() ?? assert.fail())
+    const outcome = await check().then(String, String)
+    expect(outcome, outcome).toContain(finding)
+  })
+})
