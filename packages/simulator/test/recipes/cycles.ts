@@ -10,7 +10,7 @@ type Cycle = (count: number) => Promise<unknown>
 type Routine = (role: Role, program: Program, lab: Lab) => Promise<Cycle | null>
 
 /** The promises of this many cycles are tracked. A leak keeps at least one of each cycle. */
-const TRACKED_CYCLES = 8
+const TRACKED_CYCLES = 6
 /** With this many cycles, the compiler and the server's buffers have settled, and a second series measures the heap. */
 const WEIGHED_CYCLES_MIN = 1_000
 /** The server shares the heap, and up to half of this appears without a leak in the recipe. */

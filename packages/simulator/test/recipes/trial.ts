@@ -11,17 +11,27 @@ import type { Trouble } from './troubles.ts'
 const BOOKKEEPING = /\/(_u_|receipts\/|spare\/)/
 
 /** Lets the trouble strike at the first request, then at the second, until a trial ends before it. Returns the number of strikes. */
-export async function atEachRequest(role: Role, trouble: Trouble, { seed = 1, first = 1, stride = 1 } = {}): Promise<number> {
+export async function atEachRequest(role: Role, trouble: Trouble, seed = 1): Promise<number> {
   const lab = new Lab(seed)
-  for (let request = first; ; request += stride) {
-    const requests: number[] = []
-    await lab
-      .run(async () => new Trial(lab, role, trouble, await lab.start(trouble.settings)).play(request, requests))
-      .catch((cause: unknown) => {
-        const opcodes = requests.slice(0, request).join(' ')
-        throw new Error(`${inspect(cause).split('\n')[0]} (seed ${seed}, request ${request}, opcodes ${opcodes})`, { cause })
-      })
-    if (requests.length < request) return (request - first) / stride
+  for (let request = 1; ; request++) if ((await play(lab, role, trouble, request)) < request) return request - 1
+}
+
+/** Lets the trouble strike once: at `request`, or earlier if the role makes fewer requests. Returns where it struck. */
+export async function atOneRequest(role: Role, trouble: Trouble, request: number, lab = new Lab()): Promise<number> {
+  const count = await play(lab, role, trouble, request)
+  assert(count > 0, 'the role makes no request')
+  return count >= request ? request : atOneRequest(role, trouble, 1 + (request % count), lab)
+}
+
+/** Returns the number of requests that the role has made. */
+async function play(lab: Lab, role: Role, trouble: Trouble, request: number): Promise<number> {
+  const requests: number[] = []
+  try {
+    await lab.run(async () => new Trial(lab, role, trouble, await lab.start(trouble.settings)).play(request, requests))
+    return requests.length
+  } catch (cause) {
+    const place = `seed ${lab.world.seed}, request ${request}, opcodes ${requests.slice(0, request).join(' ')}`
+    throw new Error(`${inspect(cause).split('\n')[0]} (${place})`, { cause })
   }
 }
 

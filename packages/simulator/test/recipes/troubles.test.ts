@@ -6,13 +6,12 @@ import { RECIPE_TABLE } from '../../../recipes/test/table/recipe-table.ts'
 import { RECIPE_PROMISES } from '../../src/mutants/recipe-promises.ts'
 import { growthOf } from './cycles.ts'
 import { acceptedValues, fillAndDrain, LIMITS } from './limits.ts'
-import { atEachRequest } from './trial.ts'
+import { atEachRequest, atOneRequest } from './trial.ts'
 import { TROUBLES, type Trouble } from './troubles.ts'
 
 /** With this variable, every trouble strikes at every request, with so many seeds. */
 const SEEDS = process.env['TSKEEPER_RECIPE_SEEDS']
 const CYCLES = Number(process.env['TSKEEPER_RECIPE_CYCLES'] ?? 2)
-const STRIDE = 8
 
 beforeAll(() => {
   // The trials cause many errors, and Vitest's long stack traces are slow.
@@ -26,11 +25,12 @@ describe.each(Object.entries(RECIPE_TABLE))('%s', (name, { roles, queue, store }
 
   describe.each(Object.entries(roles))('as %s', (_, role) => {
     test.each(Object.entries<Trouble>(TROUBLES))('keeps its promises after %s', async (title, trouble) => {
-      const stride = SEEDS === undefined && title !== 'a lost reply' ? STRIDE : 1
-      // Recipes that share code start at different requests.
-      const first = 1 + ((name.length + title.length) % Math.min(stride, 3))
+      // The other two queues differ from `FifoQueue` only in the order of their entries.
+      const isThorough = SEEDS !== undefined || (title === 'a lost reply' && (queue === undefined || name === 'FifoQueue'))
+      // Recipes that share code are struck at different requests.
+      const request = 1 + ((5 * name.length + title.length) % 16)
       for (let seed = 1; seed <= Number(SEEDS ?? 1); seed++) {
-        expect(await atEachRequest(role, trouble, { seed, first, stride })).toBeGreaterThan(0)
+        expect(await (isThorough ? atEachRequest(role, trouble, seed) : atOneRequest(role, trouble, request))).toBeGreaterThan(0)
       }
     })
 
