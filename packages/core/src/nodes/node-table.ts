@@ -102,10 +102,14 @@ export class NodeTable {
     return node
   }
 
-  /** Whether freed space can hold a node with these lengths, after `waitingCount` pending changes have each taken a share. */
+  /**
+   * Whether freed space can hold a node with these lengths, after `waitingCount` pending changes have each taken a share.
+   * `nameLength` is 0 for a node that cannot be compact. A free record of the other kind must not count: it would stay free, and
+   * so admit any number of nodes.
+   */
   hasFree(pathLength: number, nameLength: number, dataLength: number, waitingCount = 0): boolean {
     const { slabs, compact, records } = this
-    if (fitsCompact(nameLength, dataLength) && compact.records.hasFree && slabs.hasFree(nameLength + dataLength)) return true
+    if (fitsCompact(nameLength, dataLength)) return compact.records.hasFree && slabs.hasFree(nameLength + dataLength)
     return records.hasFree && slabs.hasFree(pathLength) && slabs.hasFree(dataLength, waitingCount)
   }
 

@@ -219,8 +219,9 @@ export class ChangePreparer {
     const asked = this.askedCounter(parent, path.bytes, start + length, length - 1 - tree.parentLength)
     if (isMalformedQuota(path.bytes, start, length, input.bytes, dataStart, size)) return ErrorCode.BAD_ARGUMENTS
     if (!this.isWithinQuota(path.bytes, start, length, size, 1)) return ErrorCode.QUOTA_EXCEEDED
+    const mayBeCompact = !isEphemeralMode(flags) && type !== Op.createContainer && type !== Op.createTTL
     if (
-      !this.hasMemory(length, length - 1 - tree.parentLength, size) &&
+      !this.hasMemory(length, mayBeCompact ? length - 1 - tree.parentLength : 0, size) &&
       !this.hasAllowance(type, isEphemeralMode(flags), length, size)
     )
       return NO_MEMORY
@@ -401,7 +402,7 @@ export class ChangePreparer {
     // The first change expands a compact node to a full record. That needs memory, unless shorter data frees more than the record
     // takes.
     const needsMemory = isCompact(node) ? size - growth < 2 * (RECORD_BYTES + length + size) : growth > 0
-    if (needsMemory && !this.hasMemory(length, length, size)) return NO_MEMORY
+    if (needsMemory && !this.hasMemory(length, 0, size)) return NO_MEMORY
 
     const newVersion = versionAfter(version)
     // The transaction record starts with the same path and data as the request.

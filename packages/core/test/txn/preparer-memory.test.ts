@@ -65,3 +65,16 @@ test('a node that was never changed may get a much shorter value', () => {
   expect(bench.run(bench.setData('/fresh', 'x'.repeat(200)))).toBe(SYSTEM_ERROR)
   expect(bench.run(bench.setData('/fresh', 'x'.repeat(20)))).toBe(0)
 })
+
+test.each([
+  ['persistent', 0, 1],
+  ['ephemeral', 1, 0],
+])('deleted %s nodes do not admit an endless number of nodes of the other kind', (_kind, oldFlags, newFlags) => {
+  const { bench, fill } = limitedBench()
+  const create = (path: string, flags: number) => bench.run(bench.create(path, 'x'.repeat(40), flags, 5n))
+  for (let i = 100; i < 110; i++) create(`/old${i}`, oldFlags)
+  fill()
+  for (let i = 100; i < 105; i++) expect(bench.run(bench.delete(`/old${i}`))).toBe(0)
+  const codes = Array.from({ length: 100 }, (_, i) => create(`/new${100 + i}`, newFlags))
+  expect(codes.filter((code) => code === 0).length).toBeLessThan(10)
+})
