@@ -21,7 +21,11 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     versions: ['0.2.0', '0.3.0', '0.4.0'],
     reason: "They expect a new fencing token after `downgrade`, which exceeded the next writer's (docs/using/recipes.md).",
-    tests: ['packages/recipes/test/lock/downgrade.test.ts: a writer becomes a reader before any other writer comes in (*)'],
+    tests: [
+      'packages/recipes/test/lock/downgrade.test.ts: a writer becomes a reader before any other writer comes in (*)',
+      // The failed test leaves its second writer waiting.
+      'packages/recipes/test/lock/downgrade.test.ts: an unhandled error',
+    ],
   },
   {
     versions: ['0.3.0'],
