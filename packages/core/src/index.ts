@@ -52,7 +52,7 @@ export {
   participants,
 } from './membership/membership.ts'
 export { makeQuorumVerifier, type QuorumVerifier } from './membership/quorum-verifier.ts'
-export { LeaderReconfigAuthority, type ReconfigAuthority } from './membership/reconfig.ts'
+export { isPeerPort, LeaderReconfigAuthority, type ReconfigAuthority } from './membership/reconfig.ts'
 export {
   type ClientAddress,
   formatClient,

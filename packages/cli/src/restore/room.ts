@@ -5,7 +5,9 @@ import { CommandError } from '../command-error.ts'
 import { capital, type MemberFacts } from '../members/facts.ts'
 
 /** Throws a `CommandError` if a member reports too little room. Returns a warning for each member that cannot tell. */
-export function checkRoom(members: readonly MemberFacts[], snapshotBytes: number): string[] {
+export function checkRoom(members: readonly MemberFacts[], snapshotBytes: number, fileBytes: number = snapshotBytes): string[] {
+  // Only a backup that is itself compressed shows how small the data get.
+  const compressedBytes = fileBytes === snapshotBytes ? 0 : fileBytes
   const warnings: string[] = []
   const refusals: string[] = []
   for (const { name, diagnosis } of members) {
@@ -19,7 +21,8 @@ export function checkRoom(members: readonly MemberFacts[], snapshotBytes: number
     const { path, free_bytes: freeBytes, reserve_bytes: reserveBytes = 0, inodes } = disk
     const lack = `${roomText(snapshotBytes + reserveBytes, freeBytes)} in ${path}`
     const isCompressed = (diagnosis?.snapshot_compression ?? 'none') !== 'none'
-    if (freeBytes < reserveBytes + (isCompressed ? 0 : snapshotBytes)) refusals.push(`${capital(name)} ${lack}.`)
+    const leastBytes = reserveBytes + (isCompressed ? compressedBytes : snapshotBytes)
+    if (freeBytes < leastBytes) refusals.push(`${capital(name)} ${roomText(leastBytes, freeBytes)} in ${path}.`)
     else if (inodes != null && inodes.free <= RESERVED_INODES)
       refusals.push(`${capital(name)} has only ${inodes.free} inodes left in ${path}.`)
     else if (freeBytes < reserveBytes + snapshotBytes)

@@ -249,4 +249,6 @@ test('a committed list that uses a port twice is a warning', () => {
   const membership = parseMembershipText('server.1=a:2888:3888\nserver.2=a:2888:3888', true)
   expect(checkListedPorts(facts)).toEqual([])
   expect(checkListedPorts({ ...facts, membership })[0]?.problem).toContain('port 2888 of a is used twice')
+  const clients = parseMembershipText('server.1=a:2888:3888;a:2181\nserver.2=a:2889:3889;a:2181', true)
+  expect(checkListedPorts({ ...facts, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
 })

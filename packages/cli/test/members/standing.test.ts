@@ -53,7 +53,7 @@ test('a follower that is unheard or whose disk hangs is no spare voter', () => {
 })
 
 test('an observer is in contact through its master', () => {
-  const observer = { server_state: 'observer' }
+  const observer = { server_state: 'observer', master_id: 1 }
   expect(lags(idle({ learner_ids: [2] }, { learner_ids: [3] }, observer))).toEqual([0, 0, 0])
   expect(lags(idle({ learner_ids: [] }, { learner_ids: [3] }, observer))).toEqual([0, null, null])
 })

@@ -29,4 +29,5 @@ test('a member that compresses, or whose file system reports no size, cannot tel
     exampleMember(2, {}, { disks: [{ ...disk, free_bytes: 0, reserve_bytes: 0 }] }),
   ]
   expect(checkRoom(members, 11 * MIB).join('')).toMatch(/without compression, server 1 needs.*server 2 does not report/s)
+  expect(() => checkRoom(members, 50 * MIB, 11 * MIB)).toThrow('Server 1 needs about 13 MiB')
 })

@@ -6,7 +6,7 @@ import { ConfigError, parseWholeNumber } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
 import { type Membership, parseMembershipText } from './membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from './quorum-verifier.ts'
-import { formatClient, type Member, parseServerLine } from './server-line.ts'
+import { type ClientAddress, formatClient, type Member, parseServerLine } from './server-line.ts'
 
 /** The leader's current configurations. */
 export interface ReconfigState {
@@ -79,6 +79,12 @@ function planReconfig(
   const next = makeQuorumVerifier({ ...membership, version: zxid })
   const votersMin = rules.isStandaloneEnabled ? 2 : 1
   if (next.voters.size < votersMin) return refusal(ErrorCode.BAD_ARGUMENTS)
+  // Without such a quorum the ensemble stops, and cannot correct the list.
+  const sound = [...membership.members.values()].filter(
+    (each) => !isPeerPort(each.client, each) && !isPeerPort(each.secureClient, each),
+  )
+  if (sound.length < membership.members.size && !next.containsQuorum(new Set(sound.map(({ id }) => id))))
+    return refusal(ErrorCode.BAD_ARGUMENTS)
   // A member that cannot store the proposal ends, and the other disks are probably as full.
   if (state.isDiskUnwritable?.() === true) return refusal(ErrorCode.SYSTEM_ERROR)
   return state.isQuorumSynced(next) ? { next } : refusal(ErrorCode.NEW_CONFIG_NO_QUORUM)
@@ -136,6 +142,17 @@ function parseJoiner(text: string, isMultiAddressEnabled: boolean): Member {
 
 function parseId(text: string): number {
   return parseWholeNumber(text, 0, Number.MAX_SAFE_INTEGER, 'a server id must be a whole number')
+}
+
+/** Whether the member needs this address for other members. An observer never opens its quorum port. */
+export function isPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
+  if (address === null) return false
+  const ipOf = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host)
+  return addresses.some(
+    ({ host, quorumPort, electionPort }) =>
+      (address.port === electionPort || (address.port === quorumPort && role === 'participant')) &&
+      (ipOf(address.host) === ipOf(host) || isAnyAddress(address.host) || isAnyAddress(host)),
+  )
 }
 
 /** Whether two servers have an address in common, ignoring wildcard and loopback addresses. */

@@ -167,6 +167,12 @@ test('a whole list may repeat an address, as in earlier releases', () => {
   expect(plan({ newMembers: `server.4=10.0.0.3:2888:3888;2181\n${THREE}` })).toContain('server.4=')
 })
 
+test.each(['2888', '3888', 'localhost:3888', ';3888'])('clients at %s are refused only if no quorum could serve', (clients) => {
+  const lines = (...ids: number[]) => ids.map((id) => `server.${id}=127.0.0.1:2888:3888;${clients}`).join()
+  expect(plan({ joiningServers: lines(1) })).toContain('server.1=127.0.0.1')
+  expect(plan({ joiningServers: lines(1, 2) })).toBe(ErrorCode.BAD_ARGUMENTS)
+})
+
 test('a committed clash does not block other changes', () => {
   const committed = `server.4=10.0.0.3:2888:3888\nserver.5=10.0.0.3:2888:3888\n${THREE}`
   expect(plan({ leavingServers: '5' }, { committed })).toContain('server.4=')

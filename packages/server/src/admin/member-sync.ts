@@ -79,9 +79,10 @@ export class SyncJudge {
   private isHeard(id: number, { role, masterId }: SyncReport): boolean {
     if (this.leader?.learnerIds?.includes(id) === true) return true
     if (role === 'follower') return false
-    return this.reports
-      .filter((master) => master.role === 'follower' && (masterId ?? master.id) === master.id)
-      .some((master) => (master.learnerIds?.includes(id) ?? true) && this.whyDetached(master) === null)
+    // The masters' own word counts first: on a shared host, an observer may reach another master than it has dialled.
+    const mayFeed = (master: SyncReport): boolean =>
+      master.learnerIds?.includes(id) ?? (masterId === null || masterId === master.id)
+    return this.reports.some((master) => master.role === 'follower' && mayFeed(master) && this.whyDetached(master) === null)
   }
 }
 

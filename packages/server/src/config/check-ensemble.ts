@@ -1,6 +1,6 @@
 // Validates the settings of an ensemble member before any port or file is opened.
 
-import { type ClientAddress, ConfigError, isAnyAddress, type Member, type Membership } from '@tskeeper/core'
+import { ConfigError, isAnyAddress, isPeerPort, type Membership } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { resolvePath } from '@tskeeper/storage/disk/file-names'
 
@@ -42,21 +42,20 @@ export function portClashOf(membership: Membership): string | null {
     if (error instanceof ConfigError) return error.message
     throw error
   }
+  const owners = new Map<string, number>()
   for (const member of membership.members.values()) {
+    const { id, client, addresses } = member
+    // Members behind one forwarding host may each use the wildcard address.
+    if (client !== null && client.port !== 0 && !isAnyAddress(client.host)) {
+      const place = `${addresses[0]?.host} ${client.host}:${client.port}`
+      if (owners.has(place))
+        return `port ${client.port} is used twice: by the clients of server.${owners.get(place)} and server.${id}`
+      owners.set(place, id)
+    }
     const clash = [member.client, member.secureClient].find((address) => isPeerPort(address, member))
     if (clash) return `port ${clash.port} is used twice: server.${member.id} names it for clients and for other members`
   }
   return null
-}
-
-/** Whether the member needs this address for other members. An observer never opens its quorum port. */
-export function isPeerPort(address: ClientAddress | null, { role, addresses }: Member): boolean {
-  if (address === null) return false
-  return addresses.some(
-    ({ host, quorumPort, electionPort }) =>
-      (address.port === electionPort || (address.port === quorumPort && role === 'participant')) &&
-      (address.host === host || isAnyAddress(address.host) || isAnyAddress(host)),
-  )
 }
 
 function checkId({ myId, dataDir, areExtendedTypesEnabled }: EnsembleFacts): void {

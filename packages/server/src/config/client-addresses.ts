@@ -1,8 +1,8 @@
 // Decides where a server listens for clients, from the main file and its own `server.N` line.
 
-import { type ClientAddress, ConfigError, expandIpv6, isAnyAddress, isIpv4, type Member } from '@tskeeper/core'
+import { type ClientAddress, ConfigError, expandIpv6, isAnyAddress, isIpv4, isPeerPort, type Member } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { isPeerPort } from './check-ensemble.ts'
+import type { AdminSettings } from './admin-settings.ts'
 import type { Settings } from './settings.ts'
 
 interface ListenAddress {
@@ -59,6 +59,14 @@ export function withUsablePorts(own: Member, hasKeys: () => boolean, logger: Log
     return null
   }
   return { ...own, client: usable(own.client, false), secureClient: usable(own.secureClient, true) }
+}
+
+/** Turns the admin server off if a committed line claims its port, because only a client can correct that line. */
+export function yieldingToClients(admin: AdminSettings, clients: readonly ListenAddress[], logger: Logger): AdminSettings {
+  const own = { port: admin.port, host: isAnyAddress(admin.address) ? '' : admin.address }
+  if (!admin.isEnabled || admin.port === 0 || !clients.some((client) => overlaps(client, own))) return admin
+  logger.warn(`The admin server stays off: the committed list of members gives its port ${admin.port} to clients`)
+  return { ...admin, isEnabled: false }
 }
 
 /**

@@ -20,6 +20,7 @@ import {
   readListener,
   withoutAddressesOf,
   withUsablePorts,
+  yieldingToClients,
 } from './client-addresses.ts'
 import { entryOfFileKey } from './config-table.ts'
 import { formerMember } from './former-member.ts'
@@ -226,7 +227,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     syncLimit,
     quorum,
     peerTls: isDistributed ? readPeerTls(settings) : null,
-    admin: readAdminSettings(settings, isDistributed),
+    admin: yieldingToClients(readAdminSettings(settings, isDistributed), isCommitted ? [client, secure] : [], logger),
     metricsEndpoint,
     isPauseMonitorEnabled: settings.boolean('jvm.pause.monitor'),
     pauseMonitorSleepTimeMs: settings.long('jvm.pause.sleep.time.ms'),

@@ -236,6 +236,11 @@ export class Endpoints implements WordService {
   /** Moves the client port to the address that a reconfiguration has assigned. */
   moveListener(host: string, port: number): void {
     const { config, logger } = this.parts
+    if (config.clientPort === null && port !== 0 && port !== this.secureClientPort) {
+      const problem = `The new configuration has the client address ${host}:${port}: restart this server to listen there`
+      this.parts.metrics.sideJobs.failed('client port', logger, problem)
+      return
+    }
     if (config.clientPort === null || (port === this.listener.port && host === config.clientPortAddress)) {
       this.parts.metrics.sideJobs.succeeded('client port', logger)
       return
@@ -261,7 +266,8 @@ export class Endpoints implements WordService {
     if (name === this.secureAddress) return
     this.secureAddress = name
     if (this.tls === null) {
-      logger.warn(`The new configuration has the TLS client address ${name}: restart this server to listen there`)
+      const problem = `The new configuration has the TLS client address ${name}: restart this server to listen there`
+      this.parts.metrics.sideJobs.failed('TLS client port', logger, problem)
       return
     }
     this.listener.moveSecurely(isAnyAddress(host) ? '' : host, port, this.tls.network).then(

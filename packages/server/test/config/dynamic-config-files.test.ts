@@ -290,6 +290,12 @@ test.each([2888, 3888])('a committed client port %i yields to the ports of the m
   expect(loadOn(disk).clientPort).toBeNull()
 })
 
+test('the admin port yields to a committed client port', () => {
+  const { disk, files } = machine(`${MAIN}${MEMBERS}\n`)
+  files.activated(verifier(CHANGED.replace('2181', '8080')))
+  expect(loadOn(disk)).toMatchObject({ clientPort: 8080, admin: { isEnabled: false } })
+})
+
 function refusing(disk: MemoryDisk, code: string): MemoryDisk['open'] {
   const open = disk.open.bind(disk)
   return (path, mode) => {
