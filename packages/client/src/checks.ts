@@ -9,6 +9,7 @@ import { type Warned, warn } from './warning-logger.ts'
 export { asError, inspected, messageOf, report } from './callbacks.ts'
 export { printedCopy, withJson } from './json-form.ts'
 export { hooksOf } from './recipe-hooks.ts'
+export { loggerOf } from './warning-logger.ts'
 export { rules, type Warned, warn }
 
 function error(message: string, path: string | null): Error {

@@ -47,6 +47,11 @@ export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRunt
   return wrapper
 }
 
+/** The guarded form of `client.logger`, which is the program's own object and may throw. */
+export function loggerOf(client: { readonly logger: Logger; readonly runtime: ClientRuntime }): Logger {
+  return clientLogger(client.logger, client.runtime)
+}
+
 function asText(fields: LogFields): LogFields {
   return Object.fromEntries(Object.entries(fields).map(([name, value]) => [name, messageOf(value)]))
 }

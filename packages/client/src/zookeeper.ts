@@ -102,7 +102,7 @@ import type { PersistentWatchMode, WatchEvent, WatchFn, WatchHandle, WatchKind }
 export class ZooKeeper implements AsyncDisposable {
   /** The client's runtime (clock, timers, random numbers, connections), for libraries that build on the client. */
   readonly runtime: ClientRuntime
-  /** Writes to the client's logger, and never throws. For libraries that build on the client. */
+  /** The client's logger, for libraries that build on the client. */
   readonly logger: Logger
   /** The client whose `at` returned this one; null for a client with a session of its own. */
   readonly parent: ZooKeeper | null
@@ -145,7 +145,7 @@ export class ZooKeeper implements AsyncDisposable {
     this.runtime = runtime
     const settings = settingsFrom(options, this.runtime)
     this.#chroot = new Chroot(servers.chroot)
-    this.logger = settings.logger
+    this.logger = options.logger ?? settings.logger
     this.#attempts = settings
     this.#session = new Session(servers, this.#chroot, settings)
     this.#watches = new PersistentWatches(this.#session)

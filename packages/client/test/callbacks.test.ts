@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { asError, messageOf } from '../src/callbacks.ts'
 import { isZooKeeperError, type LogFields, silentLogger, whenAborted } from '../src/portable.ts'
+import { loggerOf } from '../src/warning-logger.ts'
 import { VirtualWorld } from './virtual-world.ts'
 
 function fail(): never {
@@ -30,7 +31,10 @@ test('a logger that fails on a circular error gets the error as text', () => {
   const error = (message: string, fields?: LogFields): void => void lines.push(JSON.stringify({ message, ...fields }))
   const circular = new Error('round')
   Object.assign(circular, { self: circular })
-  new VirtualWorld().client('a:2181', { logger: { ...silentLogger, error } }).logger.error('failed', { error: circular })
+  const logger = { ...silentLogger, error }
+  const client = new VirtualWorld().client('a:2181', { logger })
+  expect(client.logger).toBe(logger)
+  loggerOf(client).error('failed', { error: circular })
   expect(lines).toEqual(['{"message":"failed","error":"round"}'])
 })
 

@@ -163,3 +163,6 @@ export const ITERATES_UNTIL_SIGNAL: Throwing = { throws: { signal: { check: sign
 export const ITERATES_WITH_OPTIONS: Throwing = {
   throws: { options: { check: (value, warn) => ({ signal: signalOf(value, warn) }) } },
 }
+
+/** Recipes log only through this function, because the program's logger may throw. */
+export const loggerOf: typeof checks.loggerOf = checks.loggerOf

@@ -15,6 +15,7 @@ import {
   checks,
   codecRule,
   ITERATES_UNTIL_SIGNAL,
+  loggerOf,
   reasonOf,
   rules,
   settled,
@@ -250,7 +251,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     for await (const { good, problem } of this.#follower.states(signal)) {
       if (good !== null) return good.value
       if (problem !== null)
-        this.#zk.logger.error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
+        loggerOf(this.#zk).error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
     }
     const ending: ZooKeeperError = signal.aborted
       ? signal.reason
@@ -279,12 +280,12 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     this.#deletion = null
     if (value === null && good !== null) {
       this.#deletion = new ZooKeeperError('NO_NODE', `${path} was deleted, so its subscription keeps the last value`, { path })
-      this.#zk.logger.warn(this.#deletion.message)
+      loggerOf(this.#zk).warn(this.#deletion.message)
     }
     try {
       return { good: value === null ? good : versioned(codec.decode(value.data), value.stat.version), problem: null, gap }
     } catch (error) {
-      this.#zk.logger.warn(`${path} has an invalid value, which its subscription ignores`, { error })
+      loggerOf(this.#zk).warn(`${path} has an invalid value, which its subscription ignores`, { error })
       return { good, problem: error ?? new Error(`the codec of ${path} threw ${String(error)}`), gap }
     }
   }

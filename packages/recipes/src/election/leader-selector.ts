@@ -1,5 +1,5 @@
 import { encodeText, type ZooKeeper } from '@tskeeper/client'
-import { checkRecipe, checks, ONLY_SIGNAL, rules, waitingWith } from '../arguments.ts'
+import { checkRecipe, checks, loggerOf, ONLY_SIGNAL, rules, waitingWith } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions, LOCK } from '../line/layout.ts'
@@ -130,7 +130,7 @@ export class LeaderSelector {
     } catch (error) {
       if (!term.signal.aborted) throw error
       if (!isConsequence(error, term.signal))
-        this.#zk.logger.error(`leading ${this.path} failed after the term was lost`, { error })
+        loggerOf(this.#zk).error(`leading ${this.path} failed after the term was lost`, { error })
       await recover(this.#zk, signal, 1)
     }
   }

@@ -7,7 +7,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, WAIT, WAITS } from '../arguments.ts'
+import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, loggerOf, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
@@ -219,7 +219,7 @@ export class MaintainedNode implements AsyncDisposable {
     } catch (error) {
       if (this.#wasPresent && isRefusal(error)) {
         signal.throwIfAborted()
-        if (this.#failures === 0) this.#zk.logger.error(`${this.path} could not be restored; the client retries`, { error })
+        if (this.#failures === 0) loggerOf(this.#zk).error(`${this.path} could not be restored; the client retries`, { error })
         this.#state.set({ type: 'absent', cause: error })
         return await this.#backOff()
       }
@@ -300,7 +300,7 @@ export class MaintainedNode implements AsyncDisposable {
     }
     content.refusal = error
     this.#refusal = error
-    this.#zk.logger.warn(`an update of ${this.path} was refused`, { error })
+    loggerOf(this.#zk).warn(`an update of ${this.path} was refused`, { error })
     if (this.#content === content) this.#content = earlier
   }
 

@@ -1,4 +1,5 @@
 import { type Acl, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { loggerOf } from '../arguments.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 
 /**
@@ -84,7 +85,7 @@ async function pinIfWritten(zk: ZooKeeper, path: string, acl: readonly Acl[]): P
     const stat = await persevereAcrossSessions(zk, null, () => zk.exists(path))
     if (stat !== null && stat.version !== 0 && (await isContainer(zk, path, null)) !== false) await pin(zk, path, acl)
   } catch (error) {
-    zk.logger.debug('could not check whether a new directory holds a value', { path, error })
+    loggerOf(zk).debug('could not check whether a new directory holds a value', { path, error })
   }
 }
 
@@ -98,7 +99,7 @@ export async function pin(zk: ZooKeeper, path: string, acl: readonly Acl[]): Pro
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     // Only warn. A recipe's containers allow creating children, so a node that forbids it is probably not a container.
-    zk.logger.warn('no permission to pin a node; if it is a container, it is deleted together with its last child', { path })
+    loggerOf(zk).warn('no permission to pin a node; if it is a container, it is deleted together with its last child', { path })
   }
 }
 

@@ -6,6 +6,7 @@
 // This works only if no other client deletes the node before its creator has found it, so queue entries cannot use it.
 
 import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, type ZooKeeper } from '@tskeeper/client'
+import { loggerOf } from '../arguments.ts'
 import { pause } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
@@ -100,7 +101,7 @@ export async function deleteWithSession(
   } catch (error) {
     // The session has ended, which deletes the node anyway.
     if (isZooKeeperError(error) && error.category === 'session') return
-    zk.logger.warn(`could not delete ${path}; the client keeps trying until its session ends`, { path, error })
+    loggerOf(zk).warn(`could not delete ${path}; the client keeps trying until its session ends`, { path, error })
     void repeatInSession(zk, sessionId, async () => isAdopted?.() === true || remove())
     throw error
   }

@@ -1,7 +1,7 @@
 // The loop behind `process`: takes entries while a slot is free, runs the handler, and acknowledges, retries or fails each entry.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, type Rule, reasonOf, rules } from '../arguments.ts'
+import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
@@ -136,14 +136,14 @@ export class Consumer<T> {
     try {
       job = this.#source.decode(entry.data)
     } catch (error) {
-      this.#zk.logger.error('a job cannot be decoded, and moves to the queue "failed"', { path: entry.path, error })
+      loggerOf(this.#zk).error('a job cannot be decoded, and moves to the queue "failed"', { path: entry.path, error })
       return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${reasonOf(error)}`, null))
     }
     try {
       await this.#attempt(entry, job)
     } catch (error) {
       if (!isConsequence(error, entry.signal)) {
-        this.#zk.logger.error(`attempt ${entry.attempt} at a job of ${this.#source.path} failed`, { path: entry.path, error })
+        loggerOf(this.#zk).error(`attempt ${entry.attempt} at a job of ${this.#source.path} failed`, { path: entry.path, error })
       }
       return entry.signal.aborted
         ? entry.release()
@@ -174,7 +174,7 @@ export class Consumer<T> {
     await using _ = entry
     await entry.acknowledge().catch((error: unknown) => {
       if (!isSessionOver(error)) throw error
-      this.#zk.logger.warn('a job is done, but its claim was lost, so it may run again', { path: entry.path })
+      loggerOf(this.#zk).warn('a job is done, but its claim was lost, so it may run again', { path: entry.path })
     })
   }
 
@@ -186,7 +186,7 @@ export class Consumer<T> {
       if (rules.isPromise(delayMs)) Promise.resolve(delayMs).catch(() => undefined)
       throw new ZooKeeperError('BAD_ARGUMENTS', `its result ${rules.mustBe('a number of milliseconds or null', delayMs).message}`)
     } catch (error) {
-      this.#zk.logger.error('the function backoff failed, so the default delay applies', { path, error })
+      loggerOf(this.#zk).error('the function backoff failed, so the default delay applies', { path, error })
       return backoffMs(this.#zk, attempt)
     }
   }
@@ -197,7 +197,10 @@ export class Consumer<T> {
       await (delayMs === null ? entry.fail({ reason }) : entry.retry({ delayMs, reason }))
     } catch (error) {
       if (isSessionOver(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
-      this.#zk.logger.error('a failed job could not be moved, so this consumer holds it for a while', { path: entry.path, error })
+      loggerOf(this.#zk).error('a failed job could not be moved, so this consumer holds it for a while', {
+        path: entry.path,
+        error,
+      })
       this.#track(this.#held, this.#holdBack(entry, Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))))
     }
   }

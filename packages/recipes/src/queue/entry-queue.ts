@@ -11,7 +11,7 @@ import {
   TransactionError,
   type ZooKeeper,
 } from '@tskeeper/client'
-import { checks, reasonOf } from '../arguments.ts'
+import { checks, loggerOf, reasonOf } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, nameOf, readNode } from '../line/directory.ts'
 import { forThisBlock, NodeLease, untilGivenBack } from '../lock/lease.ts'
@@ -324,7 +324,7 @@ export class EntryQueue<T = never> {
     } catch (error) {
       if (!Number.isFinite(this.#attemptsMax) || (entry === null && !isZooKeeperError(error, 'CLOSED'))) return
       const advice = 'before close(), cancel take() and await it'
-      this.zk.logger.warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, { path, error })
+      loggerOf(this.zk).warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, { path, error })
     }
   }
 
@@ -341,7 +341,7 @@ export class EntryQueue<T = never> {
     } catch (error) {
       if (entry.signal.aborted) await entry.release()
       // The claim stays until the session ends, so that the entry does not block the others.
-      else this.zk.logger.error('an entry that keeps failing could not be moved, and is skipped', { path: entry.path, error })
+      else loggerOf(this.zk).error('an entry that keeps failing could not be moved, and is skipped', { path: entry.path, error })
     }
     return null
   }
@@ -426,7 +426,7 @@ export class EntryQueue<T = never> {
   #warnUncounted(path: string, error: TransactionError): void {
     if (this.#hasWarned || !Number.isFinite(this.#attemptsMax)) return
     this.#hasWarned = true
-    this.zk.logger.warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
+    loggerOf(this.zk).warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
       path,
       error,
     })

@@ -2,6 +2,7 @@
 // the program, and a child would keep earlier releases and kazoo from deleting the entry.
 
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { loggerOf } from '../arguments.ts'
 import { childPath, listDirectory, readNode } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
@@ -60,6 +61,6 @@ export async function sweepReasons(zk: ZooKeeper, failedPath: string): Promise<v
         .map((name) => zk.delete(childPath(`${failedPath}/reasons`, name), { retry: retries.none })),
     )
   } catch (error) {
-    zk.logger.debug('could not delete the reasons of finished entries', { path: failedPath, error })
+    loggerOf(zk).debug('could not delete the reasons of finished entries', { path: failedPath, error })
   }
 }

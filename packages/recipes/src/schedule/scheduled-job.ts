@@ -1,5 +1,5 @@
 import { type Acl, decodeText, encodeJson, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, ONLY_SIGNAL, rules } from '../arguments.ts'
+import { ACCESS_TABLE, checkRecipe, checks, loggerOf, ONLY_SIGNAL, rules } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, readNode } from '../line/directory.ts'
 import type { Lease } from '../lock/lease.ts'
@@ -157,7 +157,7 @@ export class ScheduledJob {
     } catch (error) {
       this.#failures += 1
       const message = `the period ${dateOf(timeMs).toISOString()} of ${this.path} failed`
-      if (!isConsequence(error, signal)) this.#zk.logger.error(message, { error })
+      if (!isConsequence(error, signal)) loggerOf(this.#zk).error(message, { error })
       return false
     }
   }
@@ -227,7 +227,7 @@ export class ScheduledJob {
       })
     }
     if (timeMs > this.#zk.runtime.clock.nowMs() + LATE_MS) {
-      this.#zk.logger.error(`${path} is ahead of this clock: no period runs until after ${dateOf(timeMs).toISOString()}`)
+      loggerOf(this.#zk).error(`${path} is ahead of this clock: no period runs until after ${dateOf(timeMs).toISOString()}`)
     }
     return { timeMs, nextMs: isTime(nextMs) ? nextMs : null }
   }

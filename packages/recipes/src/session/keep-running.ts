@@ -1,6 +1,7 @@
 // The common parts of recipes that run until the program stops.
 
 import { isZooKeeperError, whenAborted, type ZooKeeper } from '@tskeeper/client'
+import { loggerOf } from '../arguments.ts'
 import { isFinal, isSessionOver, isTransient, recover } from './persevere.ts'
 
 const BACKOFF_MS = 1_000
@@ -29,7 +30,7 @@ export async function keepRunning(zk: ZooKeeper, signal: AbortSignal, step: () =
 
 /** Logs the error that ended a loop, unless the program closed the client. `what` is for example "following /workers". */
 export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
-  if (zk.state !== 'closed') zk.logger.error(`${what} has stopped`, { error })
+  if (zk.state !== 'closed') loggerOf(zk).error(`${what} has stopped`, { error })
 }
 
 /** Waits for `delayMs`, or until the signal is aborted or the session ends, so that no timer outlives the client. Never rejects. */

@@ -1,5 +1,5 @@
 import { decodeJson, decodeText, encodeJson, encodeText, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checks, printable, type Rule, reasonOf, rules } from '../arguments.ts'
+import { checks, loggerOf, printable, type Rule, reasonOf, rules } from '../arguments.ts'
 
 /** Converts between a value and a node's data. */
 export interface Codec<T> {
@@ -60,7 +60,7 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 export function encodeFor<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
   const data = codec.encode(value)
   const report = (error: unknown): void =>
-    zk.logger.error(
+    loggerOf(zk).error(
       `a value for ${path} fails the check of its codec, so readers will refuse it; schemaCodec would not write it`,
       {
         error,
