@@ -191,6 +191,10 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'other installs', command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
   { name: 'whole integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
   { name: 'jobs and schedules', command: 'TSKEEPER_JOB_RUNS=100 npx vitest run packages/simulator/test/jobs' },
+  {
+    name: 'recipes in trouble',
+    command: 'TSKEEPER_RECIPE_SEEDS=3 TSKEEPER_RECIPE_CYCLES=1000 npx vitest run packages/simulator/test/recipes',
+  },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   {
     name: 'applications',
