@@ -3,6 +3,8 @@
 import type { WatchFn } from './watch/watch-event.ts'
 
 export interface RecipeHooks {
+  /** Runs `call` before the session's next request or `close`, or when a suspension ends. Returns a function that withdraws it. */
+  defer(call: () => void): () => void
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
   forgetWatch(path: string, watch: WatchFn): void
   /** How many more nodes the hard count quota allows below a path. Quotas are stored outside the client's chroot. */

@@ -12,6 +12,7 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 /** Gives a client its `RecipeHooks`. */
 export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
+    defer: (call) => session.deferred.add(call),
     forgetWatch: (path, watch) => {
       const serverPath = chroot.toServer(path)
       session.watches.table.removeOneShot(mapPaths(watch), serverPath)

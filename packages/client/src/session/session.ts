@@ -26,6 +26,7 @@ import type { WatchFn } from '../watch/watch-event.ts'
 import { AuthList } from './auth-list.ts'
 import { ConnectErrors } from './connect-errors.ts'
 import { Connection, type ConnectionContext, type ConnectionOwner, keptXids, plainXids } from './connection.ts'
+import { DeferredCalls } from './deferred-calls.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { LostRequests } from './lost-requests.ts'
@@ -58,6 +59,7 @@ export class Session implements ConnectionOwner, ServerUser {
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly #runtime: ClientRuntime
+  readonly deferred: DeferredCalls = new DeferredCalls()
   readonly #logger: Logger
   readonly #search: ServerSearch
   readonly #auth: AuthList
@@ -196,6 +198,7 @@ export class Session implements ConnectionOwner, ServerUser {
     watch: WatchFn | null = null,
     options: ReadOptions = NO_LIMITS,
   ): Promise<Result> {
+    this.deferred.drain()
     return new Promise((resolve, reject) => {
       const request = new Request(operation, path, serverPath, body, watch, resolve, reject) as unknown as AnyRequest
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
@@ -244,6 +247,7 @@ export class Session implements ConnectionOwner, ServerUser {
 
   /** Closes the session after the replies to earlier requests, or when the earliest deadline of all `close` calls passes. */
   close(deadlineMs: number | null): Promise<void> {
+    this.deferred.drain()
     if (this.#closing === null) {
       this.#closing = new Promise((resolve) => {
         this.#resolveClosed = resolve
@@ -520,6 +524,7 @@ export class Session implements ConnectionOwner, ServerUser {
   #become(state: ClientState, cause: Error | null): void {
     const previous = this.#state
     this.#state = state
+    if (previous === 'suspended') this.deferred.run()
     this.feed.emitState({ state, previous, sessionId: this.#sessionId, server: this.server, cause })
   }
 

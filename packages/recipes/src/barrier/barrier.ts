@@ -1,9 +1,9 @@
-import { type Acl, type DataInput, isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, ASKS, checkRecipe, checks, rules, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, isContainer, pin } from '../line/directory.ts'
 import { createPersistent, isBlank } from '../line/persistent.ts'
-import { currentStat, SameNode } from '../line/same-node.ts'
+import { writeToCurrent } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, persevereAcrossSessions, untilConnected } from '../session/persevere.ts'
@@ -19,6 +19,7 @@ import { watchNode } from '../session/shared-watch.ts'
  * the gate again before a waiter has returned. The gate stays closed until a client opens it, so use a deadline.
  * After a lost reply, `open` leaves a gate alone that was shut again meanwhile, provided that the client may read the gate or has
  * `retryWrites`. Without that option, `shut` may close a gate again that another client has opened since the lost reply.
+ * If `open` cannot tell whether a readable gate is a new one, it rejects with `CONNECTION_LOSS` and `mayHaveBeenApplied`.
  *
  * **Layout**, that of Curator's DistributedBarrier: the gate is closed while the persistent node `<path>` exists. If `<path>`
  * is a container, `shut` adds the persistent child `_tskeeper_pin`, because servers would delete it with its last child.
@@ -34,8 +35,6 @@ export class Barrier {
   readonly path: string
   readonly #zk: ZooKeeper
   readonly #acl: readonly Acl[]
-  /** The running calls of `open`. They read before they write, so a later `shut` could overtake them. */
-  readonly #openings = new Set<Promise<void>>()
 
   static {
     checks.checkMethods(
@@ -62,7 +61,6 @@ export class Barrier {
 
   async #shut(data: DataInput, changes: Changes, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
-    for (const opening of [...this.#openings]) await unlessAborted(signal, opening).catch(() => signal.throwIfAborted())
     while (!(await createPersistent(zk, { path: this.path, data, acl: this.#acl, changes }, signal))) {
       try {
         const stat = await persevereAcrossSessions(zk, signal, () => zk.exists(this.path))
@@ -79,27 +77,20 @@ export class Barrier {
 
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
-    const opening = within(this.#zk, `opening ${this.path}`, options, (signal) =>
+    return within(this.#zk, `opening ${this.path}`, options, (signal) =>
       Changes.reported(this.path, (changes) => this.#open(changes, signal)),
     )
-    this.#openings.add(opening)
-    return opening.finally(() => this.#openings.delete(opening))
   }
 
   async #open(changes: Changes, signal: AbortSignal): Promise<void> {
     const zk = this.#zk
     const { path } = this
-    const remove = (options?: OperationOptions): Promise<unknown> => {
-      signal.throwIfAborted()
-      return changes.track(zk.delete(path, { ...options, missingOk: true }))
+    try {
+      await writeToCurrent(zk, path, signal, (once) => changes.track(zk.delete(path, { ...once, missingOk: true })))
+    } catch (error) {
+      // The gate is open, or has been shut again.
+      if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'BAD_VERSION')) throw error
     }
-    const stat = await persevereAcrossSessions(zk, signal, () => currentStat(zk, path)).catch((error: unknown) => {
-      if (isZooKeeperError(error, 'NO_AUTH')) return 'unreadable' as const
-      throw error
-    })
-    if (stat === null) return
-    const gate = stat === 'unreadable' ? null : new SameNode(zk, { path, czxid: stat.czxid })
-    await persevereAcrossSessions(zk, signal, () => gate?.attempt(remove) ?? remove())
   }
 
   /** Waits until the gate is open. Resolves immediately if it already is. */

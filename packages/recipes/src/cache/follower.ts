@@ -1,4 +1,6 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { childPath, readNode } from '../line/directory.ts'
+import { childrenOrNone } from '../line/protected-create.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { Cancellation, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
@@ -136,8 +138,23 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
       // A busy view always lags a little, so compare only an idle one.
       if (before === null || before !== this.#latest.value) continue
       if (stat?.mzxid !== this.#source.statOf(before.observation, this.#path)?.mzxid) return
-      if ((stat?.numChildren ?? 0) < this.#source.childCount(before.observation, this.#path)) return
+      const children = this.#source.children(before.observation, this.#path)
+      if (stat === null || children === null || stat.numChildren === children.size) continue
+      if (stat.numChildren < children.size || (await this.#canReadOtherChild(children, signal))) return
     }
+  }
+
+  /** Whether a child that the view lacks is readable now. */
+  async #canReadOtherChild(known: ReadonlySet<string>, signal: AbortSignal): Promise<boolean> {
+    for (const name of await persevereAcrossSessions(this.zk, signal, () => childrenOrNone(this.zk, this.#path))) {
+      const path = childPath(this.#path, name)
+      try {
+        if (!known.has(path) && (await readNode(this.zk, path, signal)) !== null) return true
+      } catch (error) {
+        if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+      }
+    }
+    return false
   }
 
   #stat(signal: AbortSignal): Promise<Stat | null> {

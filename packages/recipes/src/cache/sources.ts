@@ -10,8 +10,8 @@ export interface Source<O> {
   statOf(observation: O, path: string): Stat | undefined
   /** Whether the observation may show a node at `path` as missing although it is only unreadable. */
   mayHideRefusal(observation: O, path: string): boolean
-  /** The number of that node's children in an observation. */
-  childCount(observation: O, path: string): number
+  /** The paths of that node's children in an observation, or null if the source does not follow them. */
+  children(observation: O, path: string): ReadonlySet<string> | null
   /** Turns the first result of a new `observe` into the successor of `last`. Its `gap` is false if nothing differs. */
   resume(last: O, first: O): O
 }
@@ -20,7 +20,7 @@ export const NODE: Source<Observation<NodeValue>> = {
   observe: (zk, path, signal) => zk.observe(path, { signal, resume: false }),
   statOf: ({ value }) => value?.stat,
   mayHideRefusal: () => false,
-  childCount: () => 0,
+  children: () => null,
   resume: (last, { value }) => ({ value, gap: last.value?.stat.mzxid !== value?.stat.mzxid }),
 }
 
@@ -28,7 +28,7 @@ export const TREE: Source<TreeObservation> = {
   observe: (zk, path, signal) => zk.observeTree(path, { signal }),
   statOf: ({ nodes }, path) => nodes.get(path)?.stat,
   mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
-  childCount: ({ nodes }, path) => [...nodes.keys()].filter((node) => parentOf(node) === path).length,
+  children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => parentOf(node) === path)),
   resume(last, { nodes }) {
     const paths = [...new Set([...last.nodes.keys(), ...nodes.keys()])]
     const changed = paths.filter((path) => last.nodes.get(path)?.stat.mzxid !== nodes.get(path)?.stat.mzxid)

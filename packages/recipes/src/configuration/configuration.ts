@@ -27,7 +27,7 @@ import { NODE } from '../cache/sources.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, pin, readNode } from '../line/directory.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
-import { currentStat } from '../line/same-node.ts'
+import { writeToCurrent } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
@@ -148,12 +148,9 @@ export class Configuration<T> {
     // change nothing.
     if (version === -1) await pinner.pin(signal)
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
-    const { lastZxid } = zk
-    const writing = persevereAcrossSessions(zk, signal, async () => {
-      if (version !== -1 && changes.count > 0) await this.#refuseSuccessor(lastZxid)
-      signal.throwIfAborted()
-      return changes.track(zk.set(this.path, data, { version }))
-    })
+    const write = (): Promise<Stat> => changes.track(zk.set(this.path, data, { version }))
+    // Versions restart with each node, so a repeated write could match a successor by chance.
+    const writing = version === -1 ? persevereAcrossSessions(zk, signal, write) : writeToCurrent(zk, this.path, signal, write)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
@@ -172,17 +169,6 @@ export class Configuration<T> {
     // A failed call may still have written. The pinning then continues in the background.
     const [stat] = await unlessAborted(signal, Promise.all([writing, pinning]))
     return stat.version
-  }
-
-  /** Rejects if the node was created after `zxid`. Versions restart with each node, so a repeated write could match by chance. */
-  async #refuseSuccessor(zxid: bigint): Promise<void> {
-    const { path } = this
-    const stat = await currentStat(this.#zk, path).catch((error: unknown) => {
-      // A publisher needs no read permission.
-      if (isZooKeeperError(error, 'NO_AUTH')) return null
-      throw error
-    })
-    if (stat !== null && stat.czxid > zxid) throw new ZooKeeperError('BAD_VERSION', `${path} may have been replaced`, { path })
   }
 
   /**

@@ -12,11 +12,11 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
-import { SameNode } from '../line/same-node.ts'
+import { isPresent, SameNode } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
-import { isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
+import { doubledMs, isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
@@ -230,7 +230,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   #backOff(): Promise<void> {
     this.#waking = new AbortController()
-    return idle(this.#zk, Math.min(RETRY_MS_MAX, RETRY_MS * 2 ** this.#failures++), this.#waking.signal)
+    return idle(this.#zk, doubledMs(RETRY_MS, RETRY_MS_MAX, ++this.#failures), this.#waking.signal)
   }
 
   /** Creates the node and keeps its data up to date. Returns when the node is gone. */
@@ -307,14 +307,8 @@ export class MaintainedNode implements AsyncDisposable {
   async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
-    const isOwn = await persevere(this.#zk, null, async () => {
-      try {
-        return (await this.#zk.exists(this.path))?.ephemeralOwner === sessionId
-      } catch (error) {
-        if (!isZooKeeperError(error, 'NO_AUTH')) throw error
-        return (await this.#zk.getEphemerals(this.path)).includes(this.path)
-      }
-    })
+    const node = { path: this.path, sessionId }
+    const isOwn = await persevere(this.#zk, null, () => isPresent(this.#zk, node, this.#zk.exists(this.path)))
     const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.path) ?? this) !== this
     if (isOwn) await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
   }

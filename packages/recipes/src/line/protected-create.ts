@@ -9,7 +9,15 @@ import { type Acl, type CreatedNode, type DataInput, isZooKeeperError, retries, 
 import { loggerOf } from '../arguments.ts'
 import { pause } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
-import { isSessionOver, isTransient, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
+import {
+  doubledMs,
+  isSessionOver,
+  isTransient,
+  persevere,
+  persevereAcrossSessions,
+  recover,
+  untilConnected,
+} from '../session/persevere.ts'
 import { watchSession, withinSession } from '../session/session-watch.ts'
 import { childPath, inDirectory } from './directory.ts'
 import { SameNode } from './same-node.ts'
@@ -111,7 +119,8 @@ export async function deleteWithSession(
 async function repeatInSession(zk: ZooKeeper, sessionId: bigint, attempt: () => Promise<unknown>): Promise<void> {
   const end = new AbortController()
   const session = watchSession(zk, sessionId, { onDoubt: () => undefined, onEnd: () => end.abort() })
-  for (let delayMs = REFUSED_MS; !end.signal.aborted; delayMs = Math.min(2 * delayMs, REFUSED_MS_MAX)) {
+  for (let failures = 1; !end.signal.aborted; failures += 1) {
+    const delayMs = doubledMs(REFUSED_MS, REFUSED_MS_MAX, failures)
     const [{ status }] = await Promise.allSettled([pause(zk, delayMs, end.signal).then(attempt)])
     if (status === 'fulfilled') break
   }

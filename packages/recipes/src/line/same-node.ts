@@ -4,13 +4,17 @@
 // race remains: the node is deleted and created again between that read and the write.
 
 import { isZooKeeperError, type OperationOptions, retries, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
+import { persevereAcrossSessions } from '../session/persevere.ts'
 
-/** Identifies one node among all that ever have its path. */
+type Write<T> = (options: OperationOptions) => Promise<T>
+
+/** Identifies one ephemeral node among all that ever have its path. */
 export interface NodeIdentity {
   readonly path: string
-  /** The owner of an ephemeral node: a session of this client. */
-  readonly sessionId?: bigint
-  /** Needed for a persistent node, and if the same session may create the path again. */
+  /** The owner: a session of this client. */
+  readonly sessionId: bigint
+  /** Needed if the same session may create the path again. */
   readonly czxid?: bigint
 }
 
@@ -29,53 +33,105 @@ export class SameNode {
    * Makes one attempt, for example within `persevere`. Returns false without writing if the node turns out to be gone or replaced.
    * `write` must pass the options to its request. They keep the client's retry policy and `retryWrites` from repeating it unchecked.
    */
-  async attempt(write: (options: OperationOptions) => Promise<unknown>): Promise<boolean> {
+  async attempt(write: Write<unknown>): Promise<boolean> {
     const zk = this.#zk
     this.#isInDoubt ||= zk.state !== 'connected'
-    if (this.#isInDoubt && this.#isSessionCurrent() && !(await this.#isPresent())) return false
+    if (this.#isInDoubt && this.#isSessionCurrent() && !(await isPresent(zk, this.#node, currentStat(zk, this.#node.path))))
+      return false
     // A request is applied in the session that sent it or not at all.
     if (!this.#isSessionCurrent()) return false
-    const connection = new AbortController()
-    const stopListening = zk.on('state', ({ state }) => {
-      if (state === 'suspended') connection.abort()
-    })
     this.#isInDoubt = true
-    try {
-      await write({ retry: retries.none, signal: connection.signal })
-      return true
-    } catch (error) {
-      if (!connection.signal.aborted || !isZooKeeperError(error, 'ABORTED')) throw error
-      const { path } = this.#node
-      const { mayHaveBeenApplied } = error
-      throw new ZooKeeperError('CONNECTION_LOSS', `the connection was lost during a write of ${path}`, {
-        path,
-        mayHaveBeenApplied,
-      })
-    } finally {
-      stopListening()
-    }
+    await onOneConnection(zk, this.#node.path, write)
+    return true
   }
 
   #isSessionCurrent(): boolean {
-    return this.#node.sessionId === undefined || this.#node.sessionId === this.#zk.sessionId
+    return this.#node.sessionId === this.#zk.sessionId
   }
+}
 
-  async #isPresent(): Promise<boolean> {
-    const { path, sessionId, czxid } = this.#node
+/** Whether the node exists, according to a read of its path. */
+export async function isPresent(zk: ZooKeeper, node: NodeIdentity, reading: Promise<Stat | null>): Promise<boolean> {
+  const stat = await reading.catch(asUnreadable)
+  // A session needs no permission to list its own nodes.
+  if (stat === 'unreadable') return (await zk.getEphemerals(node.path)).includes(node.path)
+  return node.czxid === undefined ? stat?.ephemeralOwner === node.sessionId : stat?.czxid === node.czxid
+}
+
+/**
+ * Writes to the node that has the path now, and retries after lost connections. A retry rejects with `NO_NODE` if the node is gone,
+ * with `BAD_VERSION` if it was replaced, and with `CONNECTION_LOSS` if that is unknown. An unreadable node is written unchecked.
+ *
+ * The write waits for a read that identifies the node, because two pipelined replies are often lost together. It leaves earlier
+ * only if another request would overtake it.
+ */
+export async function writeToCurrent<T>(zk: ZooKeeper, path: string, signal: AbortSignal, write: Write<T>): Promise<T> {
+  /** A node that was created after `zxid` is a successor if `isRead`, and otherwise may be one. */
+  const known = { zxid: 0n, isRead: false }
+  let isInDoubt = false
+  const send: Write<T> = async (options) => {
+    signal.throwIfAborted()
+    return write(options).catch((error: unknown) => {
+      isInDoubt ||= isZooKeeperError(error) && error.mayHaveBeenApplied
+      throw error
+    })
+  }
+  const first: Write<T> = async (once) => {
+    Object.assign(known, { zxid: zk.lastZxid, isRead: false })
+    const reading = currentStat(zk, path, once).catch(asUnreadable)
+    let writing: Promise<T> | undefined
+    const withdraw = checks.hooksOf(zk)?.defer(() => {
+      writing = send(once)
+      writing.catch(() => undefined)
+    })
     try {
-      const stat = await currentStat(this.#zk, path)
-      return stat !== null && (czxid === undefined ? stat.ephemeralOwner === sessionId : stat.czxid === czxid)
+      const stat = await reading
+      withdraw?.()
+      if (stat !== 'unreadable') Object.assign(known, { zxid: stat?.czxid ?? 0n, isRead: true })
+      // For an unreadable node, only `retryWrites` can find out the outcome.
+      writing ??= send(stat === 'unreadable' ? {} : once)
     } catch (error) {
-      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
-      // A session needs no permission to list its own nodes.
-      return sessionId !== undefined && (await this.#zk.getEphemerals(path)).includes(path)
+      withdraw?.()
+      if (writing === undefined) throw error
     }
+    return writing
+  }
+  const again: Write<T | ZooKeeperError> = async (once) => {
+    const stat = await currentStat(zk, path, once).catch(asUnreadable)
+    if (stat === null) return new ZooKeeperError('NO_NODE', `${path} was deleted`, { path })
+    if (stat === 'unreadable' || stat.czxid <= known.zxid) return send(once)
+    const message = `${path} may have been replaced after a write whose reply was lost, so the write is not repeated`
+    return new ZooKeeperError(known.isRead ? 'BAD_VERSION' : 'CONNECTION_LOSS', message, { path })
+  }
+  const outcome = await persevereAcrossSessions(zk, signal, () => onOneConnection(zk, path, isInDoubt ? again : first))
+  if (outcome instanceof ZooKeeperError) throw outcome
+  return outcome
+}
+
+/** Runs `write` with options that make its requests fail with the connection. */
+async function onOneConnection<T>(zk: ZooKeeper, path: string, write: Write<T>): Promise<T> {
+  const connection = new AbortController()
+  const stopListening = zk.on('state', ({ state }) => {
+    if (state === 'suspended') connection.abort()
+  })
+  try {
+    return await write({ retry: retries.none, signal: connection.signal })
+  } catch (error) {
+    if (!connection.signal.aborted || !isZooKeeperError(error, 'ABORTED')) throw error
+    const { mayHaveBeenApplied } = error
+    throw new ZooKeeperError('CONNECTION_LOSS', `the connection was lost during a write of ${path}`, { path, mayHaveBeenApplied })
+  } finally {
+    stopListening()
   }
 }
 
 /** A node's Stat, or null. Syncs first, because the client's server may lag. */
-export async function currentStat(zk: ZooKeeper, path: string): Promise<Stat | null> {
-  const once = { retry: retries.none }
+async function currentStat(zk: ZooKeeper, path: string, once: OperationOptions = { retry: retries.none }): Promise<Stat | null> {
   const [, stat] = await Promise.all([zk.sync(path, once), zk.exists(path, once)])
   return stat
+}
+
+function asUnreadable(error: unknown): 'unreadable' {
+  if (isZooKeeperError(error, 'NO_AUTH')) return 'unreadable'
+  throw error
 }

@@ -6,7 +6,7 @@ import { childPath } from '../line/directory.ts'
 import { forgetPlace, isPlaceLost, leavePlace, type Place } from '../line/place.ts'
 import { unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevere } from '../session/persevere.ts'
-import { type SessionWatch, watchSession } from '../session/session-watch.ts'
+import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { LossSignal } from './loss-signal.ts'
 
@@ -86,6 +86,7 @@ export class NodeLease implements Lease {
   readonly #loss = new LossSignal(() => this.#session?.look())
   #session: SessionWatch | null = null
   #released: Promise<void> | null = null
+  #exchanging: Promise<unknown> | null = null
 
   private constructor(place: Place, fencingToken: bigint) {
     this.#fencingToken = fencingToken
@@ -123,13 +124,24 @@ export class NodeLease implements Lease {
   release(): Promise<void> {
     this.#session?.stop()
     this.#loss.abort(new ZooKeeperError('ABORTED', `${this.path} was released`, { path: this.path }))
-    this.#released ??= leavePlace(this.#place)
+    this.#released ??= this.#leave()
     return this.#released
+  }
+
+  /** An exchange needs the node for its retries, and deletes it unless it fails. */
+  #leave(): Promise<void> {
+    const place = this.#place
+    const leaving = this.#exchanging?.then(
+      () => forgetPlace(place),
+      () => leavePlace(place),
+    )
+    return leaving === undefined ? leavePlace(place) : withinSession(place.zk, place.sessionId, leaving)
   }
 
   /** Records that the node is gone, so that `release` does not delete a successor at its path. */
   noteDeleted(): void {
     this.#released ??= Promise.resolve()
+    forgetPlace(this.#place)
   }
 
   toJSON(key?: string): object {
@@ -158,12 +170,13 @@ export class NodeLease implements Lease {
       }
       return zk.exists(path)
     })
+    this.#exchanging = exchanging
     // The server may admit other clients long before its reply arrives, so this lease ends before the request leaves.
     this.#lose(new ZooKeeperError('ABORTED', `${this.path} was exchanged for ${path}`, { path: this.path }))
     const stat = await exchanging
     if (zk.sessionId !== sessionId) throw new ZooKeeperError('SESSION_EXPIRED', 'the session has expired')
     if (stat?.ephemeralOwner !== sessionId) throw gone(this.#place)
-    this.#forgetNode()
+    this.noteDeleted()
     return NodeLease.hold({ zk, path, name, options, sessionId, czxid: stat.czxid }, this.#fencingToken)
   }
 
@@ -172,16 +185,10 @@ export class NodeLease implements Lease {
     while (!this.signal.aborted) {
       const watched = await watchNode(this.#place.zk, this.path, this.signal)
       if (watched?.value.stat.czxid !== this.#place.czxid) {
-        this.#forgetNode()
+        this.noteDeleted()
         this.#lose(gone(this.#place))
       } else await watched.changed
     }
-  }
-
-  /** The node is deleted. Its path may have a new owner by now, so `release` must not delete it. */
-  #forgetNode(): void {
-    this.#released ??= Promise.resolve()
-    forgetPlace(this.#place)
   }
 
   #lose(reason: unknown): void {

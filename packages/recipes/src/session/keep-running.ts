@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, whenAborted, type ZooKeeper } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
-import { isFinal, isSessionOver, isTransient, recover } from './persevere.ts'
+import { doubledMs, isFinal, isSessionOver, isTransient, recover } from './persevere.ts'
 
 const BACKOFF_MS = 1_000
 const BACKOFF_MS_MAX = 60_000
@@ -61,5 +61,5 @@ export async function untilRecheck(zk: ZooKeeper, signal: AbortSignal): Promise<
 
 /** The default delay after a handler has failed. Jitter shortens it by up to half, which spreads jobs that failed together. */
 export function backoffMs(zk: ZooKeeper, attempt: number): number {
-  return Math.min(BACKOFF_MS_MAX, BACKOFF_MS * 2 ** (attempt - 1)) * (1 - zk.runtime.random.next() / 2)
+  return doubledMs(BACKOFF_MS, BACKOFF_MS_MAX, attempt) * (1 - zk.runtime.random.next() / 2)
 }

@@ -2,6 +2,7 @@
 // transactions) must find out for themselves whether they took effect.
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
 import { pause, unlessAborted } from './cancellation.ts'
 
 /** The delay after the first failure. It doubles up to PAUSE_MS_MAX. */
@@ -31,12 +32,27 @@ export async function persevere<T>(zk: ZooKeeper, signal: AbortSignal | null, at
   for (let failures = 1; ; failures += 1) {
     signal?.throwIfAborted()
     try {
-      return await unlessAborted(signal, attempt())
+      return await (signal === null ? attempt() : attemptUnlessAborted(zk, signal, attempt))
     } catch (error) {
       if (!isTransient(error)) throw error
       await recover(zk, signal, failures)
     }
   }
+}
+
+/** Defers the attempt during an outage, because its request would stay in the client's queue even if the caller gives up. */
+function attemptUnlessAborted<T>(zk: ZooKeeper, signal: AbortSignal, attempt: () => Promise<T>): Promise<T> {
+  const hooks = checks.hooksOf(zk)
+  if (zk.state !== 'suspended' || hooks === undefined) return unlessAborted(signal, attempt())
+  const start = async (): Promise<T> => {
+    signal.throwIfAborted()
+    return attempt()
+  }
+  let withdraw = (): void => {}
+  const result = new Promise<T>((resolve) => {
+    withdraw = hooks.defer(() => resolve(start()))
+  })
+  return unlessAborted(signal, result).finally(withdraw)
 }
 
 /** Like `persevere`, but also continues in the client's next session. For operations that do not depend on the session. */
@@ -55,9 +71,14 @@ export async function persevereAcrossSessions<T>(
   }
 }
 
+/** A delay that is `firstMs` after the first failure, and doubles with each further one. */
+export function doubledMs(firstMs: number, maxMs: number, failures: number): number {
+  return Math.min(maxMs, firstMs * 2 ** (failures - 1))
+}
+
 /** Backs off exponentially, and then waits for a connection. Rejects if the client will never have one. */
 export async function recover(zk: ZooKeeper, signal: AbortSignal | null, failures: number): Promise<void> {
-  const full = Math.min(PAUSE_MS_MAX, PAUSE_MS * 2 ** Math.min(failures - 1, 20))
+  const full = doubledMs(PAUSE_MS, PAUSE_MS_MAX, failures)
   await pause(zk, full / 2 + (zk.runtime.random.next() * full) / 2, signal)
   await untilConnected(zk, signal)
 }

@@ -5,7 +5,7 @@
 import { isZooKeeperError, type NodeValue, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
 import { waiterCount } from './cancellation.ts'
-import { persevere, untilConnected } from './persevere.ts'
+import { persevere } from './persevere.ts'
 
 interface SharedWatch {
   readonly path: string
@@ -76,8 +76,6 @@ async function readShared<T>(
       throw error
     }
   }
-  // A read would stay in the client's queue for the whole outage, even if the caller gives up.
-  if (zk.state === 'suspended') await untilConnected(zk, signal)
   return await persevere(zk, signal, attempt)
 }
 

@@ -22,21 +22,31 @@ import { withinSession } from '../session/session-watch.ts'
 import { type Codec, encodeFor, textCodec } from './codec.ts'
 
 const MARKER_PREFIX = '_u_'
-/** The most markers that a client keeps at one path, for programs that make an object for each update and never close it. */
-const MARKERS_MAX = 4
+/** How many markers a client keeps at one path, for programs that make an object for each update and never close it. */
+const MARKERS_MIN = 4
+/** The limit grows up to this number, by one each time that an object needs its marker again. */
+const MARKERS_MAX = 256
 /** The most paths for which a client counts its markers. */
 const MARKED_PATHS_MAX = 64
 
-/** The functions that delete a client's markers, by path, oldest first. */
-const markersOfClient = new WeakMap<ZooKeeper, Map<string, Set<() => void>>>()
+/** A client's markers at one path. */
+interface Markers {
+  /** The functions that delete them, oldest first. */
+  readonly drops: Set<() => void>
+  readonly limit: number
+}
 
-function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void): void {
-  const paths = markersOfClient.get(zk) ?? new Map<string, Set<() => void>>()
-  const drops = (paths.get(path) ?? new Set()).add(dropNewest)
+const markersOfClient = new WeakMap<ZooKeeper, Map<string, Markers>>()
+
+function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void, wasDropped: boolean): void {
+  const paths = markersOfClient.get(zk) ?? new Map<string, Markers>()
+  const known = paths.get(path)
+  const drops = (known?.drops ?? new Set()).add(dropNewest)
+  const limit = Math.min(MARKERS_MAX, (known?.limit ?? MARKERS_MIN) + (wasDropped ? 1 : 0))
   paths.delete(path)
-  markersOfClient.set(zk, paths.set(path, drops))
+  markersOfClient.set(zk, paths.set(path, { drops, limit }))
   if (paths.size > MARKED_PATHS_MAX) paths.delete(paths.keys().next().value ?? path)
-  for (const drop of [...drops].slice(0, -MARKERS_MAX)) {
+  for (const drop of [...drops].slice(0, -limit)) {
     drops.delete(drop)
     drop()
   }
@@ -112,6 +122,7 @@ export class AtomicValue<T> implements AsyncDisposable {
   #writes = 0
   /** The session in which the marker was made. */
   #markerSession: bigint | null = null
+  #wasDropped = false
   /** The czxid of the node under which the marker was made. */
   #czxid = 0n
   /** Resolves when all earlier writes have settled. */
@@ -197,6 +208,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** Deletes the marker between two writes. The next write creates it again. */
   readonly #dropMarker = (): void => {
+    this.#wasDropped = true
     this.#queue = this.#deleteMarker().catch(() => undefined)
   }
 
@@ -205,7 +217,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     const session = this.#markerSession
     this.#markerSession = null
     const paths = markersOfClient.get(this.#zk)
-    const drops = paths?.get(this.path)
+    const drops = paths?.get(this.path)?.drops
     if (drops?.delete(this.#dropMarker) === true && drops.size === 0) paths?.delete(this.path)
     if (session !== null) await deleteWithSession(this.#zk, this.#marker, session)
   }
@@ -324,7 +336,8 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#czxid = (await this.#stat(signal)).czxid
     const stat = await createEphemeral(this.#zk, { path: this.#marker, data: '', acl: this.#acl }, signal)
     this.#markerSession = stat?.ephemeralOwner ?? null
-    limitMarkers(this.#zk, this.path, this.#dropMarker)
+    limitMarkers(this.#zk, this.path, this.#dropMarker, this.#wasDropped)
+    this.#wasDropped = false
   }
 
   async #createNode(signal: AbortSignal | null): Promise<void> {

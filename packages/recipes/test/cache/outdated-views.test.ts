@@ -101,3 +101,16 @@ test.each([{}, { acl: OPEN_ACL }])(
     }
   },
 )
+
+test('a cache probes an unreadable child, and reads the tree again only once the child is readable', async () => {
+  await using world = await World.start()
+  const { zk } = await readerIn(world)
+  await zk.create('/top')
+  await zk.create('/top/child', '', { acl: UNREADABLE })
+  const [observeTree, exists] = [vi.spyOn(zk, 'observeTree'), vi.spyOn(zk, 'exists')]
+  await using cache = new recipes.ChildrenCache(zk, '/top')
+  await until(() => exists.mock.calls.length > 3)
+  expect([cache.children.size, observeTree.mock.calls.length]).toEqual([0, 1])
+  await zk.setAcl('/top/child', OPEN_ACL)
+  await until(() => cache.children.size === 1)
+})

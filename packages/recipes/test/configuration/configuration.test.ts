@@ -109,3 +109,11 @@ test("publishing with a version does not repeat its write on a successor's node"
   await expect(publishing).rejects.toMatchObject({ code: 'BAD_VERSION', mayHaveBeenApplied: true })
   expect((await other.get('/replaced')).text()).toBe('theirs')
 })
+
+test('a new client repeats a lost request to publish with a version', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  await (await world.client()).create('/untouched', 'old')
+  void world.proxy.loseRequest(Opcode.setData)
+  expect(await new Configuration(zk, '/untouched', textCodec).publish('new', { version: 0 })).toBe(1)
+})

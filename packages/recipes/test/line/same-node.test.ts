@@ -1,7 +1,7 @@
 import { type ClientOptions, OPEN_ACL, Perm, retries, silentLogger } from '@tskeeper/client'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { AtomicCounter, Barrier, FifoQueue, NameRegistry } from '../../src/index.ts'
-import { Opcode, World } from '../support/test-world.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
 
 const CLIENTS: [string, ClientOptions][] = [
   ['the defaults', {}],
@@ -99,4 +99,53 @@ test('an increment is not repeated on a new counter at the same path', async () 
   })
   await expect(interrupted).rejects.toMatchObject({ code: 'NO_NODE', mayHaveBeenApplied: true })
   expect(await counter.get()).toBe(70n)
+})
+
+test('open keeps its place among the calls of its client', async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.client(), await world.client()]
+  const barrier = new Barrier(zk, '/gate')
+  await Promise.all([barrier.open(), barrier.shut(), barrier.open()])
+  expect(await zk.exists('/gate')).toBeNull()
+  await barrier.shut()
+  await Promise.all([barrier.open(), zk.create('/gate')])
+  await Promise.all([barrier.open(), zk.close()])
+  expect(await other.exists('/gate')).toBeNull()
+})
+
+test('a repeated open deletes a gate that has become unreadable', async () => {
+  await using world = await World.start()
+  const [barrier, zk] = [new Barrier(await world.proxied(), '/gate'), await world.client()]
+  await zk.create('/gate')
+  await interrupt(world, world.proxy.loseRequest(Opcode.delete), barrier.open(), () =>
+    zk.setAcl('/gate', [{ perms: Perm.write, scheme: 'world', id: 'anyone' }]),
+  )
+  expect(await zk.children('/')).not.toContain('gate')
+})
+
+test('an open that loses its read and its write repeats the write only on a gate that it knows to be older', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  await (await world.client()).create('/gate')
+  const open = () =>
+    Promise.all([world.proxy.loseRequest(Opcode.exists), new Barrier(zk, '/gate').open(), zk.children('/').catch(() => [])])
+  await expect(open()).rejects.toMatchObject({ code: 'CONNECTION_LOSS', mayHaveBeenApplied: true })
+  await open()
+  expect(await zk.exists('/gate')).toBeNull()
+})
+
+test('during an outage, calls that time out queue no request, and the others keep their order', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const barrier = new Barrier(zk, '/gate')
+  world.proxy.block()
+  await until(() => zk.state === 'suspended')
+  const reads = [vi.spyOn(zk, 'exists'), vi.spyOn(zk, 'get')]
+  await expect(barrier.open({ deadlineMs: 1 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await expect(new AtomicCounter(zk, '/count').get({ deadlineMs: 1 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const calls = [barrier.shut(), zk.set('/gate', 'shut'), barrier.open(), barrier.shut(), barrier.open()]
+  for (const read of reads) expect(read).not.toHaveBeenCalled()
+  world.proxy.unblock()
+  await Promise.all(calls)
+  expect(await zk.exists('/gate')).toBeNull()
 })

@@ -1,5 +1,5 @@
 import { READ_ACL } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { Lock, ReadWriteLock } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -79,4 +79,16 @@ test('a refused downgrade rejects once, even if the release is refused, too', as
   await zk.setAcl(PATH, READ_ACL)
   await expect(lock.downgrade(writing)).rejects.toMatchObject({ code: 'NO_AUTH' })
   await expect(writing.release()).rejects.toMatchObject({ code: 'NO_AUTH' })
+})
+
+test('a release by the listener of the write lease does not disturb a repeated downgrade', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const lock = new ReadWriteLock(zk, PATH)
+  const writing = await lock.write.acquire()
+  writing.signal.addEventListener('abort', () => void writing.release())
+  const remove = vi.spyOn(zk, 'delete')
+  const [, reading] = await Promise.all([world.proxy.loseRequest(Opcode.multi), lock.downgrade(writing)])
+  await writing.release()
+  expect([reading.signal.aborted, remove.mock.calls]).toEqual([false, []])
 })

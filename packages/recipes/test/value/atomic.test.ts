@@ -127,11 +127,14 @@ test('an increment counts once if its write is committed only after the client h
   expect([await counter.increment(), await counter.get()]).toEqual([1n, 1n])
 })
 
-test('counters that are never closed leave few markers, and keep working', async () => {
+test('counters that are never closed leave few markers, and those in use keep theirs', async () => {
   await using world = await World.start()
   const zk = await world.client()
   const counters = Array.from({ length: 8 }, () => new AtomicCounter(zk, '/many'))
-  for (const counter of [...counters, ...counters]) await counter.increment()
-  expect(await counters[0]?.get()).toBe(16n)
+  for (const counter of counters) await counter.increment()
   expect(await zk.children('/many')).toHaveLength(4)
+  for (const counter of counters) await counter.increment()
+  const { lastZxid } = zk
+  for (const counter of counters) await counter.increment()
+  expect([await counters[0]?.get(), zk.lastZxid - lastZxid]).toEqual([24n, 8n])
 })
