@@ -66,7 +66,7 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
       try {
         if (this.#failure !== null) {
           await untilRecheck(this.zk, signal)
-          await this.#stat(signal)
+          await readNode(this.zk, this.#path, signal)
         }
         await this.#follow()
       } catch (error) {
@@ -106,7 +106,8 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
 
   async #checkPermission(observation: O): Promise<void> {
     try {
-      await this.#stat(this.#ending.signal)
+      // On older Apache servers, `exists` needs no permission.
+      await readNode(this.zk, this.#path, this.#ending.signal)
     } catch (error) {
       // `ready` resolves with an empty view if a tree is unreadable from the start.
       if (this.#latest.value === null && isZooKeeperError(error, 'NO_AUTH')) this.#publish(observation)

@@ -149,8 +149,12 @@ export class Configuration<T> {
     if (version === -1) await pinner.pin(signal)
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
     const write = (): Promise<Stat> => changes.track(zk.set(this.path, data, { version }))
-    // Versions restart with each node, so a repeated write could match a successor by chance.
-    const writing = version === -1 ? persevereAcrossSessions(zk, signal, write) : writeToCurrent(zk, this.path, signal, write)
+    // Versions restart with each node, so a repeated write could match a successor by chance. A client that has read the
+    // version has seen the node's zxid, so only a new client waits for a read.
+    const writing =
+      version === -1
+        ? persevereAcrossSessions(zk, signal, write)
+        : writeToCurrent(zk, this.path, signal, write, { isPipelined: zk.lastZxid > 0n })
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return

@@ -63,9 +63,15 @@ export async function isPresent(zk: ZooKeeper, node: NodeIdentity, reading: Prom
  * with `BAD_VERSION` if it was replaced, and with `CONNECTION_LOSS` if that is unknown. An unreadable node is written unchecked.
  *
  * The write waits for a read that identifies the node, because two pipelined replies are often lost together. It leaves earlier
- * only if another request would overtake it.
+ * only if `isPipelined`, or if another request would overtake it.
  */
-export async function writeToCurrent<T>(zk: ZooKeeper, path: string, signal: AbortSignal, write: Write<T>): Promise<T> {
+export async function writeToCurrent<T>(
+  zk: ZooKeeper,
+  path: string,
+  signal: AbortSignal,
+  write: Write<T>,
+  { isPipelined = false }: { readonly isPipelined?: boolean } = {},
+): Promise<T> {
   /** A node that was created after `zxid` is a successor if `isRead`, and otherwise may be one. */
   const known = { zxid: 0n, isRead: false }
   let isInDoubt = false
@@ -80,10 +86,12 @@ export async function writeToCurrent<T>(zk: ZooKeeper, path: string, signal: Abo
     Object.assign(known, { zxid: zk.lastZxid, isRead: false })
     const reading = currentStat(zk, path, once).catch(asUnreadable)
     let writing: Promise<T> | undefined
-    const withdraw = checks.hooksOf(zk)?.defer(() => {
+    const sendEarly = (): void => {
       writing = send(once)
       writing.catch(() => undefined)
-    })
+    }
+    if (isPipelined) sendEarly()
+    const withdraw = isPipelined ? undefined : checks.hooksOf(zk)?.defer(sendEarly)
     try {
       const stat = await reading
       withdraw?.()

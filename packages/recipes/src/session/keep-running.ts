@@ -30,7 +30,7 @@ export async function keepRunning(zk: ZooKeeper, signal: AbortSignal, step: () =
 
 /** Logs the error that ended a loop, unless the program closed the client. `what` is for example "following /workers". */
 export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
-  if (zk.state !== 'closed') loggerOf(zk).error(`${what} has stopped`, { error })
+  if (zk.state !== 'closed' && !isZooKeeperError(error, 'CLOSED')) loggerOf(zk).error(`${what} has stopped`, { error })
 }
 
 /** Waits for `delayMs`, or until the signal is aborted or the session ends, so that no timer outlives the client. Never rejects. */

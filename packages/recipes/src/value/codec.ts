@@ -121,8 +121,13 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
       const data = encodeJson(value)
       const refusal = (message: string): Error => new ZooKeeperError('BAD_ARGUMENTS', message)
       const readBack = read(data, refusal)
-      refuseMisreadNulls(value, readBack, refusal)
+      const probe = refuseMisreadNulls(value, readBack, refusal)
       const once = encodeJson(readBack)
+      if (probe !== null && nullCount(once) < nullCount(data)) {
+        const isStripped = checks.inspected(() => decodeText(encodeJson(read(probe, refusal))) === decodeText(once), false)
+        if (!isStripped)
+          throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
+      }
       if (decodeText(encodeJson(read(once, refusal))) !== decodeText(once))
         throw refusal(
           'the schema changes its own output, so each update would change the value again: transform it after reading',
@@ -133,13 +138,17 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
   }
 }
 
-/** Stands for a property that the schema strips. */
+/** Stands for a property that the schema strips or renames. */
 const STRIPPED = Symbol('stripped')
 
-/** Walks `value` as JSON does, and compares each date or number that becomes `null` with the same place in `readBack`. */
-function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message: string) => Error): void {
+/**
+ * Walks `value` as JSON does, and compares each date or number that becomes `null` with the same place in `readBack`. If
+ * some have no such place, returns the JSON with 1 instead of them. Only a schema that strips them reads the same from that.
+ */
+function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message: string) => Error): Uint8Array | null {
+  let unplacedCount = 0
   const parents = new Map<unknown, { readonly path: readonly string[]; readonly read: unknown }>()
-  JSON.stringify(value, function (this: object, key, json: unknown) {
+  const probe = JSON.stringify(value, function (this: object, key, json: unknown) {
     const parent = parents.get(this)
     const path = parent === undefined ? [] : [...parent.path, key]
     const read = parent === undefined ? readBack : propertyOf(parent.read, key)
@@ -148,8 +157,19 @@ function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message
     if (lost !== null && read !== null && read !== STRIPPED && nameIfLost(readJson ?? read) !== lost)
       throw refusal(describeIssue({ path, message: `JSON stores ${lost} as null, which the schema reads as another value` }))
     if (typeof json === 'object') parents.set(json, { path, read: readJson })
-    return json
+    if (lost === null || read !== STRIPPED) return json
+    unplacedCount += 1
+    return 1
   })
+  return unplacedCount === 0 ? null : encodeText(probe)
+}
+
+function nullCount(json: Uint8Array): number {
+  let count = 0
+  JSON.parse(decodeText(json), (_, value: unknown) => {
+    if (value === null) count += 1
+  })
+  return count
 }
 
 function propertyOf(parent: unknown, key: string): unknown {

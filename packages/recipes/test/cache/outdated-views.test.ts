@@ -114,3 +114,15 @@ test('a cache probes an unreadable child, and reads the tree again only once the
   await zk.setAcl('/top/child', OPEN_ACL)
   await until(() => cache.children.size === 1)
 })
+
+test('a cache keeps its value and reports a withdrawn permission if exists needs none', async () => {
+  await using world = await World.start()
+  const { zk } = await readerIn(world)
+  await zk.create('/top/child', '', { withParents: true })
+  await using cache = new recipes.ChildrenCache(zk, '/top')
+  await cache.ready()
+  const withdrawing = zk.setAcl('/top', UNREADABLE)
+  vi.spyOn(zk, 'exists').mockReturnValue(withdrawing)
+  await until(() => cache.failure !== null)
+  expect([cache.children.size, cache.failure]).toMatchObject([1, NO_AUTH])
+})

@@ -69,6 +69,7 @@ test('a queue refuses a bare schema as its codec', () => {
 test.each<[string, z.ZodType, unknown]>([
   ['JSON stores an invalid Date', z.coerce.date(), new Date(Number.NaN)],
   ['at.1: JSON stores an invalid Date', z.object({ at: z.array(z.coerce.date()) }), { at: [new Date(1), new Date('never')] }],
+  ['an invalid Date, NaN or Infinity', z.record(z.string().toLowerCase(), z.coerce.date()), { Key: new Date(Number.NaN) }],
   ['n: JSON stores NaN', z.object({ n: z.coerce.number() }), { n: Number.NaN }],
   ['JSON stores -Infinity', z.number().catch(Number.POSITIVE_INFINITY), Number.NEGATIVE_INFINITY],
   ['n: JSON stores Infinity', z.object({ n: z.coerce.number() }), { toJSON: () => ({ n: Number.POSITIVE_INFINITY }) }],
@@ -80,6 +81,8 @@ test.each<[string, z.ZodType, unknown, unknown]>([
   ['keeps null', z.coerce.date().nullable(), new Date(Number.NaN), null],
   ['restores the value', z.number().catch(Number.POSITIVE_INFINITY), Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY],
   ['strips the property', z.object({}), { extra: [Number.NaN] }, {}],
+  ['renames a null', z.record(z.string().toLowerCase(), z.number().nullable()), { Key: Number.NaN }, { key: null }],
+  ['strips one property and adds another', z.object({ n: z.number().default(3) }), { extra: Number.NaN }, { n: 3 }],
   ['converts a real null', z.coerce.number(), null, 0],
   ['parses the JSON form', z.string(), new Date(0), '1970-01-01T00:00:00.000Z'],
 ])('schemaCodec writes if the schema %s', (_, schema, value, read) => {
