@@ -1,25 +1,29 @@
 import { decodeText } from '../data.ts'
 import { isZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
-import { getChildren, getData } from './read-operations.ts'
+import { exists, getData } from './read-operations.ts'
 
-/** How many more nodes the hard count quota allows below a path. Infinity without such a quota, or if it cannot be read. */
+/** How many more nodes the hard count quota allows below a path. Infinity without such a quota. Rejects if it cannot be read. */
 export async function nodesUntilQuota(session: Session, serverPath: string): Promise<number> {
-  const numberIn = async (path: string, pattern: RegExp): Promise<number> =>
-    Number(pattern.exec(decodeText((await session.request(getData, path, path, undefined)).data))?.[1])
+  const isPresent = (path: string): Promise<boolean> =>
+    session.request(exists, path, path, undefined).then(
+      (stat) => stat !== null,
+      (error: unknown) => isZooKeeperError(error, 'NO_AUTH') || Promise.reject(error),
+    )
+  const numberIn = (path: string, pattern: RegExp): Promise<number> =>
+    session.request(getData, path, path, undefined).then(
+      ({ data }) => Number(pattern.exec(decodeText(data))?.[1]),
+      (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? Number.NaN : Promise.reject(error)),
+    )
   let quota = '/zookeeper/quota'
-  try {
-    for (const name of serverPath.split('/').slice(1)) {
-      quota += `/${name}`
-      if (!(await session.request(getChildren, quota, quota, undefined)).includes('zookeeper_limits')) continue
-      const [limit, count] = await Promise.all([
-        numberIn(`${quota}/zookeeper_limits`, /countHardLimit=(\d+)/),
-        numberIn(`${quota}/zookeeper_stats`, /count=(\d+)/),
-      ])
-      if (!Number.isNaN(limit - count)) return limit - count
-    }
-  } catch (error) {
-    if (!isZooKeeperError(error, 'NO_NODE') && !isZooKeeperError(error, 'NO_AUTH')) throw error
+  for (const name of serverPath.split('/').slice(1)) {
+    quota += `/${name}`
+    if (name === '' || !(await isPresent(quota))) break
+    const [limit, count] = await Promise.all([
+      numberIn(`${quota}/zookeeper_limits`, /countHardLimit=(\d+)/),
+      numberIn(`${quota}/zookeeper_stats`, /count=(\d+)/),
+    ])
+    if (!Number.isNaN(limit - count)) return limit - count
   }
   return Number.POSITIVE_INFINITY
 }

@@ -5,9 +5,10 @@ import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
-import { isSessionOver } from '../session/persevere.ts'
+import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { RANK_MAX } from './entry-name.ts'
+import { AMPLE_ROOM, roomBelow } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
@@ -43,6 +44,8 @@ interface Source<T> {
   take(signal: AbortSignal): Promise<TakenEntry>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
+  /** Releases an entry, and takes only others for a while. */
+  passOver(entry: TakenEntry, delayMs: number): Promise<void>
   decode(data: Uint8Array): T
 }
 
@@ -201,7 +204,11 @@ export class Consumer<T> {
         path: entry.path,
         error,
       })
-      this.#track(this.#held, this.#holdBack(entry, Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))))
+      const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
+      // Near a count quota, other jobs need the room of the claim.
+      const isCrowded = isOutOfRoom(error) && ((await roomBelow(this.#zk, this.#source.path)) ?? 0) < AMPLE_ROOM
+      if (isCrowded) await this.#source.passOver(entry, pauseMs)
+      else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }
   }
 

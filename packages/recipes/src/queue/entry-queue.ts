@@ -11,21 +11,15 @@ import {
   TransactionError,
   type ZooKeeper,
 } from '@tskeeper/client'
-import { checks, loggerOf, reasonOf } from '../arguments.ts'
+import { checks, loggerOf } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, nameOf, readNode } from '../line/directory.ts'
 import { forThisBlock, NodeLease, untilGivenBack } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { Cancellation, firstOf, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
-import {
-  isOutOfRoom,
-  isSessionOver,
-  isTransient,
-  persevereAcrossSessions,
-  recover,
-  untilConnected,
-} from '../session/persevere.ts'
+import { backoffMs } from '../session/keep-running.ts'
+import { isOutOfRoom, isSessionOver, isTransient, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
@@ -34,13 +28,18 @@ import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { compareEntries, type EntryName, entryKind, keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type FailedJob, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
-import { SpareRoom } from './spare-room.ts'
+import { claimsAround, makeRoom, withRemedy } from './room.ts'
 import { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const LOOK_AGAIN_MS = 60_000
 /** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
 const GIVE_BACK_MS_MAX = 1_000
+/** The refusals of a claim after which the consumer makes room. Before that, another one may just be making some. */
+const LAST_RESORT_FROM = 3
+const REFUSALS_MAX = 6
+/** How often `take` finds neither room nor other claims before it rejects. */
+const STANDSTILLS_MAX = 3
 
 /** The most jobs that `failures` returns, because it reads their data. */
 const FAILURES_MAX = 1_000
@@ -97,6 +96,8 @@ export class EntryQueue<T = never> {
   readonly #line: Lock
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
+  /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
+  readonly #passedOver = new Map<string, number>()
   #hasWarned = false
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
@@ -135,6 +136,7 @@ export class EntryQueue<T = never> {
       path: this.path,
       take: (signal: AbortSignal) => this.take({ signal }),
       giveBack: (entry: TakenEntry) => this.#giveBack(entry.path, entry),
+      passOver: (entry: TakenEntry, delayMs: number) => this.#passOver(entry, delayMs),
       decode: (data: Uint8Array) => (codec === undefined ? data : codec.decode(data)) as Job<T, Uint8Array>,
     }
     await new Consumer(this.zk, source, handler, options).run()
@@ -187,7 +189,7 @@ export class EntryQueue<T = never> {
   async take(options: WaitOptions | undefined): Promise<TakenEntry> {
     using cancellation = new Cancellation(this.zk, `waiting for an entry of ${this.path}`, options)
     const { signal } = cancellation
-    for (let refusals = 0, claimsZxid = -1n; ; ) {
+    for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
       let hasPolled = false
       try {
         const first = await this.#poll(signal)
@@ -198,11 +200,11 @@ export class EntryQueue<T = never> {
         if (!isOutOfRoom(error)) throw error
         // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
-          const stat = await persevereAcrossSessions(this.zk, signal, () => this.zk.exists(this.#claims))
-          const { numChildren = 0, pzxid = 0n } = stat ?? {}
-          if (numChildren === 0 && pzxid === claimsZxid) throw error
-          claimsZxid = pzxid
-          checks.warn(reasonOf(error), this.zk)
+          const claims = await unlessAborted(signal, claimsAround(this.zk, this.path))
+          standstills = claims.exist || claims.zxids !== zxids ? 0 : standstills + 1
+          if (standstills === STANDSTILLS_MAX) throw error
+          zxids = claims.zxids
+          checks.warn(`${this.path} has no room for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
         }
         await recover(this.zk, signal, ++refusals)
       }
@@ -253,7 +255,14 @@ export class EntryQueue<T = never> {
   }
 
   #dueMs(entry: EntryName): number {
-    return Math.max(entry.retryAtMs, this.#isRankTime ? entry.rank : 0)
+    return Math.max(entry.retryAtMs, this.#isRankTime ? entry.rank : 0, this.#passedOver.get(entry.name) ?? 0)
+  }
+
+  #passOver(entry: TakenEntry, delayMs: number): Promise<void> {
+    const nowMs = this.zk.runtime.clock.nowMs()
+    for (const [name, untilMs] of this.#passedOver) if (untilMs <= nowMs) this.#passedOver.delete(name)
+    this.#passedOver.set(nameOf(entry.path), nowMs + delayMs)
+    return entry.release()
   }
 
   /** Waits for a change or the delay. Rejects if either signal is aborted. Always cancels its timer. */
@@ -340,8 +349,9 @@ export class EntryQueue<T = never> {
       })
     } catch (error) {
       if (entry.signal.aborted) await entry.release()
-      // The claim stays until the session ends, so that the entry does not block the others.
       else loggerOf(this.zk).error('an entry that keeps failing could not be moved, and is skipped', { path: entry.path, error })
+      // After other errors the claim stays until the session ends, so that the entry does not block the others.
+      if (isOutOfRoom(error)) await this.#passOver(entry, backoffMs(this.zk, entry.attempt))
     }
     return null
   }
@@ -377,8 +387,9 @@ export class EntryQueue<T = never> {
         try {
           return await this.#claimSurely(claim)
         } catch (error) {
-          if (!isZooKeeperError(error) || !isOutOfRoom(error)) throw error
-          await SpareRoom.forEntry(this.zk, this.path, claim.name).freeForClaim(error, refusals, this.#claims)
+          if (!isOutOfRoom(error)) throw error
+          const isWorthRetrying = refusals < LAST_RESORT_FROM || (await makeRoom(this.zk, this.path, 0))
+          if (!isWorthRetrying || refusals === REFUSALS_MAX) throw withRemedy(error, this.path, 'claim an entry')
         }
       }
     } finally {

@@ -20,7 +20,6 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
 import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
@@ -28,7 +27,7 @@ import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { keyMarkOf } from './entry-name.ts'
-import { SpareRoom } from './spare-room.ts'
+import { AMPLE_ROOM, refusalOfPut, roomBelow } from './room.ts'
 
 /** A new entry. */
 export interface NewEntry {
@@ -69,8 +68,10 @@ interface Receipt {
 /** The limits of one transaction, far below the servers' request size limit. */
 const BATCH_ENTRIES_MAX = 64
 const BATCH_BYTES_MAX = 16 * 1024
-/** With room for fewer nodes below a hard quota, entries are not batched. It covers simultaneous batches of 16 producers. */
-const BATCH_ROOM_MIN = 16 * BATCH_ENTRIES_MAX
+/** A batch uses only a share of a quota's room, so that the batches of this many producers fit at once. */
+const PRODUCERS_MAX = 16
+/** With less room than this, the quota is read before each transaction. With more, it is read during the previous one. */
+const NEAR_QUOTA = 64
 /** The longest pause after another producer was faster. It is short, because a producer that waits longer keeps losing. */
 const OVERTAKEN_MS_MAX = 20
 /** The most queues in which a client keeps a receipt. Beyond that, the least recently used receipt is deleted. */
@@ -81,22 +82,20 @@ const writersOfClient = new WeakMap<ZooKeeper, Map<string, EntryWriter>>()
 /** Adds entries to one queue for one client. */
 export class EntryWriter {
   readonly #zk: ZooKeeper
+  readonly #path: string
   readonly #entries: string
   readonly #receipts: string
   readonly #pending: PendingEntry[] = []
-  readonly #spare: SpareRoom
-  /** `forbidden` if an ACL keeps this client from using spare nodes. */
-  #spareState: 'missing' | 'reserved' | 'forbidden' = 'missing'
-  /** The spare node that each transaction checks. */
-  #sparePath = ''
+  /** The room below a hard count quota when it was last read. Null if unknown. */
+  #room: number | null = null
   #isWriting = false
   #receipt: Receipt | null = null
 
   private constructor(zk: ZooKeeper, path: string) {
     this.#zk = zk
+    this.#path = path
     this.#entries = `${path}/entries`
     this.#receipts = `${path}/receipts`
-    this.#spare = new SpareRoom(zk, path)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
@@ -143,21 +142,35 @@ export class EntryWriter {
   async #writePending(): Promise<void> {
     this.#isWriting = true
     while (this.#pending.length > 0) {
-      const batch = this.#takeBatch(this.#pending.length > 1 && (await this.#hasRoomForBatch()) ? BATCH_ENTRIES_MAX : 1)
+      const countMax = Math.min(this.#pending.length, BATCH_ENTRIES_MAX)
+      const reading = roomBelow(this.#zk, this.#path)
+      const room = (this.#room ?? 0) < NEAR_QUOTA ? await reading : this.#room
+      const refusal = room !== null && room < AMPLE_ROOM ? await this.#refusal(room) : null
+      const share = Math.max(1, Math.floor(((room ?? 0) - AMPLE_ROOM) / PRODUCERS_MAX))
+      const batch = this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax)
       try {
-        const paths = await this.#writeWithinQuota(batch)
+        const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
         for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
       } catch (error) {
         for (const entry of batch) entry.reject(error)
       }
+      this.#room = await reading
     }
     this.#isWriting = false
   }
 
-  /** A batch that exceeds a quota would use up the consumers' room: see `spare-room.ts`. */
-  async #hasRoomForBatch(): Promise<boolean> {
-    const room = checks.hooksOf(this.#zk)?.quotaRoom(this.#entries)
-    return room === undefined || (await room.catch(() => 0)) >= BATCH_ROOM_MIN
+  async #refusal(room: number): Promise<unknown> {
+    const [first] = this.#pending
+    return first === undefined
+      ? null
+      : await refusalOfPut(this.#zk, this.#path, room - (this.#receipt === null ? 1 : 0), first.acl)
+  }
+
+  /** Rejects with the refusal. The entries whose keys are in the queue need no room, and get their paths first. */
+  async #refuse(batch: readonly PendingEntry[], refusal: unknown): Promise<never> {
+    const { present } = await this.#plan(batch)
+    for (const { key, resolve } of batch) if (present.has(key)) resolve(present.get(key) ?? null)
+    throw refusal
   }
 
   /** Takes the next batch. Its entries share one ACL, so that a refused ACL does not fail entries with another. All or none have keys. */
@@ -173,42 +186,13 @@ export class EntryWriter {
     return this.#pending.splice(0, count)
   }
 
-  /** If a quota is too small for the spare nodes, an empty queue still takes an entry. */
-  async #writeWithinQuota(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
-    try {
-      return await this.#write(batch, true)
-    } catch (error) {
-      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') || error.mayHaveBeenApplied) throw error
-      const isEmpty = await this.#zk.exists(this.#entries).then(
-        (stat) => (stat?.numChildren ?? 0) === 0,
-        () => false,
-      )
-      if (!isEmpty) throw error
-      await this.#spare.free()
-      await this.#spare.freeDirectories()
-      this.#spareState = 'missing'
-      return await this.#write(batch, false)
-    }
-  }
-
-  async #reserve(acl: readonly Acl[]): Promise<void> {
-    try {
-      this.#sparePath = await this.#spare.reserve(acl)
-      this.#spareState = 'reserved'
-    } catch (error) {
-      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
-      this.#spareState = 'forbidden'
-    }
-  }
-
-  async #write(batch: readonly PendingEntry[], needsSpare: boolean): Promise<(string | null)[]> {
+  async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
     let isLost = false
     let plan: Plan | null = null
     try {
       for (let failures = 1; ; failures += 1) {
         // Stop retrying if all callers have cancelled and the batch was certainly not added.
         if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
-        if (needsSpare && this.#spareState === 'missing') await this.#reserve(batch[0]?.acl ?? [])
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
@@ -254,7 +238,6 @@ export class EntryWriter {
   async #commit({ added, keysVersion }: Plan, receipt: Receipt): Promise<(string | null)[]> {
     const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
     if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
-    if (this.#spareState === 'reserved') transaction.check(this.#sparePath, -1)
     for (const { prefix, data, acl } of added) {
       transaction.create(childPath(this.#entries, prefix), data, { mode: 'persistent-sequential', acl })
     }
@@ -280,9 +263,7 @@ export class EntryWriter {
 
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
-    const isSpare = error instanceof TransactionError && error.path === this.#sparePath
-    if (isSpare) this.#spareState = error.code === 'NO_NODE' ? 'missing' : 'forbidden'
-    else if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
+    if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
     else if (isOvertaken(error))
       await pause(this.#zk, this.#zk.runtime.random.next() * Math.min(failures, OVERTAKEN_MS_MAX), null)
     else if (isTransient(error)) await recover(this.#zk, null, failures)
@@ -290,9 +271,8 @@ export class EntryWriter {
     else throw error
   }
 
-  /** Deletes the receipt and the spare nodes now, instead of at the end of the session. */
+  /** Deletes the receipt now, instead of at the end of the session. */
   #retire(): void {
-    if (this.#spareState === 'reserved') void this.#spare.free()
     const receipt = this.#receipt
     this.#receipt = null
     if (receipt !== null) deleteInSession(this.#zk, receipt.path, receipt.sessionId).catch(() => undefined)

@@ -168,8 +168,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
  * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry; six ephemeral nodes in `<path>/spare`, which consumers delete to make room at a hard quota.
- * After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
+ * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
  * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
  *
  * ```ts

@@ -10,7 +10,7 @@ import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
 import { type EntryName, entryKind, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
-import { SpareRoom } from './spare-room.ts'
+import { AMPLE_ROOM, makeRoom, roomBelow, withRemedy } from './room.ts'
 
 /** The queue of an entry. */
 interface Origin {
@@ -58,7 +58,8 @@ const NO_DELAY: Rule = rules.lenient(
  *
  * `retry` and `fail` move the entry in one transaction. It keeps its data and ACL, and gets a new `path`. They reject if a hard
  * quota has no room for the copy, or if the entry is within about 1 KB plus four times its full path of `jute.maxbuffer`. `process` then holds the claim
- * for the delay. An exhausted entry that cannot be moved stays claimed until the session ends.
+ * for the delay. An exhausted entry that cannot be moved stays claimed until the session ends. At a limit, consumers
+ * release such entries instead if others need the room, and pass over them for a while.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
  * ACL has password hashes. At a hard count quota, or without the permissions `create` and `delete` on an entry, each client
@@ -239,7 +240,8 @@ export class TakenEntry implements AsyncDisposable {
 
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
   async #replace(successor: Successor | null, changes: Changes): Promise<void> {
-    let hasReasons = successor?.reason !== undefined || typeof this.failure?.reason === 'string'
+    let hasReasons =
+      (successor?.reason !== undefined && (await this.#hasRoomForReason())) || typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
     const claim = new SameNode(this.#zk, { path: this.#claim.path, sessionId: this.#claim.sessionId, czxid: this.fencingToken })
@@ -256,20 +258,25 @@ export class TakenEntry implements AsyncDisposable {
         if (isAmbiguous && isMissing && (await this.#isEntryGone())) break
         isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
         if (isTransient(error)) await recover(this.#zk, null, failures)
-        else if (!hasFreed && (await this.#makeRoom(error))) hasFreed = true
+        else if (!hasFreed && !(hasReasons && successor?.reason) && (await this.#makeRoom(error))) hasFreed = true
         // An ACL, a quota or the size limit may refuse only the operations on reasons, so try without them.
         else if (hasReasons && !(isMissing && error.path === this.#claim.path)) hasReasons = false
-        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : error
+        else throw isLoss(error) ? lost(this.path, isAmbiguous, error) : withRemedy(error, this.#queue.path, 'move an entry')
       }
     }
     this.#claim.noteDeleted()
     await this.#claim.release()
   }
 
+  /** Reasons must not use up the room for claims. Beyond the quota the servers decide, because they may not enforce it. */
+  async #hasRoomForReason(): Promise<boolean> {
+    const room = await roomBelow(this.#zk, this.#queue.path)
+    return room === null || room < 0 || room >= AMPLE_ROOM
+  }
+
   async #makeRoom(refusal: unknown): Promise<boolean> {
-    return (
-      isZooKeeperError(refusal, 'QUOTA_EXCEEDED') && (await SpareRoom.forEntry(this.#zk, this.#queue.path, this.#name).free())
-    )
+    if (!isZooKeeperError(refusal, 'QUOTA_EXCEEDED')) return false
+    return ((await roomBelow(this.#zk, this.#queue.path)) ?? 0) < AMPLE_ROOM && (await makeRoom(this.#zk, this.#queue.path, 1))
   }
 
   async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {

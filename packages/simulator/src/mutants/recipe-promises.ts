@@ -83,13 +83,14 @@ export const RECIPE_PROMISES: readonly Mutant[] = [
   ),
   mutant(
     'no-spare-room',
-    'a consumer at a hard quota finds no nodes that it may delete',
+    'producers take a full queue for an empty one and use the reserve, and consumers find no receipts to delete',
     ZooKeeper,
-    'children',
+    'exists',
     (own) =>
       async function (this: ZooKeeper, path: string, options: unknown): Promise<unknown> {
-        const names = await own.call(this, path, options)
-        return /\/(spare|receipts)$/.test(path) ? [] : names
+        const stat = await own.call(this, path, options)
+        if (stat === null || path.includes('/receipts/')) return null
+        return path.endsWith('/entries') ? { ...Object(stat), numChildren: 0 } : stat
       },
   ),
   mutant(

@@ -8,7 +8,7 @@ import { Lab, type Program, SESSION_MS } from './lab.ts'
 import type { Trouble } from './troubles.ts'
 
 /** Writers keep these nodes for their next call. The cycles check that they do not pile up. */
-const BOOKKEEPING = /\/(_u_|receipts\/|spare\/)/
+const BOOKKEEPING = /\/(_u_|receipts\/)/
 
 /** Lets the trouble strike at the first request, then at the second, until a trial ends before it. Returns the number of strikes. */
 export async function atEachRequest(role: Role, trouble: Trouble, seed = 1): Promise<number> {

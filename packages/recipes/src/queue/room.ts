@@ -1,0 +1,134 @@
+// Lets consumers drain a queue at a hard count quota. A claim is a node, so consumers need room before they can make any.
+//
+// Producers read the quota and leave its last nodes free, for the consumers of all queues below it. Producers that race can use up
+// this reserve. But each of them also has a receipt, which consumers delete as a last resort.
+//
+// Servers compare each part of a transaction with the usage before that transaction. So a transaction needs one free node, whatever
+// it creates and deletes, and a batch of entries can exceed the quota.
+
+import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
+import { childPath, inDirectory, isContainer, listDirectory, parentOf } from '../line/directory.ts'
+import { deleteSurely } from '../line/protected-create.ts'
+import { isOutOfRoom, persevereAcrossSessions } from '../session/persevere.ts'
+
+/** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
+const RESERVE = 3
+/** With this much room, a new entry or a reason leaves the reserve free, even if it needs new directories. */
+export const AMPLE_ROOM: number = RESERVE + 5
+/** Enough to stay above a nearly full quota while consumers delete entries. */
+const PROBE_NODES = 32
+/** The most queues beside its own in which a consumer looks for claims. */
+const SIBLINGS_MAX = 256
+
+const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
+
+/** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
+export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | null> {
+  const hooks = checks.hooksOf(zk)
+  return hooks === undefined || enforcesQuotas.get(zk) === false
+    ? Number.POSITIVE_INFINITY
+    : await hooks.quotaRoom(path).catch(() => null)
+}
+
+/** Adds the remedy to a refusal for lack of room. Returns other errors unchanged. */
+export function withRemedy(cause: unknown, path: string, action: string): unknown {
+  if (!isZooKeeperError(cause) || !isOutOfRoom(cause)) return cause
+  const remedy = cause.code === 'QUOTA_EXCEEDED' ? 'raise the hard quota with setquota' : 'give the servers more memory'
+  cause.message = `${path} has no room left to ${action}: ${remedy}, or delete nodes (${cause.message})`
+  return cause
+}
+
+/** The error for a `put` that would use the reserve, or null. An empty queue only leaves room for a claim, so that tiny quotas work. */
+export async function refusalOfPut(zk: ZooKeeper, queue: string, room: number, acl: readonly Acl[]): Promise<unknown> {
+  // A `put` needs no permission to read these nodes.
+  const stats = await Promise.all(['/entries', '/receipts', ''].map((name) => zk.exists(queue + name).catch(() => undefined)))
+  const needed = 1 + stats.filter((stat) => stat === null).length
+  const isEmpty = stats[0] === null || stats[0]?.numChildren === 0
+  if (room - needed >= (isEmpty ? 1 : RESERVE) || !(await isEnforced(zk, `${queue}/receipts`, acl))) return null
+  if (isEmpty && room - needed + (await deleteEmpty(zk, [`${queue}/waiting`, `${queue}/taken`])) >= 1) return null
+  // `isEnforced` may have created these.
+  if (stats[1] === null) await deleteEmpty(zk, [`${queue}/receipts`, ...(stats[2] === null ? [queue] : [])])
+  const error = new ZooKeeperError('QUOTA_EXCEEDED', 'QUOTA_EXCEEDED: consumers need the last nodes', { path: queue })
+  return withRemedy(error, queue, 'add an entry')
+}
+
+/** Servers without `enforceQuota` ignore hard quotas, and no request tells. So each client exceeds a nearly full quota once, briefly. */
+async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]): Promise<boolean> {
+  const known = enforcesQuotas.get(zk)
+  if (known !== undefined) return known
+  const last = childPath(receipts, makeUuid(zk.runtime.random))
+  const paths = Array.from({ length: PROBE_NODES }, (_, index) => `${last}-${index}`)
+  const options = { mode: 'ephemeral', acl } as const
+  const once = { retry: retries.none }
+  try {
+    // Without the permission to delete, this fails before any node stays.
+    const attempt = () => zk.transaction().create(last, '', options).delete(last)
+    await inDirectory(zk, receipts, acl, null, () =>
+      paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
+    )
+    await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
+    enforcesQuotas.set(zk, false)
+  } catch (error) {
+    // NO_NODE means that a consumer was refused and has deleted the nodes.
+    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) enforcesQuotas.set(zk, true)
+    if (isZooKeeperError(error, 'NO_AUTH')) enforcesQuotas.set(zk, false)
+    await Promise.allSettled(paths.map((path) => deleteSurely(zk, path)))
+  }
+  return enforcesQuotas.get(zk) ?? false
+}
+
+/** A queue and its dead-letter queue, given either. */
+function familyOf(queue: string): [main: string, failed: string] {
+  const main = queue.replace(/(?<=.)\/failed$/, '')
+  return [main, `${main}/failed`]
+}
+
+/** The claims whose end makes room for a queue: its own, and those of its siblings below the same quota. `zxids` changes with them. */
+export async function claimsAround(zk: ZooKeeper, queue: string): Promise<{ exist: boolean; zxids: string }> {
+  const family = familyOf(queue)
+  const parent = parentOf(family[0]) || '/'
+  const names = Number.isFinite(await roomBelow(zk, parent)) ? await zk.children(parent).catch(() => []) : []
+  const queues = [...family, ...names.slice(0, SIBLINGS_MAX).map((name) => childPath(parent, name))]
+  const stats = await Promise.all(
+    queues.map((path) => persevereAcrossSessions(zk, null, () => zk.exists(`${path}/taken`)).catch(() => null)),
+  )
+  const used = stats.filter((stat) => stat !== null).filter(({ cversion }) => cversion !== 0)
+  return { exist: used.some(({ numChildren }) => numChildren > 0), zxids: used.map(({ pzxid }) => pzxid).join() }
+}
+
+/**
+ * The last resort: deletes the producers' receipts, which they create again, and empty containers, which the servers would delete
+ * later. Does nothing and returns false if the queue has other claims than the caller's, because their end makes room.
+ */
+export async function makeRoom(zk: ZooKeeper, queue: string, ownClaims: number): Promise<boolean> {
+  const list = (path: string): Promise<string[]> => listDirectory(zk, path, null).catch(() => [])
+  if ((await list(`${queue}/taken`)).length > ownClaims) return false
+  const family = familyOf(queue)
+  const receipts = `${family[0]}/receipts`
+  await Promise.allSettled(
+    (await list(receipts)).map(async (name) => {
+      const path = childPath(receipts, name)
+      if ((await zk.exists(path))?.ephemeralOwner) await deleteSurely(zk, path)
+    }),
+  )
+  await deleteEmpty(zk, [receipts, ...family.flatMap((path) => [`${path}/waiting`, `${path}/taken`])])
+  return true
+}
+
+/** Deletes those of the nodes that are empty containers, if it can, and returns their number. */
+async function deleteEmpty(zk: ZooKeeper, paths: readonly string[]): Promise<number> {
+  const isOpen = async (path: string): Promise<boolean> =>
+    (await zk.getAcl(path)).acl.some(({ scheme, perms }) => scheme === 'world' && perms === Perm.all)
+  const remove = async (path: string): Promise<number> => {
+    const stat = await zk.exists(path)
+    if (stat?.numChildren !== 0 || stat.dataLength !== 0) return 0
+    // Apache's servers do not tell a node's type. Nothing is lost with an open node that everybody may create again.
+    if (!((await isContainer(zk, path, null)) ?? ((await isOpen(path)) && (await isOpen(parentOf(path) || '/'))))) return 0
+    await zk.delete(path)
+    return 1
+  }
+  let count = 0
+  for (const path of paths) count += await remove(path).catch(() => 0)
+  return count
+}
