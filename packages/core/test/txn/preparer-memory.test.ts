@@ -69,9 +69,9 @@ test('a node that was never changed may get a much shorter value', () => {
 test.each([
   ['persistent', 0, 1],
   ['ephemeral', 1, 0],
-])('deleted %s nodes do not admit an endless number of nodes of the other kind', (_kind, oldFlags, newFlags) => {
+] as const)('deleted %s nodes do not admit an endless number of nodes of the other kind', (_kind, oldFlags, newFlags) => {
   const { bench, fill } = limitedBench()
-  const create = (path: string, flags: number) => bench.run(bench.create(path, 'x'.repeat(40), flags, 5n))
+  const create = (path: string, flags: 0 | 1) => bench.run(bench.create(path, 'x'.repeat(40), flags, 5n))
   for (let i = 100; i < 110; i++) create(`/old${i}`, oldFlags)
   fill()
   for (let i = 100; i < 105; i++) expect(bench.run(bench.delete(`/old${i}`))).toBe(0)
