@@ -28,7 +28,7 @@ export const TREE: Source<TreeObservation> = {
   observe: (zk, path, signal) => zk.observeTree(path, { signal }),
   statOf: ({ nodes }, path) => nodes.get(path)?.stat,
   mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
-  children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => parentOf(node) === path)),
+  children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => node !== path && (parentOf(node) || '/') === path)),
   resume(last, { nodes }) {
     const paths = [...new Set([...last.nodes.keys(), ...nodes.keys()])]
     const changed = paths.filter((path) => last.nodes.get(path)?.stat.mzxid !== nodes.get(path)?.stat.mzxid)

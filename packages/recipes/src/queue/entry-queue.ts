@@ -28,7 +28,7 @@ import { Consumer, type JobHandler, type ProcessOptions } from './consumer.ts'
 import { compareEntries, type EntryName, entryKind, keyMark, parseEntryName } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type FailedJob, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
-import { claimsAround, makeRoom, withRemedy } from './room.ts'
+import { claimsAround, isNearlyFull, makeRoom, withRemedy } from './room.ts'
 import { TakenEntry } from './taken-entry.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
@@ -194,6 +194,11 @@ export class EntryQueue<T = never> {
       try {
         const first = await this.#poll(signal)
         hasPolled = true
+        // A place in line would take the room that other consumers need for their claims.
+        if (first === null && (await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
+          await recover(this.zk, signal, ++refusals)
+          continue
+        }
         const entry = first ?? (await this.#takeInLine(signal))
         if (entry !== null && (await this.#isStillHeld(entry, signal))) return entry
       } catch (error) {
@@ -428,7 +433,7 @@ export class EntryQueue<T = never> {
         const isTaken = isZooKeeperError(error, 'NODE_EXISTS')
         if (!isTaken && !isZooKeeperError(error, 'NO_NODE')) throw error
         if (isAmbiguous) return await this.#hold(claim)
-        if (isTaken || (await this.zk.exists(this.#claims)) !== null) return null
+        if (isTaken || (error instanceof TransactionError && error.failedIndex > 0)) return null
         await ensureDirectory(this.zk, this.#claims, this.#acl, null)
       }
     }

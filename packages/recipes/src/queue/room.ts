@@ -31,6 +31,12 @@ export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | n
     : await hooks.quotaRoom(path).catch(() => null)
 }
 
+/** Whether new nodes would use up the reserve. Without any room, the servers decide. */
+export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
+  const room = await roomBelow(zk, path)
+  return room !== null && room > 0 && room < AMPLE_ROOM
+}
+
 /** Adds the remedy to a refusal for lack of room. Returns other errors unchanged. */
 export function withRemedy(cause: unknown, path: string, action: string): unknown {
   if (!isZooKeeperError(cause) || !isOutOfRoom(cause)) return cause
@@ -72,7 +78,7 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
   } catch (error) {
     // NO_NODE means that a consumer was refused and has deleted the nodes.
     if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) enforcesQuotas.set(zk, true)
-    if (isZooKeeperError(error, 'NO_AUTH')) enforcesQuotas.set(zk, false)
+    if (isZooKeeperError(error, 'NO_AUTH')) return false
     await Promise.allSettled(paths.map((path) => deleteSurely(zk, path)))
   }
   return enforcesQuotas.get(zk) ?? false

@@ -1,5 +1,6 @@
 import { decodeText } from '@tskeeper/client'
 import { expect, test } from 'vitest'
+import { TREE } from '../../src/cache/sources.ts'
 import { ChildrenCache, NodeCache, TreeCache } from '../../src/index.ts'
 import { until, World } from '../support/test-world.ts'
 
@@ -103,4 +104,11 @@ test('a closed cache ends its readers', async () => {
   await cache.close()
   await reading
   expect(seen).toEqual([0])
+})
+
+test('the recheck of a cache of the root counts its children', async () => {
+  await using world = await World.start()
+  await (await world.client()).create('/app/a/b', '', { withParents: true })
+  await using cache = new TreeCache(await world.client({}, '/app'), '/')
+  expect(TREE.children(await cache.ready(), '/')).toEqual(new Set(['/a']))
 })

@@ -154,3 +154,20 @@ test('at a byte quota, two takers of one session get different entries although 
   const [, first, second] = await Promise.all([world.proxy.loseReplyTo(Opcode.multi, 2), queue.take(), queue.take()])
   expect(first.path).not.toBe(second.path)
 })
+
+test('a producer that may not delete does not exceed the quota', async () => {
+  await using world = await limitedWorld(30)
+  const zk = await world.client(QUIET)
+  await zk.create(PATH)
+  await zk.create(`${PATH}/receipts`, '', { acl: [{ scheme: 'world', id: 'anyone', perms: Perm.all & ~Perm.delete }] })
+  await fill(zk)
+  expect(decodeText((await zk.get(`${QUOTA}/zookeeper_stats`)).data)).toContain('count=30,')
+})
+
+test('idle consumers of another queue leave the reserve free', async () => {
+  await using world = await limitedWorld(30)
+  const zk = await world.client(QUIET)
+  await fill(zk)
+  await expect(new FifoQueue(zk, '/app/idle').take({ deadlineMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(await zk.exists('/app/idle')).toBeNull()
+})
