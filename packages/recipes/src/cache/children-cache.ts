@@ -3,7 +3,7 @@ import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, printable, rules, W
 import { checkDirectory } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
-import { TREE } from './sources.ts'
+import { treeSource } from './sources.ts'
 
 /** The children of a node at one moment. */
 export interface ChildrenView {
@@ -42,7 +42,7 @@ export class ChildrenCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipe('ChildrenCache', {}, [zk, path])
     this.path = checkDirectory(path)
-    this.#follower = new Follower(zk, path, TREE, (tree) => viewOf(path, tree))
+    this.#follower = new Follower(zk, path, treeSource(), (tree) => viewOf(path, tree))
   }
 
   get children(): ReadonlyMap<string, NodeValue> {

@@ -125,6 +125,7 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
   }
 
   #publish(observation: O): void {
+    this.#source.published?.(observation)
     this.#latest.set({ observation, state: this.#stateOf(observation) })
   }
 

@@ -12,6 +12,8 @@ export interface Source<O> {
   mayHideRefusal(observation: O, path: string): boolean
   /** The paths of that node's children in an observation, or null if the source does not follow them. */
   children(observation: O, path: string): ReadonlySet<string> | null
+  /** Called with each observation that readers get. */
+  published?(observation: O): void
   /** Turns the first result of a new `observe` into the successor of `last`. Its `gap` is false if nothing differs. */
   resume(last: O, first: O): O
 }
@@ -24,14 +26,26 @@ export const NODE: Source<Observation<NodeValue>> = {
   resume: (last, { value }) => ({ value, gap: last.value?.stat.mzxid !== value?.stat.mzxid }),
 }
 
-export const TREE: Source<TreeObservation> = {
-  observe: (zk, path, signal) => zk.observeTree(path, { signal }),
-  statOf: ({ nodes }, path) => nodes.get(path)?.stat,
-  mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
-  children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => node !== path && (parentOf(node) || '/') === path)),
-  resume(last, { nodes }) {
-    const paths = [...new Set([...last.nodes.keys(), ...nodes.keys()])]
-    const changed = paths.filter((path) => last.nodes.get(path)?.stat.mzxid !== nodes.get(path)?.stat.mzxid)
-    return { nodes, changed, gap: changed.length > 0 }
-  },
+/** Each follower needs its own. */
+export function treeSource(): Source<TreeObservation> {
+  // An observer updates its map in place, so the last observation may already show changes that were never published.
+  const mzxids = new Map<string, bigint>()
+  return {
+    observe: (zk, path, signal) => zk.observeTree(path, { signal }),
+    statOf: ({ nodes }, path) => nodes.get(path)?.stat,
+    mayHideRefusal: ({ nodes }, path) => !nodes.has(path),
+    children: ({ nodes }, path) => new Set([...nodes.keys()].filter((node) => node !== path && (parentOf(node) || '/') === path)),
+    published({ nodes, changed }) {
+      for (const path of changed) {
+        const value = nodes.get(path)
+        if (value === undefined) mzxids.delete(path)
+        else mzxids.set(path, value.stat.mzxid)
+      }
+    },
+    resume(_last, { nodes }) {
+      const paths = [...new Set([...mzxids.keys(), ...nodes.keys()])]
+      const changed = paths.filter((path) => mzxids.get(path) !== nodes.get(path)?.stat.mzxid)
+      return { nodes, changed, gap: changed.length > 0 }
+    },
+  }
 }

@@ -2,7 +2,7 @@ import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
 import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, rules, WAITS } from '../arguments.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
 import { Follower } from './follower.ts'
-import { TREE } from './sources.ts'
+import { treeSource } from './sources.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
 
@@ -38,7 +38,7 @@ export class TreeCache implements AsyncDisposable {
   constructor(zk: ZooKeeper, path: string) {
     checkRecipe('TreeCache', {}, [zk, path])
     this.path = path
-    this.#follower = new Follower(zk, path, TREE, (observation) => observation)
+    this.#follower = new Follower(zk, path, treeSource(), (observation) => observation)
   }
 
   /** All nodes by path. Empty while the top node does not exist, and before the first read. */

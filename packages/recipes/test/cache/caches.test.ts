@@ -1,6 +1,6 @@
 import { decodeText } from '@tskeeper/client'
 import { expect, test } from 'vitest'
-import { TREE } from '../../src/cache/sources.ts'
+import { treeSource } from '../../src/cache/sources.ts'
 import { ChildrenCache, NodeCache, TreeCache } from '../../src/index.ts'
 import { until, World } from '../support/test-world.ts'
 
@@ -110,5 +110,19 @@ test('the recheck of a cache of the root counts its children', async () => {
   await using world = await World.start()
   await (await world.client()).create('/app/a/b', '', { withParents: true })
   await using cache = new TreeCache(await world.client({}, '/app'), '/')
-  expect(TREE.children(await cache.ready(), '/')).toEqual(new Set(['/a']))
+  expect(treeSource().children(await cache.ready(), '/')).toEqual(new Set(['/a']))
+})
+
+test('a new observer reports the changes that the previous one read but never published', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/top/gone', '', { withParents: true })
+  const source = treeSource()
+  const observer = zk.observeTree('/top')
+  const { value: last } = await observer.next()
+  source.published?.(last)
+  await zk.transaction().delete('/top/gone').create('/top/new').commit()
+  while (!last.nodes.has('/top/new')) await observer.next()
+  const { value: first } = await zk.observeTree('/top').next()
+  expect(source.resume(last, first)).toMatchObject({ changed: ['/top/gone', '/top/new'], gap: true })
 })
