@@ -134,7 +134,7 @@ test('counters that are never closed leave few markers, and those in use keep th
   for (const counter of counters) await counter.increment()
   expect(await zk.children('/many')).toHaveLength(4)
   for (const counter of counters) await counter.increment()
-  const { lastZxid } = zk
+  const before = await zk.exists('/many')
   for (const counter of counters) await counter.increment()
-  expect([await counters[0]?.get(), zk.lastZxid - lastZxid]).toEqual([24n, 8n])
+  expect([await counters[0]?.get(), (await zk.exists('/many'))?.pzxid]).toEqual([24n, before?.pzxid])
 })
