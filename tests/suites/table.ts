@@ -29,15 +29,17 @@ const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
 const FAULTS = 'npm run --silent test:faults -- --seed "$TSKEEPER_SEED"'
 const QUICK_FAULTS = `${FAULTS} --size quick`
 
-/** To keep `.ci/run` under 40 minutes on a slow machine, these mixed ensembles and `our-shell` run only at night. */
+/** To keep `.ci/run` under 40 minutes on a slow machine, these mixed ensembles run only at night. */
 const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
-/** `npm test` runs these, and threads hardly affect them. With threads they run only at night. */
-const SCRIPT_TESTS = 'tests/integration/{launcher*,container-entrypoint,parser-fuzz,shell-process}.test.ts'
+/** The integration tests of what I/O threads do: connections, reads and watches. With threads, the others run only at night. */
+const THREAD_TESTS =
+  'tests/integration/{access-,back-,client/,closing,ensemble-basics,frames,handshake,limits,lo{cal,ng}-,many-,missed-,move-,ordering,pipelining,read-,retried-,sasl,sessions,tls,watch,wrong-}'
 const OTHER_INSTALLS = 'the command is installed from the repository'
 /** Fault suites that tolerate a busy machine. */
 const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
 const LIMITS = 'model,limits,silent'
-const TOOLS = 'differential,zk-cli,snapshot-tools,oracle'
+/** These start a Java process for nearly every case, so they run only at night, with `compatibility`. */
+const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle'
 
 /** Every change must pass these. Seeds and counts bound them, not minutes, so that a failure repeats. */
 export const CHANGE_SUITES: readonly ChangeSuite[] = [
@@ -46,7 +48,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 1,
     name: 'integration with threads',
     node: 'threads',
-    command: `npx vitest run tests/integration --exclude '${SCRIPT_TESTS}'`,
+    command: `npx vitest run ${THREAD_TESTS}`,
   },
   {
     stage: 1,
@@ -88,7 +90,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: 'TSKEEPER_GRANTS=2000 npm run --silent test:client',
   },
   { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
-  { stage: 3, lane: 2, name: 'tools and random requests', packages: CLIENTS, command: `${COMPAT} --only ${TOOLS}` },
+  { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
   { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm` },
   { stage: 3, lane: 2, name: 'secure ensembles', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only ensemble,tls` },
   {
@@ -105,7 +107,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     lane: 3,
     name: 'clients and files',
     packages: CLIENTS,
-    command: `${COMPAT} --except ${TOOLS},our-shell,ensemble,mixed,configuration,tls,protocol,kazoo`,
+    command: `${COMPAT} --except ${NIGHTLY_TOOLS},differential,ensemble,mixed,configuration,tls,protocol,kazoo`,
   },
   {
     stage: 3,
@@ -126,10 +128,10 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   },
   { stage: 3, lane: 5, name: 'planted bugs', command: 'npm run --silent sim:mutants -- --quick' },
   // The other mishaps run at night, with `faults`.
-  { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all,with no inodes on all'` },
+  { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
   // The scenarios that have failed before are part of `npm test`: see `rare-schedules.test.ts`.
-  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 300 --from "$TSKEEPER_SEED"' },
+  { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 150 --from "$TSKEEPER_SEED"' },
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },

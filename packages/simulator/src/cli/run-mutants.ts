@@ -15,7 +15,7 @@ const SEEDS_MAX = 500
  */
 const FINDERS: ReadonlyMap<string, number> = new Map([
   ['wrong-vote-order', 3],
-  ['no-truncate', 57],
+  ['no-truncate', 16],
   ['failed-snapshot-ends', 3],
   ['failed-snapshot-counts', 1],
   ['diff-at-once', 1],
@@ -52,11 +52,11 @@ const FINDERS: ReadonlyMap<string, number> = new Map([
   ['restore-keeps-zxid', 30],
   ['own-limit-only', 22],
   ['session-end-skips-a-node', 39],
-  ['leader-forgets-logged', 54],
+  ['leader-forgets-logged', 133],
   ['leader-without-followers', 10],
   ['reply-passes-shared-event', 11],
   ['snapshot-for-stray', 17],
-  ['drops-unanswered', 4],
+  ['drops-unanswered', 14],
   ['snapshot-not-written', 5],
   ['sessions-not-reported', 5],
   ['thread-passes-held-events', 4],
