@@ -179,11 +179,15 @@ async function timedElections(context: FaultContext): Promise<string> {
   const members = Array.from({ length: 3 }, () => ({ target: context.target }))
   await using ensemble = await ProcessEnsemble.plan(members, { config: { tickTime: TICK_MS } })
   const startsMs: number[] = []
+  const electedMs: number[] = []
   const replacedMs: number[] = []
   for (let round = 0; round < ELECTION_ROUNDS; round++) {
     const startedMs = performance.now()
     for (const id of ensemble.ids) await ensemble.launch(id)
+    await until(() => ensemble.ids.every((id) => ensemble.process(id).log().includes('LOOKING')), 'all members look for a leader')
+    const lookingMs = performance.now()
     const leader = await ensemble.whenServing()
+    electedMs.push(performance.now() - lookingMs)
     startsMs.push(performance.now() - startedMs)
     const killedMs = performance.now()
     await ensemble.kill(leader)
@@ -192,10 +196,12 @@ async function timedElections(context: FaultContext): Promise<string> {
     for (const id of ensemble.runningIds) await ensemble.kill(id)
   }
   const [start, replaced] = [Math.min(...startsMs), Math.min(...replacedMs)]
-  const text = `started ${rounded(startsMs)} ms, replaced ${rounded(replacedMs)} ms`
+  const text = `started ${rounded(startsMs)} ms, elected ${rounded(electedMs)} ms, replaced ${rounded(replacedMs)} ms`
   // Java alone needs most of a second to start.
   const startLimitMs = context.target === 'ours' ? ELECTION_LIMIT_MS : ELECTION_LIMIT_MS * 5
-  expect(start < startLimitMs && replaced < ELECTION_LIMIT_MS, text)
+  expect(Math.min(...electedMs) < startLimitMs && replaced < ELECTION_LIMIT_MS, text)
+  // Loading three processes measures the machine's speed, which does not gate a change.
+  if (context.size === 'full') expect(start < startLimitMs, text)
   return text
 }
 

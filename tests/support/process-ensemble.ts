@@ -373,8 +373,11 @@ export class ProcessEnsemble implements AsyncDisposable {
 
   /** Returns a number of `mntr` as soon as the server serves. On a busy machine it may have lost the others a moment ago. */
   async metric(id: number, name: string): Promise<number> {
-    await this.eventually(`server ${id} serves`, () => this.mode(id))
-    const text = await fourLetterWord(this.portsOf(id).client, 'mntr')
+    const text = await this.eventually(`server ${id} serves`, async () => {
+      if ((await this.mode(id)) === null) return null
+      const answer = await fourLetterWord(this.portsOf(id).client, 'mntr')
+      return answer.includes('not currently serving') ? null : answer
+    })
     const value = new RegExp(`^zk_${name}\t(.*)$`, 'm').exec(text)?.[1]
     if (value !== undefined) return Number(value)
     throw new Error(`server ${id} does not report ${name}:\n${text.slice(0, 300)}\n${this.process(id).log().slice(-3000)}`)
