@@ -4,7 +4,7 @@ import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-view.ts'
 import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
-import { observerViewOf } from './leader/observer-link.ts'
+import { observerViewOf } from './feeding/observer-link.ts'
 import type { RoleMembership } from './member-parts.ts'
 import type { Role } from './role-parts.ts'
 

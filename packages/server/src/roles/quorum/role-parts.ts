@@ -3,8 +3,8 @@ import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../telemetry/server-view.ts'
 import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
-import type { MemberLimits } from './leader/member-limits.ts'
-import type { ObserverLink } from './leader/observer-link.ts'
+import type { MemberLimits } from './feeding/member-limits.ts'
+import type { ObserverLink } from './feeding/observer-link.ts'
 import { LinkQueue } from './link/link-metrics.ts'
 import type { MemberParts } from './member-parts.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
@@ -87,8 +87,21 @@ export interface RoleParts extends MemberParts {
 /** The reason for the end of a role when its server stops. */
 export const SERVER_STOPS = 'the server stops'
 
+/** The part of a leader's role that a restore uses. */
+export interface Leadership {
+  /** Whether this server leads, and has just heard from a quorum. */
+  readonly isAnswered: boolean
+  /**
+   * Ends the role of a serving leader, and calls `act` once no write is in progress. The links stay open until `act` returns, so
+   * the learners start no election before that.
+   */
+  endAfter(reason: string, act: () => void): void
+}
+
 /** The role of a member in its ensemble. It ends by itself, or the member ends it. */
 export interface Role {
+  /** Null for a learner. */
+  readonly leadership: Leadership | null
   /** Null unless the role serves. */
   readonly contact: Contact | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */

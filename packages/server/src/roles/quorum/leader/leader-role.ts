@@ -23,20 +23,20 @@ import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
 import type { LeaderTerm } from '../client-side.ts'
+import type { LimitProbe } from '../feeding/limit-probe.ts'
+import { isIntroduction } from '../feeding/member-limits.ts'
+import type { ObserverLink } from '../feeding/observer-link.ts'
+import { beginSynchronisation, recordSyncs } from '../feeding/sync-sender.ts'
 import { LifeSigns } from '../life-signs.ts'
+import { BackupPacketType } from '../link/backup-packets.ts'
 import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
-import { BackupPacketType } from '../restore/backup-packets.ts'
-import { BackupReceiver, leaderGone } from '../restore/backup-receiver.ts'
-import { learnerQueueOf, orFail, type Role, type RoleParts, SERVER_STOPS } from '../role-parts.ts'
+import { type Leadership, learnerQueueOf, orFail, type Role, type RoleParts, SERVER_STOPS } from '../role-parts.ts'
+import { BackupReceiver, leaderGone } from './backup-receiver.ts'
 import { LeaderServing } from './leader-serving.ts'
 import { DisloyalVoters, HeartbeatDelays } from './leader-timeouts.ts'
-import type { LimitProbe } from './limit-probe.ts'
-import { isIntroduction } from './member-limits.ts'
-import type { ObserverLink } from './observer-link.ts'
-import { beginSynchronisation, recordSyncs } from './sync-sender.ts'
 
 /** The state that the role keeps for each link. */
 interface LinkFacts {
@@ -115,6 +115,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   // --- Role ------------------------------------------------------------------------------------
 
   readonly observerMasterId = null
+  readonly leadership: Leadership = this
 
   get progress(): string {
     const { phase } = this.leader
@@ -122,7 +123,6 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     return phase === 'newLeader' ? 'synchronization' : 'discovery'
   }
 
-  /** Whether this server leads, and has just heard from a quorum. */
   get isAnswered(): boolean {
     return !this.isOver && this.leader.isAnswered
   }
@@ -285,10 +285,6 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     })
   }
 
-  /**
-   * Ends the role of a serving leader, and calls `act` once no write is in progress. The links stay open until `act` returns, so
-   * the learners start no election before that.
-   */
   endAfter(reason: string, act: () => void): void {
     const { serving } = this
     if (this.isOver || serving === null) return

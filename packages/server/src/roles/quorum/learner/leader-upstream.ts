@@ -9,7 +9,7 @@ import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
 import type { TooLongReports } from '../../../writes/transaction-limits.ts'
 import type { SessionFacts } from '../../../writes/write-path.ts'
-import type { ObserverService, ObserverUpstream } from '../leader/observer-service.ts'
+import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
 import { sendMove } from '../link/handover-packets.ts'
 import {
   LEASE_QUESTION,

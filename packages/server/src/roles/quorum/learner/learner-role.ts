@@ -22,14 +22,15 @@ import type { Contact } from '../../../telemetry/server-view.ts'
 import type { StateObserver } from '../../../telemetry/state-observer.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import type { LeaderTerm } from '../client-side.ts'
-import type { LimitProbe } from '../leader/limit-probe.ts'
-import type { ObserverLink } from '../leader/observer-link.ts'
-import { ObserverService } from '../leader/observer-service.ts'
+import type { LimitProbe } from '../feeding/limit-probe.ts'
+import type { ObserverLink } from '../feeding/observer-link.ts'
+import { ObserverService } from '../feeding/observer-service.ts'
 import { dataOf, HandoverPacketType } from '../link/handover-packets.ts'
 import { writeLearnerInfo, writeSessionReport } from '../link/learner-packets.ts'
 import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
+import { SnapshotReceiver } from '../link/snapshot-stream.ts'
 import { orFail, type Role, SERVER_STOPS } from '../role-parts.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
@@ -37,7 +38,6 @@ import { LearnerIntroduction } from './learner-introduction.ts'
 import { LearnerServing } from './learner-serving.ts'
 import { MasterSearch, type MasterSearchParts } from './master-search.ts'
 import { ProposedConfigs } from './proposed-configs.ts'
-import { SnapshotReceiver } from './snapshot-stream.ts'
 import { unknownTypeOf } from './transaction-types.ts'
 
 /** The exit code if this server cannot apply a transaction that the leader proposes. */
@@ -124,7 +124,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   // --- Role ------------------------------------------------------------------------------------
 
   readonly leaderReadings = null
-
+  readonly leadership = null
   readonly obstacle = null
 
   get observerMasterId(): string | null {

@@ -3,8 +3,8 @@
 import type { Member, MemberAddress } from '@tskeeper/core'
 import type { NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
+import { LeaderConnection } from '../link/leader-connection.ts'
 import type { RoleParts } from '../role-parts.ts'
-import { LeaderConnection } from './leader-connection.ts'
 
 /**
  * The number of retries to reach a new leader that is not listening yet. The pauses between them add up to about five times the

@@ -7,7 +7,6 @@ import { RestoreRefusedError } from '../../../admin/data-control.ts'
 import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PlacedBackup } from '../../../serving/live-data-control.ts'
-import { LeaderConnection } from '../learner/leader-connection.ts'
 import {
   BackupPacketType,
   readBackupPlaced,
@@ -15,7 +14,8 @@ import {
   writeBackupBegin,
   writeBackupPiece,
   writeBackupSign,
-} from './backup-packets.ts'
+} from '../link/backup-packets.ts'
+import { LeaderConnection } from '../link/leader-connection.ts'
 
 const CONNECT_LIMIT_MS = 5000
 const CONNECT_PAUSES = { longestMs: 100, count: 3 }

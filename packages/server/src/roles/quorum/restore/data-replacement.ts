@@ -22,9 +22,8 @@ import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import type { Replica } from '../../../serving/replica.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import { LeaderRole } from '../leader/leader-role.ts'
 import type { RoleMembership } from '../member-parts.ts'
-import { orFail, type Role, type RoleEpochs } from '../role-parts.ts'
+import { type Leadership, orFail, type Role, type RoleEpochs } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
@@ -72,7 +71,7 @@ export interface ReplacedMember {
 interface Placing {
   readonly database: Database
   readonly backupZxid: number
-  readonly role: LeaderRole
+  readonly role: Leadership
   readonly writer: SnapshotWriter
   /** The snapshot file, or null until it is complete. */
   file: { readonly path: string; readonly name: string } | null
@@ -105,7 +104,7 @@ export class DataReplacement implements RestoreTarget {
 
   handOver(pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number> | null {
     const role = this.member.servingRole()
-    if (role instanceof LeaderRole) return null
+    if (role !== null && role.leadership !== null) return null
     const leaderId = this.member.leaderId()
     if (role === null || leaderId === null) throw notServing()
     return this.handTo(leaderId, role, pieces, isAnew)
@@ -132,8 +131,8 @@ export class DataReplacement implements RestoreTarget {
   replaceDatabase(database: Database, onPlaced: (restoredAt: number) => void): Promise<void> {
     const { member } = this
     const { epochs, runtime, replica, initLimitMs } = member
-    const role = member.servingRole()
-    if (!(role instanceof LeaderRole)) throw notServing()
+    const role = member.servingRole()?.leadership ?? null
+    if (role === null) throw notServing()
     replica.checkRoomToRestore(0)
     const backupZxid = database.lastZxid
     const zxid = epochEnd(epochs.current)

@@ -4,8 +4,14 @@
 import { ByteReader, DecodeError, type QuorumPacketSpan } from '@tskeeper/protocol/server'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { LiveDataControl } from '../../../serving/live-data-control.ts'
+import {
+  BackupPacketType,
+  readBackupBegin,
+  writeBackupPlaced,
+  writeBackupRefused,
+  writeBackupSign,
+} from '../link/backup-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
-import { BackupPacketType, readBackupBegin, writeBackupPlaced, writeBackupRefused, writeBackupSign } from './backup-packets.ts'
 
 export class BackupReceiver {
   private readonly link: QuorumLink

@@ -1,8 +1,8 @@
 import { makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteWriter, beginDataPacket, endPacketData, QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import type { LimitProbe } from '../../../../src/roles/quorum/leader/limit-probe.ts'
-import { adviceOn, MemberLimits } from '../../../../src/roles/quorum/leader/member-limits.ts'
+import type { LimitProbe } from '../../../../src/roles/quorum/feeding/limit-probe.ts'
+import { adviceOn, MemberLimits } from '../../../../src/roles/quorum/feeding/member-limits.ts'
 import { writeLearnerInfo } from '../../../../src/roles/quorum/link/learner-packets.ts'
 
 const OWN = 4000

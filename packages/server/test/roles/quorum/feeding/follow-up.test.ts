@@ -4,7 +4,7 @@ import { CommittedWindow, LearnerSync, type SyncSink } from '@tskeeper/core'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { DIRECTORY, LogFixture, sampleBatch, upTo } from '../../../../../storage/test/log/sample-log.ts'
-import { FollowUp } from '../../../../src/roles/quorum/leader/follow-up.ts'
+import { FollowUp } from '../../../../src/roles/quorum/feeding/follow-up.ts'
 import { QuorumLink } from '../../../../src/roles/quorum/link/quorum-link.ts'
 import { MemoryConnection, MemoryWorld } from '../memory-world.ts'
 

@@ -6,7 +6,7 @@ import type { Database, SnapshotSource, SnapshotTarget } from '@tskeeper/core'
 import { DecodeError, SNAPSHOT_SIGNATURE, utf8Bytes } from '@tskeeper/protocol/server'
 import { SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { writeSessionsAndAcls } from '@tskeeper/storage/snapshot/snapshot-writer'
-import type { StreamPump } from '../link/quorum-link.ts'
+import type { StreamPump } from './quorum-link.ts'
 
 /** Bytes of the tree in one piece. */
 const PIECE_BYTES = 128 * 1024
