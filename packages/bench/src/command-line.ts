@@ -1,4 +1,5 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
+import { messageOf } from '@tskeeper/protocol/basics'
 
 /** Options of a command as `util.parseArgs` returns them. */
 export type OptionValues = Readonly<Record<string, string | boolean | undefined>>
@@ -26,7 +27,7 @@ export function parseCommandLine<T extends ParseArgsConfig>(config: T): CommandL
   try {
     return parseArgs(config)
   } catch (error) {
-    const message = error instanceof Error ? error.message : String(error)
+    const message = messageOf(error)
     // For commands with plain arguments, `util.parseArgs` adds a long hint about arguments that start with a dash.
     throw new UsageError(message.replace(/\. To specify a positional argument .*/, '').replaceAll('\n', ' '))
   }
@@ -109,7 +110,7 @@ export function parsePattern(name: string, text: string): RegExp {
   try {
     return new RegExp(text, 'i')
   } catch (error) {
-    throw new UsageError(`${name} ${text}: ${error instanceof Error ? error.message : String(error)}`)
+    throw new UsageError(`${name} ${text}: ${messageOf(error)}`)
   }
 }
 

@@ -3,6 +3,7 @@
 
 import { type ClientRequest, type IncomingMessage, request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
+import { asError } from '@tskeeper/protocol/basics'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
 
@@ -73,7 +74,7 @@ function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> 
       reject(error)
     })
     request.on('response', resolve)
-    send(request, body).catch((error: unknown) => request.destroy(error instanceof Error ? error : new Error(String(error))))
+    send(request, body).catch((error: unknown) => request.destroy(asError(error)))
   })
 }
 

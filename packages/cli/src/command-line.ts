@@ -1,6 +1,7 @@
 // Parses a command's arguments and generates its help, both from one declaration of its options.
 
 import { type ParseArgsConfig, parseArgs } from 'node:util'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
 
@@ -67,7 +68,7 @@ function parse(syntax: Syntax, args: readonly string[]): { values: Record<string
   try {
     return parseArgs({ args: words, options, allowPositionals: syntax.operands !== undefined })
   } catch (cause) {
-    throw new CommandError(cause instanceof Error ? cause.message : String(cause))
+    throw new CommandError(messageOf(cause))
   }
 }
 

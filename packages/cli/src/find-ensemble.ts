@@ -1,6 +1,7 @@
 // Finds the members of an ensemble and their admin ports from one address. The address is the first of: the command line,
 // TSKEEPER_SERVER, this machine's zoo.cfg, localhost:2181.
 
+import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Membership, parseMembershipText } from '@tskeeper/server/tools'
 import { adminAddress } from './admin-client.ts'
 import {
@@ -18,7 +19,7 @@ import type { Environment } from './environment.ts'
 import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
 import { problemAt } from './members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from './members/facts.ts'
-import { type HostPort, type KnownPlace, type Place, placesOf, textOf } from './members/member-places.ts'
+import { type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
 
 const CLIENT_PORT = 2181
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
@@ -81,7 +82,7 @@ async function clientStart(connectStrings: readonly string[], source: string): P
 export async function refuseUnreachable(connectString: string): Promise<void> {
   const probes = (await clientAddresses(connectString.trim(), 'A server')).map(async (address) => {
     const problem = await problemAt(address.host, address.port)
-    if (problem !== null) throw new Error(`The server at ${textOf(address)} is unreachable: ${problem}.`)
+    if (problem !== null) throw new Error(`The server at ${addressText(address)} is unreachable: ${problem}.`)
   })
   await Promise.any(probes).catch(({ errors }: AggregateError) => {
     throw new CommandError(errors.map((error: Error) => error.message).join('\n'))
@@ -131,7 +132,10 @@ export function ownStart(own: OwnFile): Start {
         : { host: isAnyAddress(config.clientPortAddress || '0.0.0.0') ? 'localhost' : config.clientPortAddress, port },
     admin: admin.isEnabled
       ? adminAddress(
-          textOf({ host: isAnyAddress(admin.address) ? 'localhost' : admin.address.replace(/^\[|\]$/g, ''), port: admin.port }),
+          addressText({
+            host: isAnyAddress(admin.address) ? 'localhost' : admin.address.replace(/^\[|\]$/g, ''),
+            port: admin.port,
+          }),
           'admin.serverPort',
         )
       : null,
@@ -144,7 +148,7 @@ export function ownClientAddress(environment: Environment): string {
   const path = usualConfigPath(environment)
   const own = path === null ? null : readOwnFile(path, environment)
   const client = own?.config == null ? null : ownStart(own).places[0]?.client
-  return client == null ? DEFAULT_CLIENT_ADDRESS : textOf(client)
+  return client == null ? DEFAULT_CLIENT_ADDRESS : addressText(client)
 }
 
 export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {

@@ -1,4 +1,5 @@
 import { CLIENT_PORT_DEFAULT, validatePath } from '@tskeeper/protocol'
+import { addressText } from '@tskeeper/protocol/basics'
 import { ZooKeeperError } from './errors.ts'
 
 /** One server of a connect string. */
@@ -85,8 +86,7 @@ function withoutScheme(text: string): string {
  * Formats a server as `host:port`, with brackets around IPv6 addresses. Port 0 marks an unresolved service, shown without a port.
  */
 export function formatHost(server: HostPort): string {
-  if (server.port === 0) return server.host
-  return server.host.includes(':') ? `[${server.host}]:${server.port}` : `${server.host}:${server.port}`
+  return server.port === 0 ? server.host : addressText(server)
 }
 
 function parseService(names: readonly string[], text: string): string {

@@ -4,7 +4,7 @@
 // The journal must never harm the server. No request waits for it and it is never synced, so a power failure may lose the last
 // lines. Its size is limited, and it turns itself off after a disk error. Each session adds a few lines; node changes add none.
 
-import { type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
+import { asError, type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
@@ -132,7 +132,7 @@ export class Journal {
       if (bytes.length > 0) this.openFile().write(bytes, 0, bytes.length, this.fileBytes)
     } catch (error) {
       // No journal error may interrupt the shutdown.
-      this.fail(error instanceof Error ? error : new Error(String(error)))
+      this.fail(asError(error))
     }
     this.end()
   }

@@ -1,5 +1,6 @@
 // The wire format of election connections: a handshake from the connecting server, then votes in both directions.
 
+import { addressText } from './basics/address.ts'
 import { epochOf } from './basics/zxid.ts'
 import { type ByteReader, DecodeError } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
@@ -165,10 +166,6 @@ export function readElectionNotification(input: ByteReader): ElectionNotificatio
   const notification = { state, leader, zxid, electionEpoch, peerEpoch, version, config, isLeaderMissed }
   const isFailoverAllowed = isLeaderMissed && input.remaining() >= MARK_SIZE && input.readInt() === FAILOVER_ALLOWED
   return isFailoverAllowed ? { ...notification, isFailoverAllowed } : notification
-}
-
-function addressText({ host, port }: ElectionAddress): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
 function parseAddress(text: string, offset: number): ElectionAddress {

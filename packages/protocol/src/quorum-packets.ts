@@ -199,7 +199,11 @@ const EXTENSION_MARK = 0x74736b70
 /** Mark and length. */
 const EXTENSION_PREFIX_SIZE = 8
 /** The bits of the flags. */
-const [HAS_LEASES, KNOWS_HANDOVER, HAS_CLIENTS, HAS_KEEPER, HAS_ADOPTED_EPOCH] = [1, 2, 4, 8, 16]
+const HAS_LEASES = 1
+const KNOWS_HANDOVER = 2
+const HAS_CLIENTS = 4
+const HAS_KEEPER = 8
+const HAS_ADOPTED_EPOCH = 16
 const CLOSES_CONNECTIONS = 32
 const CARRIES_SILENCE = 64
 

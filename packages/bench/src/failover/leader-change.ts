@@ -14,7 +14,8 @@ export interface ChangeFigures {
 
 const PAUSE_MS = 2000
 /** The load before an event, and after it: a member may close its connections only when it has noticed the change. */
-const [LEAD_IN_MS, LEAD_OUT_MS] = [400, 200]
+const LEAD_IN_MS = 400
+const LEAD_OUT_MS = 200
 /** Real clients wait longer. Without a wait, the attempts would take the processors from the election. */
 const RETRY_MS = 20
 const PATIENCE_MS = 60000

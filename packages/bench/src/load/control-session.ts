@@ -1,3 +1,4 @@
+import { asError } from '@tskeeper/protocol/basics'
 import type { PayloadLabel, PayloadMaker } from './payload.ts'
 import { type ReplyFrame, STAT_BYTES } from './reply-frame.ts'
 import {
@@ -250,7 +251,7 @@ export class ControlSession implements SessionHandler {
         try {
           resolve(read(reply))
         } catch (error) {
-          const cause = error instanceof Error ? error : new Error(String(error))
+          const cause = asError(error)
           reject(cause)
           throw cause
         }

@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { numberOption, realFrom, textOption, UsageError, wholeFrom } from '../command-line.ts'
 import type { ServerAddress } from './socket-transport.ts'
 
@@ -155,7 +156,7 @@ function parse(argv: readonly string[]): { values: Record<string, string | boole
       },
     })
   } catch (error) {
-    throw new UsageError(error instanceof Error ? error.message : String(error))
+    throw new UsageError(messageOf(error))
   }
 }
 

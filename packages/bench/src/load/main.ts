@@ -1,3 +1,4 @@
+import { asError } from '@tskeeper/protocol/basics'
 import { UsageError } from '../command-line.ts'
 import { loadUsage, parseLoadOptions } from './load-options.ts'
 import { loadLine, runLoad } from './load-run.ts'
@@ -25,7 +26,7 @@ async function main(): Promise<void> {
 try {
   await main()
 } catch (error) {
-  const cause = error instanceof Error ? error : new Error(String(error))
+  const cause = asError(error)
   if (cause instanceof UsageError) {
     console.error(`${cause.message}\n\n${loadUsage()}`)
     process.exit(EXIT_USAGE)

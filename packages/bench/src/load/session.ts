@@ -1,3 +1,4 @@
+import { asError } from '@tskeeper/protocol/basics'
 import { OutputBuffer } from './output-buffer.ts'
 import { REPLY_HEADER_BYTES, ReplyFrame } from './reply-frame.ts'
 import { bareFrame, connectFrame, RequestType, type SessionTicket } from './request-frames.ts'
@@ -149,7 +150,7 @@ export class Session implements ChannelReceiver {
       this.readFrames(input, length)
       if (!this.isClosed) this.handler.onBatchEnd(this)
     } catch (error) {
-      this.fail(error instanceof Error ? error : new Error(String(error)))
+      this.fail(asError(error))
     }
   }
 

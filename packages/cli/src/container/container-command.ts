@@ -7,6 +7,7 @@
 
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
@@ -217,7 +218,7 @@ function write(path: string, text: string, mode: number | null): void {
   } catch (error) {
     if (errorCodeOf(error) === 'EROFS')
       throw new CommandError(`${path} is on a read-only file system. Mount a volume or a tmpfs at ${dirname(path)}.`)
-    throw new CommandError(`${cannotWrite(path)} (${error instanceof Error ? error.message : String(error)})`)
+    throw new CommandError(`${cannotWrite(path)} (${messageOf(error)})`)
   }
 }
 

@@ -9,6 +9,7 @@
 import { randomBytes } from 'node:crypto'
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, isAbsolute, join, posix, resolve } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { generateDigest } from '@tskeeper/server/tools'
 import { CommandError } from '../command-error.ts'
 import { listItems, readCommandLine } from '../command-line.ts'
@@ -176,9 +177,7 @@ function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
       }
     } catch (error) {
       for (const step of undo.toReversed()) step()
-      throw new CommandError(
-        `Cannot write ${path}, so nothing was written: ${error instanceof Error ? error.message : String(error)}`,
-      )
+      throw new CommandError(`Cannot write ${path}, so nothing was written: ${messageOf(error)}`)
     }
   }
 }

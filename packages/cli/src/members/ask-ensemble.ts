@@ -1,9 +1,10 @@
 // Queries the members of an ensemble: first the servers that the user named, then the other members that they report.
 
+import { addressText } from '@tskeeper/protocol/basics'
 import { type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
 import { announcementAt, askMember, hostOf, type MemberAnswer, problemAt } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
-import { isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember, textOf } from './member-places.ts'
+import { isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember } from './member-places.ts'
 
 export interface Start {
   /** The servers to query first. */
@@ -76,7 +77,7 @@ async function identify(answer: MemberAnswer, start: Start): Promise<{ answer: M
   if (diagnosis !== null)
     return { answer, membership: diagnosis.membership == null ? null : parseMembershipText(diagnosis.membership, true) }
   const isMember = client.kind === 'report' && ['leader', 'follower', 'observer'].includes(client.report.mode)
-  const read = isMember && place.client !== null ? await start.readMembership?.(textOf(place.client)) : null
+  const read = isMember && place.client !== null ? await start.readMembership?.(addressText(place.client)) : null
   if (read == null) return { answer, membership: null }
   return { answer: { ...answer, place: { ...place, id: place.id ?? read.id } }, membership: read.membership }
 }
@@ -101,7 +102,7 @@ async function areAddressesValid(
     const member = memberAt(answer, membership)
     const client = member === null ? null : placeOfMember(member, known, true).client
     if (client === null || answer.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
-    if (answer.place.client !== null && textOf(client) === textOf(answer.place.client)) return true
+    if (answer.place.client !== null && addressText(client) === addressText(answer.place.client)) return true
     return instance !== undefined && (await announcementAt(client))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
@@ -132,7 +133,7 @@ async function withPorts(facts: MemberFacts, { members }: Membership): Promise<M
   const closed = await Promise.all(
     member.addresses.map(async ({ host, electionPort }): Promise<ClosedPort[]> => {
       const problem = await problemAt(host, electionPort)
-      return problem === null ? [] : [{ address: textOf({ host, port: electionPort }), problem }]
+      return problem === null ? [] : [{ address: addressText({ host, port: electionPort }), problem }]
     }),
   )
   return { ...facts, closedPorts: closed.flat() }
@@ -141,6 +142,6 @@ async function withPorts(facts: MemberFacts, { members }: Membership): Promise<M
 function memberFacts(answer: MemberAnswer, member: Member | null, isNamed: boolean): MemberFacts {
   const { place, diagnosis } = answer
   const id = member?.id ?? diagnosis?.server_id ?? null
-  const address = place.client !== null ? textOf(place.client) : (place.admin?.host ?? member?.addresses[0]?.host ?? '')
+  const address = place.client !== null ? addressText(place.client) : (place.admin?.host ?? member?.addresses[0]?.host ?? '')
   return { ...answer, name: id === null ? `the server at ${address}` : `server ${id}`, id, address, isNamed, closedPorts: [] }
 }

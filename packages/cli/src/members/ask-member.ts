@@ -1,12 +1,13 @@
 // Queries one server at its client port and its admin port, of which at least one is known.
 
 import { connect } from 'node:net'
+import { addressText } from '@tskeeper/protocol/basics'
 import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/tools'
 import { askAdmin } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
 import { askServer } from '../server/ask-server.ts'
 import type { ClientPortAnswer, Diagnosis, MemberFacts } from './facts.ts'
-import { type HostPort, type Place, textOf } from './member-places.ts'
+import { type HostPort, type Place } from './member-places.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
@@ -85,7 +86,7 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
     (each) => admin.schemes.includes(each) && (each === 'https' || !isTlsRequired),
   )
   return schemes.flatMap((scheme) => {
-    const url = URL.parse(`${scheme}://${textOf({ host, port: admin.port })}`)
+    const url = URL.parse(`${scheme}://${addressText({ host, port: admin.port })}`)
     if (url !== null) url.pathname = admin.path
     return url ?? []
   })

@@ -1,6 +1,7 @@
 // Guesses the client and admin ports of the members, from the defaults or from members whose ports are known. The membership does
 // not list admin ports, and only servers of this release announce theirs.
 
+import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
 import { COMMANDS_PREFIX } from '../admin-client.ts'
 
@@ -68,11 +69,7 @@ function adminAt(host: string, port: number | null, neighbour: PortPair | null, 
   const { adminPort, clientPort } = neighbour ?? example
   if (adminPort === null || (neighbour !== null && port === null)) return null
   const ownPort = neighbour === null ? adminPort : (port ?? 0) + adminPort - clientPort
-  return ownPort > 0 && ownPort <= 65_535 ? URL.parse(`http://${textOf({ host, port: ownPort })}${COMMANDS_PREFIX}`) : null
-}
-
-export function textOf({ host, port }: HostPort): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+  return ownPort > 0 && ownPort <= 65_535 ? URL.parse(`http://${addressText({ host, port: ownPort })}${COMMANDS_PREFIX}`) : null
 }
 
 function isLoopback(host: string): boolean {

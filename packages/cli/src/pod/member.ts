@@ -3,6 +3,7 @@
 import { lookup } from 'node:dns/promises'
 import { existsSync } from 'node:fs'
 import { connect, silentLogger } from '@tskeeper/client'
+import { messageOf } from '@tskeeper/protocol/basics'
 import {
   type Change,
   FOUNDERS_MAX,
@@ -180,7 +181,7 @@ export class Member {
   }
 
   private tell(subject: string, reason: unknown): void {
-    const line = `${subject}: ${reason instanceof Error ? reason.message : String(reason)}\n`
+    const line = `${subject}: ${messageOf(reason)}\n`
     if (this.told.get(subject) !== line) this.log(line)
     this.told.set(subject, line)
   }

@@ -3,7 +3,7 @@
 
 import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { silentLogger } from '@tskeeper/protocol/basics'
+import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { isSameDirectory, recordPath } from '@tskeeper/server/tools'
 import { type DataDirectories, locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { setHistoryAside } from '@tskeeper/storage/directory/lineage-change'
@@ -98,7 +98,7 @@ function parseOptions(command: string, args: readonly string[], environment: Env
       throw new CommandError(`--myid must be a whole number, not ${values.myid}`)
     return { configFile: values.configfile ?? positionals[0] ?? null, myId, isForced: values.force === true }
   } catch (error) {
-    environment.error(`${error instanceof Error ? error.message : String(error)}\n`)
+    environment.error(`${messageOf(error)}\n`)
     environment.out(helpText(syntax))
     return null
   }

@@ -1,5 +1,6 @@
 // The messages of the launchers that share a log with the server: `start-foreground`, the container's entry point and the pod.
 
+import { messageOf } from '@tskeeper/protocol/basics'
 import { findLogFormat, type LauncherLog, launcherLogIn, parseLaunchArguments } from '@tskeeper/server/config'
 import type { Environment } from '../environment.ts'
 
@@ -11,6 +12,6 @@ export function launcherLog(variables: Environment['variables'], paths: readonly
 /** Reports a launcher's failure as JSON and returns the exit code. For a text log it rethrows, as any command does. */
 export function reportFailure(error: unknown, log: LauncherLog, environment: Environment): number {
   if (log.format === 'text') throw error
-  environment.error(log.wrap('ERROR', error instanceof Error ? error.message : String(error)))
+  environment.error(log.wrap('ERROR', messageOf(error)))
   return 1
 }

@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { chmodSync, closeSync, existsSync, openSync, renameSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { asError, messageOf } from '@tskeeper/protocol/basics'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { createFile } from '@tskeeper/storage/disk/node-file-access'
 import type { Environment } from '../environment.ts'
@@ -35,7 +36,7 @@ export async function start(settings: LaunchSettings, environment: Environment):
   } catch (error) {
     // Without a PID file, `stop` could not find the server.
     child.kill('SIGTERM')
-    return fail('FAILED TO WRITE PID', error instanceof Error ? error.message : String(error), environment)
+    return fail('FAILED TO WRITE PID', messageOf(error), environment)
   }
   const hasEnded = await Promise.race([ended(child), environment.sleep(GRACE_MS).then(() => false)])
   if (hasEnded) return fail('FAILED TO START', `The reason is in ${logFile}.`, environment)
@@ -58,7 +59,7 @@ function launch(settings: LaunchSettings, logFile: string, environment: Environm
     child.unref()
     return child.pid === undefined ? new Error(`${program} cannot be run`) : child
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error))
+    return asError(error)
   } finally {
     if (descriptor !== null) closeSync(descriptor)
   }

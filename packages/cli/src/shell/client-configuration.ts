@@ -4,7 +4,7 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
-import { nearestName } from '@tskeeper/protocol/basics'
+import { messageOf, nearestName } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
@@ -232,7 +232,7 @@ function readFile<T>(file: string, prefix: string, environment: Environment, par
   try {
     return parse(readFileSync(resolve(environment.workingDirectory, file)), file)
   } catch (error) {
-    throw configurationError(`${prefix}${file} cannot be read: ${error instanceof Error ? error.message : String(error)}`, error)
+    throw configurationError(`${prefix}${file} cannot be read: ${messageOf(error)}`, error)
   }
 }
 

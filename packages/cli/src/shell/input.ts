@@ -3,6 +3,7 @@
 import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { resolve } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
 import type { CommandCall, CommandContext } from './command.ts'
 import type { OptionSpec } from './option-parser.ts'
 import { ShellError } from './shell-error.ts'
@@ -36,7 +37,7 @@ export async function readInput(file: string, context: CommandContext): Promise<
 
 /** Wraps a file system error in a `ShellError`. */
 export function fileError(error: unknown): ShellError {
-  return new ShellError(error instanceof Error ? error.message : String(error), { code: 'NO_FILE', cause: error })
+  return new ShellError(messageOf(error), { code: 'NO_FILE', cause: error })
 }
 
 async function* readAll(stream: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {

@@ -11,6 +11,7 @@ import {
   type WatchFn,
   ZooKeeper,
 } from '@tskeeper/client'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { serverCount } from './shell-arguments.ts'
 import { ShellError } from './shell-error.ts'
 import { keeperErrorText } from './text/error-text.ts'
@@ -194,7 +195,7 @@ export class ShellSession {
     try {
       return new ZooKeeper(servers, { ...client, auth: [...(client.auth ?? []), ...added], logger, retryWrites: true })
     } catch (error) {
-      throw new ShellError(error instanceof Error ? error.message : String(error), { code: 'BAD_ARGUMENTS', cause: error })
+      throw new ShellError(messageOf(error), { code: 'BAD_ARGUMENTS', cause: error })
     }
   }
 

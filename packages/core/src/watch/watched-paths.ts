@@ -107,7 +107,7 @@ export class WatchedPaths {
   /** The memory that holds the path's bytes, beginning at `start(entry)`. */
   area(entry: number): ByteArea {
     const ref = this.ref(entry)
-    return ref === 0 ? NO_BYTES : this.slabs.chunk(ref)
+    return ref === 0 ? EMPTY_AREA : this.slabs.chunk(ref)
   }
 
   start(entry: number): number {
@@ -129,4 +129,4 @@ export class WatchedPaths {
 }
 
 const SLASH = 0x2f
-const NO_BYTES = byteAreaOf(new Uint8Array(0))
+const EMPTY_AREA = byteAreaOf(new Uint8Array(0))

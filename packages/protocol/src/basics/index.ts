@@ -1,6 +1,8 @@
 // Platform-independent utilities that all packages share. They depend neither on the protocol's records nor on other packages.
 
+export { addressText } from './address.ts'
 export { AssertionError, assert } from './assert.ts'
+export { NO_BYTES, NO_VIEW } from './bytes.ts'
 export { bareHexText, bytesAsHex, hexText } from './hex.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'
 export { editDistance, nearestName } from './nearest-name.ts'
@@ -10,6 +12,7 @@ export { Ring } from './ring.ts'
 export * as rules from './rules/index.ts'
 export { SeededRandom } from './seeded-random.ts'
 export { escapeControls, shownLines, shownText } from './shown-text.ts'
+export { asError, messageOf } from './thrown.ts'
 export type { Clock, TimerHandle, Timers } from './time.ts'
 export { makeUuid } from './uuid.ts'
 export {

@@ -46,6 +46,8 @@ export class LongReplies {
   isDue = false
   /** Limits the current reply. Receives the size of its body so far, and returns OK or the error that replaces the reply. */
   checkSize: (bodyBytes: number) => number = checkFrameSize
+  /** Called whenever the current reply gets a turn to build a slice. */
+  onTurn: (() => void) | null = null
   private readonly scheduler: Scheduler
   private readonly logger: Logger
   private readonly gaps: Gap[] = []
@@ -71,11 +73,12 @@ export class LongReplies {
 
   /** Moves the reply at `start` out of the connection's buffer, and sends it when it is complete. `onSent` receives its size. */
   finishLater(connection: ClientConnection, out: ByteWriter, start: number, onSent: (size: number) => void): void {
-    const { work, checkSize, logger } = this
+    const { work, checkSize, onTurn, logger } = this
     const gaps = this.gaps.splice(0).map((gap) => ({ ...gap, at: gap.at - start }))
     this.work = null
     this.isDue = false
     this.checkSize = checkFrameSize
+    this.onTurn = null
     const frame = out.bytes.slice(start, out.position)
     out.position = start
     const slot = connection.reserveSlot()
@@ -89,6 +92,7 @@ export class LongReplies {
       slot.parts = parts
       let isRefused = false
       for (;;) {
+        if (connection.isOpen) onTurn?.()
         const isDone = !connection.isOpen || step()
         isRefused = (!connection.account() && work === null) || gaps.some(({ list }) => list.isOutOfMemory)
         if (isDone || isRefused) break

@@ -1,6 +1,6 @@
 import { addIdentity, type Identity } from '@tskeeper/core'
 import { copyText } from '@tskeeper/history/bounded-text'
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
 import { type ByteReader, DecodeError, ErrorCode, readAuthPacket, readGetSaslRequest } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -155,7 +155,6 @@ export class ClientAuthentication {
 
 /** The length field of a null buffer. */
 const NULL_TOKEN = -1
-const NO_BYTES = new Uint8Array(0)
 
 /** A malformed request yields a token that fails authentication. */
 function readToken(input: ByteReader): Uint8Array | null {

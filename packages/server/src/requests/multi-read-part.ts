@@ -1,18 +1,18 @@
 // The wire format of a multiRead. Each part of request and reply is a MultiHeader (int type, boolean done, int err) and a record.
 
 import { type DataTree, NODES_PER_CHANGE } from '@tskeeper/core'
+import { NO_VIEW } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, KeeperOp, ListFilter } from '@tskeeper/protocol/server'
 
 export const STAT_BYTES = 68
 const MULTI_HEADER_BYTES = 9
-const NO_BYTES = new DataView(new ArrayBuffer(0))
 
 /** A cursor over the parts of a request. It points into the request's bytes. */
 export class MultiReadPart {
   /** The shortest part: a header, an empty path and the watch flag. */
   static readonly BYTES_MIN = 14
   op = 0
-  view: DataView = NO_BYTES
+  view: DataView = NO_VIEW
   pathStart = 0
   /** -1 for a null path. */
   pathLength = 0

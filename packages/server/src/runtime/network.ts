@@ -173,8 +173,3 @@ export function peerAddress(address: string | undefined): string {
   if (address === undefined) return ''
   return address.startsWith(IPV4_MAPPED) ? address.slice(IPV4_MAPPED.length) : address
 }
-
-/** Formats `host:port`, with an IPv6 address in brackets. */
-export function addressText({ host, port }: { readonly host: string; readonly port: number }): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
-}

@@ -12,7 +12,7 @@ import {
   type SnapshotTarget,
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
-import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
 import {
@@ -517,7 +517,7 @@ export class Replica {
       this.log.close()
       return null
     } catch (error) {
-      const failure = error instanceof Error ? error : new Error(String(error))
+      const failure = asError(error)
       this.parts.logger.error('The transaction log could not be closed. All acknowledged writes are on the disk', {
         error: failure,
       })

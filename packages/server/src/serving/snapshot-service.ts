@@ -6,7 +6,7 @@
 
 import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type SnapshotSource } from '@tskeeper/core'
 import { retainedHistory } from '@tskeeper/history/retention'
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
@@ -366,7 +366,7 @@ export class SnapshotService {
   }
 
   private fail(cause: unknown): void {
-    const reason = cause instanceof Error ? cause.message : String(cause)
+    const reason = messageOf(cause)
     this.parts.onFailure(
       new StartupError(
         `a snapshot could not be written: ${reason}. Free some space or repair the disk, then restart: nothing acknowledged is lost`,

@@ -18,6 +18,7 @@
 // of the resumption precedes these transactions, and `forgetWritesOf` then keeps them from answering such writes.
 
 import { type AskedPart, askedPartsOf, type Identity, Ring, type Session } from '@tskeeper/core'
+import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, TXN_HEADER_SIZE, txnCxid, txnSessionId, txnType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -455,5 +456,4 @@ function isAnswer(view: DataView, start: number, request: ForwardedRequest): boo
   return !isSessionOp || type === request.op
 }
 
-const NO_BYTES = new Uint8Array(0)
 const NOTHING = (): void => {}

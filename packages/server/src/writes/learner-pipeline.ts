@@ -5,7 +5,7 @@
 //   apply     after the leader's commit, the commit stage applies the transaction; if it answers a forwarded request, the client gets its reply
 
 import { type CommittedWindow, changeCountOf, type Database, type Steps } from '@tskeeper/core'
-import { assert } from '@tskeeper/protocol/basics'
+import { asError, assert } from '@tskeeper/protocol/basics'
 import { DecodeError, txnTimeMs, txnType } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
@@ -391,7 +391,7 @@ export class LearnerPipeline {
   private fail(error: unknown): void {
     if (this.hasFailed) return
     this.hasFailed = true
-    this.parts.onFailure(error instanceof Error ? error : new Error(String(error)))
+    this.parts.onFailure(asError(error))
     if (this.isStopped) this.becomeQuiet()
   }
 }

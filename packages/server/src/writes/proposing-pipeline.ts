@@ -9,7 +9,7 @@
 // of the log is unknown.
 
 import { changesPerStep, type Database, type Preparer, type Steps } from '@tskeeper/core'
-import { assert } from '@tskeeper/protocol/basics'
+import { asError, assert } from '@tskeeper/protocol/basics'
 import { ErrorCode, RESUMPTION_CXID } from '@tskeeper/protocol/server'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
@@ -393,7 +393,7 @@ export class ProposingPipeline implements WritePath {
   private fail(error: unknown): void {
     this.hasFailed = true
     this.prepare.queue.stop()
-    this.parts.onFailure(error instanceof Error ? error : new Error(String(error)))
+    this.parts.onFailure(asError(error))
     this.reportIdle()
   }
 }

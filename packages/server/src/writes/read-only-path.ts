@@ -1,6 +1,7 @@
 // The write path of a server in read-only mode, which has no quorum: every write is refused. Sessions are local in this mode, so
 // they begin and end without a transaction.
 
+import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -58,5 +59,3 @@ export class ReadOnlyPath implements WritePath, SyncPath {
     this.commits.answer(connection, request, ErrorCode.NOT_READ_ONLY, NO_BYTES, this.clock.monotonicMs())
   }
 }
-
-const NO_BYTES = new Uint8Array(0)

@@ -12,7 +12,9 @@ import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
 /** The offsets in a request's frame. */
-const [XID_AT, OP_AT, BODY_AT] = [4, 8, 12]
+const XID_AT = 4
+const OP_AT = 8
+const BODY_AT = 12
 
 export const RETRIES: readonly Mutant[] = [
   {

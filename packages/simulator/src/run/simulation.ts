@@ -1,6 +1,7 @@
 // One run, from a scenario to a verdict. First, faults happen while clients work, and no invariant may break. Then all faults
 // end. Within a time limit the ensemble must serve all clients again, and all servers must have the same, complete data.
 
+import { asError } from '@tskeeper/protocol/basics'
 import type { Logger } from '@tskeeper/server'
 import { type CallCounts, CallLedger } from '../invariants/call-ledger.ts'
 import { limitMemory } from '../invariants/catch-up-memory.ts'
@@ -230,7 +231,7 @@ class Simulation {
       if (options.isPastCompared === true) await this.comparePast()
       return null
     } catch (error) {
-      const failure = error instanceof Error ? error : new Error(String(error))
+      const failure = asError(error)
       this.transcript.note(this.world.nowMs, 'verdict', failure.message)
       return failure
     }

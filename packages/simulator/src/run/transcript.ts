@@ -7,7 +7,8 @@
 
 const TIME_WIDTH = 11
 const WHO_WIDTH = 12
-const [HASH_START, HASH_FACTOR] = [0x811c9dc5, 0x01000193]
+const HASH_START = 0x811c9dc5
+const HASH_FACTOR = 0x01000193
 
 export class Transcript {
   /** Null if the run keeps no transcript. */

@@ -7,8 +7,10 @@ import { type Fault, type Operation, type Scenario, type Settings, SHARED_KEYS }
 /** The random stream for choosing extras. The streams of their plans follow it. */
 const CHOICE_STREAM = 0x3e87a500
 const STREAM_DISTANCE = 0x1000000
-/** The share of ordinary runs with extras, and the chance of each extra in such a run. */
-const [RUN_RATE, EXTRA_RATE] = [0.3, 0.25]
+/** The share of ordinary runs with extras. */
+const RUN_RATE = 0.3
+/** The chance of each extra in such a run. */
+const EXTRA_RATE = 0.25
 const FIRST_FAULT_MS = 500
 /** Long enough for a leader to resign, enter read-only mode, and finish a slow snapshot. */
 const STRANDED_MS = 6000

@@ -7,10 +7,13 @@ import { PLAIN_TRAITS } from './traits.ts'
 
 const JOINING_STREAM = 0x701e1000
 const SERVERS = [1, 2, 3, 4]
-const [WRITE_BYTES, WRITE_COUNT] = [20_000, 40]
+const WRITE_BYTES = 20_000
+const WRITE_COUNT = 40
 /** The writes fit into the window of the large limit only. */
-const [SMALL_LIMIT_BYTES, LARGE_LIMIT_BYTES] = [2_000_000, 20_000_000]
-const [CUT_MS, HEALED_MS] = [1200, 3000]
+const SMALL_LIMIT_BYTES = 2_000_000
+const LARGE_LIMIT_BYTES = 20_000_000
+const CUT_MS = 1200
+const HEALED_MS = 3000
 
 function plainScenario(seed: number, random: SeededRandom): Scenario {
   return {

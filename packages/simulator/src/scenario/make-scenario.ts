@@ -37,7 +37,8 @@ const OPERATORS_RATE = 0.25
 /** The random stream for the steady writers of standalone servers. */
 const STEADY_STREAM = 0x57ead000
 /** The random streams for choosing a special scenario and for its plan. */
-const [SPECIAL_STREAM, PLAN_STREAM] = [0x150a7e00, 0x150a7e01]
+const SPECIAL_STREAM = 0x150a7e00
+const PLAN_STREAM = 0x150a7e01
 /** The special scenarios, with their shares of the ensembles without operators. */
 const SPECIALS: readonly (readonly [number, (seed: number) => Scenario])[] = [
   [0.15, isolationScenario],

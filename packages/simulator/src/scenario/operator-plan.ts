@@ -13,8 +13,10 @@ const STEPS_MAX = 3
 /** The themes of runs with operators, and their shares. */
 const THEMES = { disks: 0.5, backups: 0.15, logs: 0.1, limits: 0.08, reach: 0.12, growth: 0.05 } as const
 type Theme = keyof typeof THEMES
-/** For the theme `limits`: the smallest request limit, and the share of large requests. */
-const [REQUEST_BYTES_MIN, LARGE_RATE] = [2000, 0.25]
+/** For the theme `limits`: the smallest request limit. */
+const REQUEST_BYTES_MIN = 2000
+/** The share of large requests. */
+const LARGE_RATE = 0.25
 /** An ensemble that grows from one server has no faults before this time. */
 const GROWTH_MS = 1500
 /** Operations that assume exclusive ownership of a node. */

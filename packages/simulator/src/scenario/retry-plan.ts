@@ -4,7 +4,8 @@ import { SeededRandom } from '@tskeeper/core'
 import { COUNTING_WRITES, type Fault, type Operation, type Scenario } from './scenario.ts'
 
 /** The random streams for choosing the runs and for their plans. */
-const [CHOICE_STREAM, PLAN_STREAM] = [0x7e7a1e00, 0x7e7a1e01]
+const CHOICE_STREAM = 0x7e7a1e00
+const PLAN_STREAM = 0x7e7a1e01
 const RETRIES_RATE = 0.2
 const COUNTER_COUNT = 2
 const CALL_COUNT = 100

@@ -21,7 +21,8 @@ import { TreeWork } from './tree-work.ts'
 const DEADLINE_MS = 20_000
 const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
-const [SPLIT_REQUEST_BYTES, SPLIT_PATH_LENGTH] = [300, 60]
+const SPLIT_REQUEST_BYTES = 300
+const SPLIT_PATH_LENGTH = 60
 /** The leader replaces the scheme `auth` with the users that come with the request, and refuses it if there is none. */
 const OWNER_ACL = [
   { perms: 1, scheme: 'world', id: 'anyone' },

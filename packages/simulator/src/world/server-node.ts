@@ -1,6 +1,7 @@
 // A machine with a server, which the simulator can start, crash, pause and stop. The server is the real one, in a virtual
 // runtime.
 
+import { asError } from '@tskeeper/protocol/basics'
 import {
   configFromProperties,
   type Logger,
@@ -181,7 +182,7 @@ export class ServerNode {
           this.server = server
           void server.closed.then((error) => this.ended(error, incarnation))
         },
-        (error: unknown) => this.ended(error instanceof Error ? error : new Error(String(error)), incarnation),
+        (error: unknown) => this.ended(asError(error), incarnation),
       )
   }
 
@@ -206,7 +207,7 @@ export class ServerNode {
     const { incarnation } = machine
     this.isStopping = true
     machine.deliver(incarnation, () => {
-      server.stop().catch((error: unknown) => this.ended(error instanceof Error ? error : new Error(String(error)), incarnation))
+      server.stop().catch((error: unknown) => this.ended(asError(error), incarnation))
     })
   }
 

@@ -9,7 +9,8 @@ import type { VirtualNetwork } from './virtual-network.ts'
 /** The maximum delay of a message. Most take a small fraction of it. */
 const LATENCY_MAX_MS = 20
 /** After some messages the receiver serves only its sockets for a while, long enough for a client to answer. */
-const [STALL_RATE, STALL_MS] = [0.15, 2]
+const STALL_RATE = 0.15
+const STALL_MS = 2
 
 export class VirtualThreads implements ThreadLauncher {
   readonly engine: ThreadLauncher['engine'] = { nowMs: () => this.machine.monotonicMs(), collectSoon: () => {} }

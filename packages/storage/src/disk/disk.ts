@@ -1,3 +1,5 @@
+import { messageOf } from '@tskeeper/protocol/basics'
+
 /**
  * The file system interface. Every method throws a `DiskError` that names the operation and the path.
  *
@@ -121,7 +123,7 @@ export class DiskError extends Error {
 
   constructor(operation: string, path: string, cause: unknown) {
     const code = errorCodeOf(cause)
-    super(`cannot ${operation} ${path}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause })
+    super(`cannot ${operation} ${path}: ${messageOf(cause)}`, { cause })
     this.name = 'DiskError'
     this.code = code
     this.path = path

@@ -8,7 +8,7 @@
 // Any failure is permanent. The disk's content is then unknown, and a retried sync may succeed without having written anything.
 
 import { assert } from '@tskeeper/core'
-import { type Clock, hexText, type Logger, type Timers } from '@tskeeper/protocol/basics'
+import { asError, type Clock, hexText, type Logger, type Timers } from '@tskeeper/protocol/basics'
 import { type Disk } from '../disk/disk.ts'
 import { logName, unfinishedName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
@@ -322,7 +322,7 @@ export class TxnLog {
   }
 
   private fail(error: unknown): Error {
-    const failure = error instanceof Error ? error : new Error(String(error))
+    const failure = asError(error)
     this.failure = failure
     return failure
   }

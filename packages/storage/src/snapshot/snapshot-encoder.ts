@@ -1,3 +1,4 @@
+import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { crc32 } from '@tskeeper/protocol/server'
 import { SnappyFrameEncoder } from './snappy-frames.ts'
 import { type SnapshotFormat } from './snapshot-format.ts'
@@ -9,12 +10,10 @@ export interface SnapshotEncoder {
   end(): Uint8Array
 }
 
-const NOTHING = new Uint8Array(0)
-
 const plainEncoder: SnapshotEncoder = {
-  begin: () => NOTHING,
+  begin: () => NO_BYTES,
   encode: (bytes, length) => bytes.subarray(0, length),
-  end: () => NOTHING,
+  end: () => NO_BYTES,
 }
 
 export function createSnapshotEncoder(format: SnapshotFormat): SnapshotEncoder {

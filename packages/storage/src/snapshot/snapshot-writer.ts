@@ -3,7 +3,7 @@
 // final name only when it is fully durable, so a crash never leaves a partial snapshot.
 
 import { assert, type SnapshotSource } from '@tskeeper/core'
-import { type Clock, hexText, type Logger } from '@tskeeper/protocol/basics'
+import { asError, type Clock, hexText, type Logger } from '@tskeeper/protocol/basics'
 import {
   adler32OfView,
   ByteWriter,
@@ -288,7 +288,7 @@ export class SnapshotWriter {
   private fail(error: unknown): void {
     if (this.state === 'ended') return
     this.abandon()
-    this.done(error instanceof Error ? error : new Error(String(error)))
+    this.done(asError(error))
   }
 
   private abandon(): void {

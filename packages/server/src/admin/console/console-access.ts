@@ -1,10 +1,10 @@
 // The part of the console that exists from startup: its URL and its password. The rest is loaded on the first request.
 
 import type { Database, Identity } from '@tskeeper/core'
+import { addressText } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
 import type { ClientConnection } from '../../connections/listener/client-connection.ts'
 import type { NetworkConnection } from '../../runtime/network.ts'
-import { addressText } from '../../runtime/network.ts'
 import type { Random } from '../../runtime/runtime.ts'
 import type { Authentication } from '../../security/auth/authentication.ts'
 import type { MetricSeries } from '../../telemetry/metrics/metric-series.ts'

@@ -3,9 +3,8 @@
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { isAnyAddress, type Member, makeQuorumVerifier } from '@tskeeper/core'
-import { epochOf } from '@tskeeper/protocol/basics'
+import { addressText, epochOf } from '@tskeeper/protocol/basics'
 import { VERSION_TEXT } from '../../config/version.ts'
-import { addressText } from '../../runtime/network.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { EnsembleView, ServerView } from '../../telemetry/server-view.ts'
 import type { MemberReport, MemberState, MemberStatus, Overview, OwnState, QuorumStatus } from './api.ts'

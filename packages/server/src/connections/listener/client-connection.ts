@@ -6,6 +6,7 @@
 // slow client costs one chunk, one frame and one buffer of replies.
 
 import type { Identity, Session, Watcher } from '@tskeeper/core'
+import { addressText } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection, ServedReads } from '../../runtime/network.ts'
 import { HELD_BYTES_MIN, type MemoryHolder, type RequestMemory } from '../../runtime/process-memory.ts'
@@ -152,7 +153,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The client's name in logs and four-letter words, such as "/127.0.0.1:41680". */
   get name(): string {
     const { remoteAddress, remotePort } = this.socket
-    return remoteAddress.includes(':') ? `/[${remoteAddress}]:${remotePort}` : `/${remoteAddress}:${remotePort}`
+    return `/${addressText({ host: remoteAddress, port: remotePort })}`
   }
 
   // --- input -----------------------------------------------------------------------------------

@@ -1,3 +1,4 @@
+import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { SpareBuffers } from './spare-buffers.ts'
 
@@ -103,6 +104,3 @@ export class InputSpares {
     this.byCapacity.get(buffer.bytes.length)?.give(buffer)
   }
 }
-
-const NO_BYTES = new Uint8Array(0)
-const NO_VIEW = new DataView(NO_BYTES.buffer)

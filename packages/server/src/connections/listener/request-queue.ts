@@ -5,6 +5,7 @@
 //   head                                                            tail
 
 import type { Identity } from '@tskeeper/core'
+import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import type { RequestCursor } from './request-cursor.ts'
 
 /** A multi's mark is `MARK` minus the number of its parts. */
@@ -142,6 +143,3 @@ export class RequestQueue {
     this.tail = used
   }
 }
-
-const NO_BYTES = new Uint8Array(0)
-const NO_VIEW = new DataView(NO_BYTES.buffer)

@@ -5,12 +5,10 @@
 // into its own buffer. This preserves the order of its events and replies.
 
 import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
-import { Ring } from '@tskeeper/protocol/basics'
+import { NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import type { FanOut, NetworkConnection } from '../../runtime/network.ts'
 import { Priority, type Scheduler, type Task } from '../../runtime/scheduler.ts'
 import type { ConnectionStatistics } from './connection-statistics.ts'
-
-const NO_BYTES = new Uint8Array(0)
 
 /** The members of `ClientConnection` through which it receives shared events. */
 interface Recipient {

@@ -3,6 +3,7 @@
 //   int connection | byte kind | int length | bytes
 
 import { type ByteArea, byteAreaOf } from '@tskeeper/core'
+import { NO_BYTES } from '@tskeeper/protocol/basics'
 import { ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { SpareBuffers } from '../listener/spare-buffers.ts'
 import type { MessageWay, SpareMessage } from './thread-messages.ts'
@@ -14,7 +15,6 @@ const HEADER_BYTES = 9
 const COPIED_BYTES_MAX = 64 * 1024
 /** Twice the length at which a batch is sent. The record that crosses that length then rarely forces the buffer to grow. */
 const LONG_BATCH_CAPACITY = 512 * 1024
-const NO_BYTES = new Uint8Array(0)
 
 export class RecordWriter {
   private readonly small = new ByteWriter(4096)

@@ -124,12 +124,12 @@ export class KeeperAnswers extends ReadAnswers {
       },
     })
     const { checkSize } = long
-    if (long.isDue)
-      long.checkSize = (bodyBytes) => {
+    if (long.isDue) {
+      long.checkSize = (bodyBytes) => budget.code || checkSize(bodyBytes)
+      long.onTurn = () => {
         this.earlyWork = 0
-        return budget.code || checkSize(bodyBytes)
       }
-    else if (budget.code !== ErrorCode.OK) {
+    } else if (budget.code !== ErrorCode.OK) {
       out.position = begin
       return budget.code
     }

@@ -7,6 +7,7 @@
 // that a restart would find.
 
 import { assert, type CurrentVote, type Membership, makeQuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
+import { asError } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { claimDisk } from '@tskeeper/storage/directory/disk-owner'
@@ -257,7 +258,7 @@ class QuorumPeer implements RunningServer, PeerHost {
         if (this.isStopping) this.settleStopped()
         else goOn()
       },
-      (error: unknown) => this.fail(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => this.fail(asError(error)),
     )
   }
 

@@ -1,3 +1,4 @@
+import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../telemetry/server-view.ts'
@@ -140,7 +141,7 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
     return action()
   } catch (error) {
     if (error instanceof DecodeError) throw error
-    parts.onFailure(error instanceof Error ? error : new Error(String(error)))
+    parts.onFailure(asError(error))
     return otherwise
   }
 }

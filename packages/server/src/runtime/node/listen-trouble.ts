@@ -1,7 +1,7 @@
 // Explains why listening on a port failed. One error code, such as EADDRINUSE, can have several causes.
 
 import { networkInterfaces } from 'node:os'
-import { addressText } from '../network.ts'
+import { addressText } from '@tskeeper/protocol/basics'
 import { readSystemFile } from './control-groups.ts'
 
 /** A configured port, and the name of its setting. */

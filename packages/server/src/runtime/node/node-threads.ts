@@ -1,4 +1,5 @@
 import type { WorkerOptions } from 'node:worker_threads'
+import { asError } from '@tskeeper/protocol/basics'
 import type { OwnThread, Thread, ThreadHandlers, Threads } from '../threads.ts'
 
 /** The heap limit of a history query. The tree lives outside the heap, and does not count. */
@@ -20,7 +21,7 @@ export function startThread(module: URL, options: WorkerOptions, on: ThreadHandl
   let failure: Error | null = null
   worker.on('message', (message) => on.message(message))
   worker.on('error', (error) => {
-    failure = error instanceof Error ? error : new Error(String(error))
+    failure = asError(error)
   })
   worker.on('exit', () => on.end(failure))
   return { post: (message, moved) => worker.postMessage(message, moved), stop: () => void worker.terminate() }

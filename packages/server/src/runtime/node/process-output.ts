@@ -11,7 +11,7 @@ const WAITING_LENGTH_MAX = 4 * 1024 * 1024
 const RETRY_MS = 10
 /** How long a slow reader may delay the end of the process. */
 const EXIT_WAIT_MS = 2000
-const NO_BYTES = Buffer.alloc(0)
+const EMPTY_BATCH = Buffer.alloc(0)
 
 export class ProcessOutput {
   readonly descriptor: number
@@ -24,7 +24,7 @@ export class ProcessOutput {
   private waiting: string[] = []
   private waitingLength = 0
   /** The unwritten bytes of the current batch. `batchLineCount` is the number of lines in that batch. */
-  private batch: Buffer = NO_BYTES
+  private batch: Buffer = EMPTY_BATCH
   private batchLineCount = 0
   private isInPool = false
   private isRetryScheduled = false
@@ -58,7 +58,7 @@ export class ProcessOutput {
     if (this.isInPool) {
       // The thread pool is writing a batch. Waiting briefly for it keeps the lines in order.
       sleep(5 * RETRY_MS)
-      this.batch = NO_BYTES
+      this.batch = EMPTY_BATCH
       this.isInPool = false
     }
     const endMs = performance.now() + EXIT_WAIT_MS
@@ -113,7 +113,7 @@ export class ProcessOutput {
       return false
     }
     // After any other error the reader is gone or the disk is full. Later lines are tried again.
-    this.batch = error === null ? this.batch.subarray(count) : NO_BYTES
+    this.batch = error === null ? this.batch.subarray(count) : EMPTY_BATCH
     if (error !== null) this.lostLineCount += this.batchLineCount
     else if (this.lostLineCount > 0 && this.batch.length === 0 && this.waitingLength < WAITING_LENGTH_MAX) {
       const { lostLineCount } = this

@@ -4,6 +4,7 @@
 import type { LookupAddress } from 'node:dns'
 import { isIP, type Server } from 'node:net'
 import { setImmediate } from 'node:timers'
+import { asError } from '@tskeeper/protocol/basics'
 
 /** Error codes for an address that is not local: IPv6 may be disabled, or the name may cover several machines. */
 const FOREIGN_ADDRESS_CODES: ReadonlySet<string> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
@@ -61,7 +62,7 @@ export class ServerGroup {
         if (!this.isClosed) this.bindNext([...new Set(hosts)], address, null, ready)
       },
       (error: unknown) => {
-        if (!this.isClosed) ready(error instanceof Error ? error : new Error(String(error)))
+        if (!this.isClosed) ready(asError(error))
       },
     )
   }

@@ -2,7 +2,7 @@
 // the accepting side rejects unauthenticated peers only with `serverRequireSasl`. SASL can therefore be turned on in three rolling
 // restarts: enable it, then use it, then require it.
 
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
 import { SaslError } from '@tskeeper/protocol/sasl'
 import { QuorumAuthStatus } from '@tskeeper/protocol/server'
 import type { QuorumSaslSettings } from '../../config/sasl-settings.ts'
@@ -25,8 +25,6 @@ export interface PeerExchangesParts {
   readonly timers: Timers
   readonly logger: Logger
 }
-
-const NO_BYTES = new Uint8Array(0)
 
 export class PeerExchanges implements PeerAuthentication {
   private readonly parts: PeerExchangesParts

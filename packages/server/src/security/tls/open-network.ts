@@ -1,5 +1,6 @@
 // Creates a TLS network from the settings. Shared by TLS for clients and TLS between servers.
 
+import { messageOf } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TlsSettings } from '../../config/tls-settings.ts'
@@ -40,8 +41,7 @@ export async function openSecureNetwork(
   if (runtime.tls === undefined)
     throw new StartupError('TLS is configured, but this runtime does not support it', EXIT_BAD_CONFIG)
   const network = await runtime.tls.secure(options, gate).catch((cause: unknown) => {
-    const reason = cause instanceof Error ? cause.message : String(cause)
-    const message = `${purpose.name} cannot be set up: ${reason}; check the settings ${purpose.settings}`
+    const message = `${purpose.name} cannot be set up: ${messageOf(cause)}; check the settings ${purpose.settings}`
     throw new StartupError(message, EXIT_BAD_CONFIG, { cause })
   })
   return { network, options }

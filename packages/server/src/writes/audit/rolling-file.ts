@@ -6,7 +6,7 @@
 // lost, and later lines are tried again.
 
 import { dirname } from 'node:path'
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 
@@ -176,7 +176,7 @@ export class RollingFile {
   }
 
   private fail(lineCount: number, error: unknown): void {
-    this.lose(lineCount, error instanceof Error ? error.message : String(error))
+    this.lose(lineCount, messageOf(error))
     // Reopening the file may fix the problem.
     try {
       this.closeFile()

@@ -4,10 +4,10 @@
 // its target member, and a reply to its query. The password grants no access to the tree: the query carries the operator's
 // credentials, and the target member verifies them.
 
+import { addressText } from '@tskeeper/protocol/basics'
 import { type HttpTlsSettings, outgoingTls } from '../../../config/tls-settings.ts'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import type { Network } from '../../../runtime/network.ts'
-import { addressText } from '../../../runtime/network.ts'
 import type { Runtime } from '../../../runtime/runtime.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
 import { WrongPasswords } from '../../wrong-passwords.ts'

@@ -2,7 +2,7 @@
 // address.
 
 import type { Member } from '@tskeeper/core'
-import { addressText } from '../../../runtime/network.ts'
+import { addressText } from '@tskeeper/protocol/basics'
 import type { AbsentMember, Gathered, MemberAnswer, MemberStatus, Overview } from '../api.ts'
 import { type Call, type ConsoleParts, inquiryOf } from '../call.ts'
 import { surveyEnsemble } from '../ensemble-survey.ts'

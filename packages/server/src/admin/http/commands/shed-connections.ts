@@ -1,6 +1,7 @@
 // `POST /commands/shed_connections` with `{"percentage": 30}` closes that share of the connections, so that their clients move to
 // other servers with their sessions. Useful before a server stops, or to rebalance after one has returned.
 
+import { messageOf } from '@tskeeper/protocol/basics'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
 import { type Command, commandFailure, commandResponse } from '../command.ts'
 import { refuse } from '../router.ts'
@@ -35,7 +36,7 @@ function percentageIn(body: string): number | string {
     const isWhole = typeof percentage === 'number' && Number.isInteger(percentage)
     return isWhole && percentage >= 0 && percentage <= 100 ? percentage : 'percentage must be a whole number from 0 to 100'
   } catch (error) {
-    return `The body is not valid JSON: ${error instanceof Error ? error.message : String(error)}`
+    return `The body is not valid JSON: ${messageOf(error)}`
   }
 }
 

@@ -1,6 +1,6 @@
 // Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads them.
 
-import { hexText } from '@tskeeper/protocol/basics'
+import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { NAMED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { HttpRequest, HttpResponse } from '../../../runtime/http.ts'
@@ -127,8 +127,4 @@ async function* whileAllowed(
 function tooSoon({ config, view }: AdminContext, limit: RateLimit): string {
   const seconds = Math.ceil(limit.waitMs(view.monotonicMs()) / 1000)
   return `only one call is allowed in ${config.admin.rateLimitMs} ms (admin.rateLimiterIntervalInMS): wait ${seconds} s, or ask another member`
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }

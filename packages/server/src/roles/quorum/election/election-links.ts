@@ -9,7 +9,7 @@
 // A broken link does not come back by itself: the next vote for that server opens a new one. Links are idle while there is a leader, so a
 // firewall may forget one without telling either side. A link that stays silent when the server needs an answer is replaced.
 
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, NO_BYTES } from '@tskeeper/protocol/basics'
 import {
   ANONYMOUS_OBSERVER_ID,
   type ByteReader,
@@ -392,8 +392,6 @@ export class ElectionLinks {
     return this.options.addressesOf(peer.serverId).length === 0
   }
 }
-
-const NO_BYTES = new Uint8Array(0)
 
 function stopWaiting(peer: Peer): void {
   peer.silence?.cancel()

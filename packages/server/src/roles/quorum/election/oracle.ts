@@ -1,4 +1,4 @@
-import type { Logger } from '@tskeeper/protocol/basics'
+import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 
@@ -26,7 +26,7 @@ export class Oracle {
       this.tell(isAllowed ? 'allows this server to lead alone' : 'does not allow this server to lead alone')
       return isAllowed
     } catch (error) {
-      this.tell(`cannot be read, so this server may not lead alone: ${error instanceof Error ? error.message : String(error)}`)
+      this.tell(`cannot be read, so this server may not lead alone: ${messageOf(error)}`)
       return false
     }
   }

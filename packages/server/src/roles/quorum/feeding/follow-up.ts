@@ -4,6 +4,7 @@
 // write stays in this phase. That costs the sender no memory, and the learner catches up without a new snapshot once the load drops.
 
 import type { LearnerSync } from '@tskeeper/core'
+import { messageOf } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { LogTail, type LogTailOptions, type TakeEntry } from '@tskeeper/storage/log/log-tail'
 import type { Timers } from '../../../runtime/runtime.ts'
@@ -99,16 +100,11 @@ export class FollowUp {
 
   private fail(error: unknown): void {
     this.close()
-    this.parts.onFailed(reasonOf(error))
+    this.parts.onFailed(`its missing transactions cannot be read: ${messageOf(error)}`)
   }
 
   private close(): void {
     this.tail?.close()
     this.tail = null
   }
-}
-
-function reasonOf(error: unknown): string {
-  const what = error instanceof Error ? error.message : String(error)
-  return `its missing transactions cannot be read: ${what}`
 }

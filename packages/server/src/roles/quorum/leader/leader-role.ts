@@ -13,7 +13,7 @@ import {
   type QuorumVerifier,
   type SyncKind,
 } from '@tskeeper/core'
-import { counterOf } from '@tskeeper/protocol/basics'
+import { counterOf, NO_BYTES } from '@tskeeper/protocol/basics'
 import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import { newLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
@@ -636,5 +636,3 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
     this.parts.runtime.timers.soon(() => this.end(reason))
   }
 }
-
-const NO_BYTES = new Uint8Array(0)

@@ -5,7 +5,7 @@
 // machine waits for a slow effect, the link is paused.
 
 import { firstRootOf, Learner, type LearnerEffects, type QuorumVerifier, type Revalidation, type SyncKind } from '@tskeeper/core'
-import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
   type ByteWriter,
@@ -245,7 +245,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
         replica.dropOrphanedEphemerals()
         onEnded()
       },
-      (error: unknown) => onFailure(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => onFailure(asError(error)),
     )
   }
 
@@ -444,7 +444,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.syncKind = 'trunc'
     this.parts.replica.truncate(zxid).then(
       (isCut) => this.cut(zxid, isCut),
-      (error: unknown) => this.parts.onFailure(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => this.parts.onFailure(asError(error)),
     )
   }
 

@@ -10,6 +10,7 @@
 // A server that does not know these types, such as Apache's, closes the connection at the first packet. So the sender notices that the
 // leader cannot take the backup.
 
+import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { PlacedBackup } from '../../../serving/live-data-control.ts'
@@ -69,7 +70,7 @@ export function readBackupPlaced(input: ByteReader): PlacedBackup {
 export function writeBackupRefused(out: ByteWriter, error: unknown): void {
   const start = begin(out, BackupPacketType.refused)
   out.writeInt(error instanceof RestoreRefusedError ? error.status : 0)
-  out.writeString(error instanceof Error ? error.message : String(error))
+  out.writeString(messageOf(error))
   endDataPacket(out, start)
 }
 

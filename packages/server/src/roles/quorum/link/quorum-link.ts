@@ -9,6 +9,7 @@
 // missing transactions from the log.
 
 import type { CommittedWindow } from '@tskeeper/core'
+import { addressText, NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import type { ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
@@ -129,7 +130,7 @@ export class QuorumLink implements ConnectionHandler {
   /** "/127.0.0.1:41680", for logs. */
   get name(): string {
     const { remoteAddress, remotePort } = this.connection
-    return remoteAddress.includes(':') ? `/[${remoteAddress}]:${remotePort}` : `/${remoteAddress}:${remotePort}`
+    return `/${addressText({ host: remoteAddress, port: remotePort })}`
   }
 
   // --- input -----------------------------------------------------------------------------------
@@ -417,6 +418,3 @@ export class QuorumLink implements ConnectionHandler {
     this.connection.destroy()
   }
 }
-
-const NO_BYTES = new Uint8Array(0)
-const NO_VIEW = new DataView(NO_BYTES.buffer)
