@@ -17,7 +17,7 @@ import {
   sessionPassword,
 } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
-import { type ByteReader, Op } from '@tskeeper/protocol/server'
+import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
@@ -256,25 +256,29 @@ export class SessionService {
   }
 
   private begin(connection: ClientConnection, timeoutMs: number): void {
-    const { tracker, clock, writes, local } = this.parts
-    const nowMs = clock.monotonicMs()
-    if (local !== null) {
-      connection.session = local.begin(this.ids.next(this.parts.idsInUse), timeoutMs, connection)
-      connection.state = ConnectionState.OPEN
-      this.writeResponse(connection, connection.session)
-      connection.statistics.sent++
-      this.parts.journal?.connected(connection, connection.session, true)
+    const { local, idsInUse } = this.parts
+    const sessionId = this.ids.next(idsInUse)
+    if (local === null) {
+      connection.state = ConnectionState.CONNECTING
+      this.createGlobal(connection, sessionId, timeoutMs, true)
       return
     }
-    const session = tracker.add(this.ids.next(this.parts.idsInUse), timeoutMs, nowMs)
+    connection.session = local.begin(sessionId, timeoutMs, connection)
+    this.accept(connection, connection.session, true)
+    connection.statistics.sent++
+  }
+
+  private createGlobal(connection: ClientConnection, sessionId: bigint, timeoutMs: number, isAnswered: boolean): void {
+    const { tracker, clock, writes } = this.parts
+    const nowMs = clock.monotonicMs()
+    const session = tracker.add(sessionId, timeoutMs, nowMs)
     session.owner = localOwner
     session.attachment = connection
     connection.session = session
     // The commit of the createSession confirms this lease before the client gets its response.
     this.parts.leases.begin(session, nowMs)
-    this.parts.silent?.created(session.id, nowMs)
-    connection.state = ConnectionState.CONNECTING
-    writes.submitCreateSession(connection, session, clock.nowMs(), nowMs)
+    this.parts.silent?.created(sessionId, nowMs)
+    writes.submitCreateSession(isAnswered ? connection : null, session, clock.nowMs(), nowMs)
     this.expiry.watch(session)
   }
 
@@ -404,26 +408,15 @@ export class SessionService {
     }
     const { clock, loggedTimeouts, silent } = this.parts
     if (!session.isLocal) silent?.resumed(session.id, loggedTimeouts.get(session.id) ?? session.timeoutMs, clock.monotonicMs())
-    connection.state = ConnectionState.OPEN
-    this.writeResponse(connection, session)
+    this.accept(connection, session, false)
     connection.statistics.sent++
-    this.parts.journal?.connected(connection, session, false)
   }
 
   /** Turns a local session into a global one with the same id. The client's next write follows the createSession. */
   upgrade(connection: ClientConnection, session: Session<ClientConnection>): void {
-    const { local, tracker, clock, writes, logger } = this.parts
-    const nowMs = clock.monotonicMs()
-    logger.info(`Upgrading session ${hexText(session.id)}`)
-    local?.remove(session.id)
-    const global = tracker.add(session.id, session.timeoutMs, nowMs)
-    global.owner = localOwner
-    global.attachment = connection
-    connection.session = global
-    this.parts.leases.begin(global, nowMs)
-    this.parts.silent?.created(global.id, nowMs)
-    writes.submitCreateSession(null, global, clock.nowMs(), nowMs)
-    this.expiry.watch(global)
+    this.parts.logger.info(`Upgrading session ${hexText(session.id)}`)
+    this.parts.local?.remove(session.id)
+    this.createGlobal(connection, session.id, session.timeoutMs, false)
   }
 
   /** Call after answering the closeSession of a local session. */
@@ -456,43 +449,28 @@ export class SessionService {
   }
 
   private refuse(connection: ClientConnection): void {
-    const out = connection.replies()
-    out.writeInt(connection.hasReadOnlyByte ? 37 : 36)
-    out.writeInt(0)
-    out.writeInt(0)
-    out.writeNumber(0)
-    out.writeBuffer(new Uint8Array(SESSION_PASSWORD_LENGTH))
-    if (connection.hasReadOnlyByte) out.writeBoolean(false)
+    writeResponse(connection, null, false)
     connection.end()
   }
 
   /** Called when this connection's createSession, requested at `arrivedMs`, has been applied. */
   created(connection: ClientConnection, arrivedMs: number): void {
     if (!connection.isOpen || connection.session === null) return
-    connection.state = ConnectionState.OPEN
-    this.writeResponse(connection, connection.session)
-    this.parts.journal?.connected(connection, connection.session, true)
+    this.accept(connection, connection.session, true)
     const nowMs = this.parts.clock.monotonicMs()
     connection.statistics.replied(Op.createSession, 0, this.parts.lastZxid(), nowMs - arrivedMs, nowMs)
     connection.continueInput()
   }
 
-  // ConnectResponse: int protocolVersion, int timeOut, long sessionId, buffer passwd, boolean readOnly (if the request had it).
-  private writeResponse(connection: ClientConnection, session: Session<ClientConnection>): void {
+  /** Completes the handshake. */
+  private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
+    connection.state = ConnectionState.OPEN
     // Without a lease, the response waits in the output.
     this.parts.leases.holds(connection, this.parts.clock.monotonicMs())
     connection.socket.serveReads?.()
-    const out = connection.replies()
-    out.writeInt(connection.hasReadOnlyByte ? 37 : 36)
-    out.writeInt(0)
-    out.writeInt(session.timeoutMs)
-    out.writeLong(session.id)
-    out.writeInt(SESSION_PASSWORD_LENGTH)
-    out.ensure(SESSION_PASSWORD_LENGTH)
-    sessionPassword(session.id, out.bytes, out.position)
-    out.position += SESSION_PASSWORD_LENGTH
-    if (connection.hasReadOnlyByte) out.writeBoolean(this.parts.isReadOnly)
+    writeResponse(connection, session, this.parts.isReadOnly)
     this.parts.metrics.connections.packetsSent++
+    this.parts.journal?.connected(connection, session, isNew)
   }
 
   /** Handles a client's closeSession request. */
@@ -549,6 +527,17 @@ export class SessionService {
     writes.whenApplied(done)
     return true
   }
+}
+
+/** Writes the response to a connect request. Without a session, it tells the client that its session has expired. */
+function writeResponse(connection: ClientConnection, session: Session<ClientConnection> | null, isReadOnly: boolean): void {
+  const out = connection.replies()
+  const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
+  if (session !== null) sessionPassword(session.id, password)
+  const readOnly = connection.hasReadOnlyByte ? isReadOnly : null
+  const timeoutMs = session?.timeoutMs ?? 0
+  out.writeInt(readOnly === null ? 36 : 37)
+  writeConnectResponse(out, { protocolVersion: 0, timeoutMs, sessionId: session?.id ?? 0n, password, readOnly })
 }
 
 /**

@@ -123,9 +123,8 @@ class StandaloneServer implements RunningServer {
           clock,
           timers,
           metrics,
-          onCommitting: (nowMs) => stack.clients.committing(nowMs),
           onAppended: () => replica.snapshots.appended(),
-          onCommitted: () => stack.clients.committed(),
+          onCommitted: () => commits.sendReplies(),
           onFailure: (error) => this.fail(error),
         }),
     })
@@ -201,12 +200,12 @@ class StandaloneServer implements RunningServer {
   private async endServing(): Promise<void> {
     const { endpoints } = this
     const { stack, reaper } = this.serving
-    stack.clients.stop()
+    stack.service.stop()
     endpoints.stopServing()
     reaper.stop()
     stack.sessions.stop()
     await new Promise<void>((resolve) => stack.writes.whenIdle(resolve))
-    stack.clients.flushAll()
+    stack.service.flushAll()
   }
 
   /**
@@ -265,7 +264,7 @@ class StandaloneServer implements RunningServer {
     this.stopping = Promise.resolve()
     const { endpoints } = this
     const { stack, reaper } = this.serving
-    stack.clients.stop()
+    stack.service.stop()
     endpoints.stopServing()
     endpoints.stop()
     reaper.stop()

@@ -293,7 +293,7 @@ export class Endpoints implements WordService {
 
   /** Routes new connections to the stack. */
   serve(stack: ServingStack, state: ServingState): void {
-    this.listener.service = stack.clients
+    this.listener.service = stack.service
     this.view.serve(stack, state)
     const { database } = this.parts.replica
     // If authentication is mandatory, I/O threads answer no reads, because the main thread must check each request.

@@ -195,7 +195,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   get outstandingRequestCount(): number {
-    return this.stack?.clients.outstanding ?? 0
+    return this.stack?.service.outstanding ?? 0
   }
 
   get znodeCount(): number {

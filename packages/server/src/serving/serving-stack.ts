@@ -89,7 +89,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
   readonly writes: Writes
   readonly sessions: SessionService
   readonly leases: SessionLeases
-  readonly clients: ClientService
+  readonly service: ClientService
   readonly local: LocalSessions | null
   private readonly cleanup: Cleanup
 
@@ -100,7 +100,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
     const audit = parts.auditLog?.follow(database, authentication.schemes) ?? null
     const sessionJournal = parts.journal === null ? null : new SessionJournal(parts.journal, authentication.schemes, clock)
     this.local = parts.local
-    const changing: SliceFrame = { before: (nowMs) => this.clients.committing(nowMs), after: () => this.clients.committed() }
+    const changing: SliceFrame = { before: (nowMs) => this.service.committing(nowMs), after: () => this.service.committed() }
     this.cleanup = new Cleanup(database, scheduler, changing)
     database.watches.deferred.onWaiting = () => this.cleanup.wake()
     database.tree.quotas.finishCounts()
@@ -178,7 +178,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       config,
     ] as const
     const isKeeperOffered = parts.hasKeeperLeader ?? (() => !parts.isReadOnly)
-    this.clients = new ClientService({
+    this.service = new ClientService({
       clock,
       timers: runtime.timers,
       // I/O threads send the events of their own clients.

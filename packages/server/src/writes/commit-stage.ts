@@ -1,5 +1,8 @@
 // The last stage of a write, in every role: applies a committed transaction to the database, and answers the client if it is connected to
 // this server. A short transaction is applied at once. A long one is applied in steps, so that reads can be served in between.
+//
+// `apply` begins a change of the tree: I/O threads stop reading it, and replies collect in their buffers. `sendReplies` ends the change.
+// A pipeline calls it after each batch, and an extra call is harmless.
 
 import {
   type AskedPart,
@@ -48,8 +51,8 @@ export interface CommitStageParts {
   /** Null if the server keeps no audit log. */
   readonly audit: AuditTrail | null
   readonly scheduler: Scheduler
-  /** Hooks that run before and after each slice of a long transaction. */
-  readonly frame?: SliceFrame
+  /** Begins and ends a change of the tree. */
+  readonly frame: SliceFrame
   /** Called when a transaction has left background work for `Database.cleanUp`. */
   readonly onCleanupDue: () => void
   /** Called when a createSession is applied, so that its client can be answered. */
@@ -84,7 +87,7 @@ export class CommitStage {
    * Returns false if the transaction is long and will be applied and finished in steps. `inSteps` wraps these steps with the caller's
    * continuation, and the caller must apply nothing else until then. A caller that cannot wait passes null.
    */
-  apply(transaction: CommittedTransaction, inSteps: ((applying: Steps) => Steps) | null): boolean {
+  apply(transaction: CommittedTransaction, inSteps: ((applying: Steps) => Steps) | null, nowMs: number): boolean {
     const { database, scheduler, frame } = this.parts
     const { bytes, view, start, end, connection, op } = transaction
     assert(!this.isBusy, 'a transaction must not be applied while a long transaction is in progress')
@@ -92,6 +95,7 @@ export class CommitStage {
       connection === null || txnCxid(view, start) === transaction.xid,
       'a transaction must have the xid of the request that it answers',
     )
+    frame.before(nowMs)
     this.expectResults(connection !== null && op === Op.multi, transaction.askedParts)
     if (inSteps !== null && isLong(database.tree, changeCountOf(database.tree, view, start))) {
       this.isBusy = true
@@ -100,6 +104,18 @@ export class CommitStage {
     }
     this.applyAtOnce(transaction)
     return true
+  }
+
+  /** Sends the replies and events so far, and resumes the connections that waited for them. */
+  sendReplies(): void {
+    this.parts.frame.after()
+  }
+
+  /** Runs `change`, which may change the tree without a transaction. */
+  changing(change: () => void): void {
+    this.parts.frame.before(this.parts.clock.monotonicMs())
+    change()
+    this.sendReplies()
   }
 
   /** Runs the remaining steps of a long transaction now, if there is one. */

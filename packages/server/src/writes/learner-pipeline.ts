@@ -119,15 +119,17 @@ export class LearnerPipeline {
     this.toLogCount++
   }
 
-  /** Call after each chunk of packets. Writes its transactions to the log, and begins a sync if one is due. */
+  /** Call after each chunk of packets. Writes its transactions to the log, begins a sync if one is due, and sends the replies. */
   chunkDone(): void {
     this.seal()
     this.append()
     this.parts.times.chunkDone()
     // A long transaction still needs its batch, and its request is not answered yet. This method runs again when the flow resumes.
-    if (this.parts.commits.isBusy) return
-    this.dropDone()
-    this.parts.requests.tellWaiters()
+    if (!this.parts.commits.isBusy) {
+      this.dropDone()
+      this.parts.requests.tellWaiters()
+    }
+    this.parts.commits.sendReplies()
   }
 
   private seal(): void {
@@ -248,12 +250,12 @@ export class LearnerPipeline {
     this.answered = request
     const transaction = batch.describe(index, request, this.transaction)
     try {
-      if (!commits.apply(transaction, flow.mayPause ? this.inSteps : null)) {
+      if (!commits.apply(transaction, flow.mayPause ? this.inSteps : null, nowMs)) {
         this.pauseForSteps(zxid)
         return
       }
     } catch (error) {
-      this.failToApply(zxid, error)
+      this.fail(applyFailureOf(zxid, error))
       return
     }
     if (this.isLastSealed) window.commit(zxid)
@@ -293,7 +295,7 @@ export class LearnerPipeline {
     try {
       yield* applying
     } catch (error) {
-      this.failToApply(batch.zxids[index] as number, error)
+      this.fail(applyFailureOf(batch.zxids[index] as number, error))
       return
     }
     this.recordApplied(batch, index, request, nowMs)
@@ -309,10 +311,6 @@ export class LearnerPipeline {
     metrics.requests.updateLatencyMs.record(latencyMs)
     metrics.requests.propagationLatencyMs.record(latencyMs)
     if (metrics.slowRequests !== null) traceForwarded(metrics.slowRequests, request, batch, index, nowMs)
-  }
-
-  private failToApply(zxid: number, error: unknown): void {
-    this.fail(applyFailureOf(zxid, error))
   }
 
   /** Skips the next transaction, because the tree already contains it. */
@@ -396,11 +394,33 @@ export class LearnerPipeline {
   }
 }
 
+/** Applies the end of the log that earlier roles have left, without a pause, and answers the `requests` in it. */
+export function applyEndOfLog(
+  batch: ReceivedBatch,
+  commits: CommitStage,
+  requests: ForwardedRequests | null,
+  nowMs: number,
+  onFailure: (error: Error) => void,
+): void {
+  const transaction = new CommittedTransaction()
+  for (const [index, zxid] of batch.zxids.entries()) {
+    const request = requests?.takeAnswered(batch.entries.view, batch.starts[index] as number) ?? null
+    try {
+      commits.apply(batch.describe(index, request, transaction), null, nowMs)
+    } catch (error) {
+      onFailure(applyFailureOf(zxid, error))
+      return
+    }
+    commits.finish(transaction, nowMs)
+  }
+  commits.sendReplies()
+}
+
 /**
  * Returns the error that stops the server if a transaction cannot be decoded. Part of it may already be in the tree, which then differs
  * from the trees of the other servers. The transaction may also be in the log, where a restart would fail in the same way.
  */
-export function applyFailureOf(zxid: number, error: unknown): StartupError {
+function applyFailureOf(zxid: number, error: unknown): StartupError {
   if (!(error instanceof DecodeError)) throw error
   return new StartupError(
     `the leader's transaction 0x${zxid.toString(16)} cannot be applied: ${error.message}. Does the leader run a newer release?`,

@@ -42,17 +42,13 @@ export interface ProposingPipelineParts {
   readonly metrics: ServerMetrics
   /** Called after each append to the log, so that the owner can check whether a snapshot is due. */
   readonly onAppended: () => void
-  /** Called with the monotonic time before committed transactions are applied. */
-  readonly onCommitting: (nowMs: number) => void
-  /** Called after they are applied, so that the owner can send the replies and resume paused connections. */
+  /** Called after committed transactions are applied. The owner must call `CommitStage.sendReplies`. */
   readonly onCommitted: () => void
   /** Called when the log has failed. The server must stop. */
   readonly onFailure: (error: Error) => void
 }
 
 export class ProposingPipeline implements WritePath {
-  /** The epoch is ending, so further writes are dropped. Their members submit them to the next leader. */
-  isClosed = false
   readonly isFull = false
   private readonly parts: ProposingPipelineParts
   private readonly replication: Replication
@@ -74,6 +70,7 @@ export class ProposingPipeline implements WritePath {
   private readonly transaction = new CommittedTransaction()
   private readonly appliedWaiters = new AppliedWaiters()
   private isFlushScheduled = false
+  private isClosed = false
   private isStopped = false
   private hasFailed = false
   /** The callback of `whenIdle` or `stop`. */
@@ -184,18 +181,27 @@ export class ProposingPipeline implements WritePath {
     if (this.mayPrepare()) this.prepare.createSession(null, session, RESUMPTION_CXID, clock.nowMs(), clock.monotonicMs())
   }
 
+  /** The epoch is ending, so further writes are dropped. Their members submit them to the next leader. */
+  close(): void {
+    this.isClosed = true
+  }
+
+  get isOpen(): boolean {
+    return !this.isStopped && !this.isClosed
+  }
+
   /** Returns false if the role is ending or the epoch has no zxid left. In the second case it also begins to end the role. */
   mayPrepare(): boolean {
-    if (this.isStopped || this.isClosed) return false
+    if (!this.isOpen) return false
     if (this.lastZxid < this.replication.zxidMax) return true
-    this.isClosed = true
+    this.close()
     this.replication.exhausted()
     return false
   }
 
   whenApplied(done: () => void): void {
-    // Never call `done` in these states, because some writes were dropped and will never be applied.
-    if (this.isStopped || this.isClosed) return
+    // Never call `done` then, because some writes were dropped and will never be applied.
+    if (!this.isOpen) return
     if (this.inProcess === 0) done()
     else this.appliedWaiters.add(this.lastZxid, done)
   }
@@ -288,7 +294,6 @@ export class ProposingPipeline implements WritePath {
     assert(this.committedZxid < zxid && zxid <= this.proposedZxid, 'commits must follow the order of the proposals')
     this.committedZxid = zxid
     this.committedMs = nowMs
-    this.parts.onCommitting(nowMs)
     this.applyCommitted()
   }
 
@@ -320,8 +325,8 @@ export class ProposingPipeline implements WritePath {
     const inSteps = batch.isExclusive ? this.inSteps : null
     while (this.appliedZxid < lastZxid) {
       batch.describe(this.appliedZxid + 1, transaction)
-      if (transaction.connection !== null) this.replication.answering()
-      if (!commits.apply(transaction, inSteps)) return false
+      if (transaction.connection !== null) this.replication.answering(transaction)
+      if (!commits.apply(transaction, inSteps, this.committedMs)) return false
       // The reply may cause the client's next write to be prepared, so the pending view must be up to date first.
       preparer.view.applied(++this.appliedZxid)
       commits.finish(transaction, this.committedMs)

@@ -2,6 +2,7 @@ import type { Session } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { StateObserver } from '../telemetry/state-observer.ts'
+import type { CommittedTransaction } from './commit-stage.ts'
 import type { WriteBatch } from './write-batch.ts'
 
 /** Connects a `ProposingPipeline` to its quorum. The owner calls `ProposingPipeline.commit` when the quorum has a proposal. */
@@ -20,7 +21,7 @@ export interface Replication {
   /** Counts the server's own acknowledgement: its log is synced up to `zxid`. */
   synced(zxid: number, nowMs: number): void
   /** Called before the reply to the oldest write of this server's own clients. */
-  answering(): void
+  answering(transaction: CommittedTransaction): void
   /** Called when a write needs a zxid above `zxidMax`. The pipeline drops it and all later ones. */
   exhausted(): void
 }

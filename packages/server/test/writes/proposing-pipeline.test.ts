@@ -77,6 +77,7 @@ class Workbench {
       database: this.database,
       metrics,
       audit: null,
+      frame: { before: () => {}, after: () => {} },
       onSessionCreated: () => {},
       onSessionResumed: () => {},
       onSessionClosed: () => {},
@@ -91,7 +92,6 @@ class Workbench {
       timers: this.timers,
       metrics,
       onAppended: () => {},
-      onCommitting: () => {},
       onCommitted: () => this.events.push('committed'),
       onFailure: (error) => this.events.push(`failed: ${error.message}`),
     })

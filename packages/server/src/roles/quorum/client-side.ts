@@ -16,17 +16,17 @@ import type { LeaseGrantor } from '../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../requests/session-service.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
-import { CommittedTransaction } from '../../writes/commit-stage.ts'
 import { ForwardedRequests, type RequestSender } from '../../writes/forwarded-requests.ts'
-import { applyFailureOf } from '../../writes/learner-pipeline.ts'
+import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
 import { localSessionsOf, type MemberParts, outstandingLimitOf, stackPartsOf } from './member-parts.ts'
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_MS = 5000
 /** A member that is receiving its leader's history waits up to this many times as long. */
 const CATCHING_UP_FACTOR = 3
-/** The longest time for which a stopping member waits for its clients to close their side, and the interval of that check. */
-const [CLOSE_WAIT_MS, CLOSE_CHECK_MS] = [100, 5]
+/** The longest time for which a stopping member waits for its clients to close their side. */
+const CLOSE_WAIT_MS = 100
+const CLOSE_CHECK_MS = 5
 
 /** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
 const NOT_KEPT = {
@@ -79,7 +79,7 @@ export class ClientSide {
   private postponedChange: (() => void) | null = null
   private isStopping = false
   /** A leader is sending this member its history. */
-  isCatchingUp = false
+  private isCatchingUp = false
   private leaderlessTimer: TimerHandle | null = null
   /** The connections that were closed since the last line in the log. */
   private readonly closedCounts = new Map<NotKept, number>()
@@ -138,7 +138,7 @@ export class ClientSide {
       this.awaitLeader(1)
     }
     // The role may have ended in the middle of a batch of commits.
-    current.clients.committed()
+    current.commits.sendReplies()
   }
 
   private awaitLeader(round: number): void {
@@ -205,13 +205,18 @@ export class ClientSide {
     this.current = null
     this.leader = null
     this.leaderlessTimer?.cancel()
-    current?.clients.stop()
+    current?.service.stop()
     current?.sessions.stop()
     endpoints.stopServing()
     endpoints.closeConnections()
   }
 
   // --- finding a leader ------------------------------------------------------------------------
+
+  /** Call when a leader begins to send its history. */
+  catchUp(): void {
+    this.isCatchingUp = true
+  }
 
   /** The `unloggedEpoch` that this server announces if it leads with the history of `currentEpoch`; undefined if it logs no resumptions. */
   unloggedEpochAfter(currentEpoch: number): number | undefined {
@@ -240,22 +245,8 @@ export class ClientSide {
   /** Applies the end of the log, and answers the writes in it. It must be committed, unless no client is connected. */
   applyUnapplied(): void {
     const { replica, runtime, onFailure } = this.parts
-    const { clients, commits, writes } = this.stack
-    const batch = replica.takeUnapplied()
-    const transaction = new CommittedTransaction()
-    const nowMs = runtime.clock.monotonicMs()
-    clients.committing(nowMs)
-    for (const [index, zxid] of batch.zxids.entries()) {
-      const request = writes.takeAnswered(batch.entries.view, batch.starts[index] as number)
-      try {
-        commits.apply(batch.describe(index, request, transaction), null)
-      } catch (error) {
-        onFailure(applyFailureOf(zxid, error))
-        return
-      }
-      commits.finish(transaction, nowMs)
-    }
-    clients.committed()
+    const { commits, writes } = this.stack
+    applyEndOfLog(replica.takeUnapplied(), commits, writes, runtime.clock.monotonicMs(), onFailure)
   }
 
   /**
@@ -277,17 +268,17 @@ export class ClientSide {
     this.leaderlessTimer?.cancel()
     this.leader = leader
     this.servedTerm = term
-    stack.clients.committing(runtime.clock.monotonicMs())
-    this.postponedChange?.()
-    this.postponedChange = null
-    stack.sessions.attach(authority)
-    metrics.connections.kept += stack.tracker.size
-    this.report(stack.tracker.size)
-    if (authority === null) stack.adoptSessions(replica.database, runtime.clock.monotonicMs())
-    stack.writes.attach(sender)
-    stack.leases.attach(grantor)
-    if (isServing) endpoints.serve(stack, 'serving')
-    stack.clients.committed()
+    stack.commits.changing(() => {
+      this.postponedChange?.()
+      this.postponedChange = null
+      stack.sessions.attach(authority)
+      metrics.connections.kept += stack.tracker.size
+      this.report(stack.tracker.size)
+      if (authority === null) stack.adoptSessions(replica.database, runtime.clock.monotonicMs())
+      stack.writes.attach(sender)
+      stack.leases.attach(grantor)
+      if (isServing) endpoints.serve(stack, 'serving')
+    })
   }
 
   /** A client that has read other flags could send requests that this leader cannot read, or would never use the extensions. */
@@ -310,7 +301,7 @@ export class ClientSide {
   finishRequests(done: () => void): void {
     const { current } = this
     this.isStopping = true
-    current?.clients.stop()
+    current?.service.stop()
     if (current === null || this.leader === null) done()
     else current.writes.whenAnswered(done)
   }

@@ -3,8 +3,7 @@
 
 import { LocalSessions } from '../../requests/local-sessions.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
-import { CommittedTransaction } from '../../writes/commit-stage.ts'
-import { applyFailureOf } from '../../writes/learner-pipeline.ts'
+import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
 import { ReadOnlyPath } from '../../writes/read-only-path.ts'
 import { stackPartsOf } from './member-parts.ts'
 import type { RoleParts } from './role-parts.ts'
@@ -37,39 +36,18 @@ export class ReadOnlyService {
       syncsOf: (path) => path,
       makeWrites: (commits) => new ReadOnlyPath(commits, runtime.clock),
     })
-    this.applyEndOfLog()
+    // Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
+    // These transactions have no outcome yet, so they answer no request and are not audited.
+    applyEndOfLog(parts.replica.takeUnapplied(), this.stack.commits, null, runtime.clock.monotonicMs(), parts.onFailure)
     endpoints.serve(this.stack, 'read-only')
     // Tools wait for this line, which Apache's server logs.
     logger.info('Read-only server started')
   }
 
-  /**
-   * Clients of this mode accept data that may never be committed, and may already have seen the end of the log on another server.
-   * These transactions have no outcome yet, so they answer no request and are not audited.
-   */
-  private applyEndOfLog(): void {
-    const { replica, runtime, onFailure } = this.parts
-    const { clients, commits } = this.stack
-    const batch = replica.takeUnapplied()
-    const transaction = new CommittedTransaction()
-    const nowMs = runtime.clock.monotonicMs()
-    clients.committing(nowMs)
-    for (const [index, zxid] of batch.zxids.entries()) {
-      try {
-        commits.apply(batch.describe(index, null, transaction), null)
-      } catch (error) {
-        onFailure(applyFailureOf(zxid, error))
-        return
-      }
-      commits.finish(transaction, nowMs)
-    }
-    clients.committed()
-  }
-
   stop(): void {
     const { endpoints } = this.parts
     endpoints.stopServing()
-    this.stack.clients.stop()
+    this.stack.service.stop()
     this.stack.sessions.stop()
     endpoints.closeConnections()
   }

@@ -73,7 +73,7 @@ export class Handover {
     if (this.stage === 'ending') return
     this.stop()
     this.stage = 'ending'
-    this.pipeline.isClosed = true
+    this.pipeline.close()
     const isDrained = (): boolean => this.pipeline.inProcess === 0
     const { keepsConnections, areLocalSessionsEnabled } = this.parts.config.quorum
     const areAllKept = (): boolean =>
@@ -120,7 +120,7 @@ export class Handover {
   retire(reason: string, links: readonly QuorumLink[]): void {
     this.stop()
     this.stage = 'ending'
-    this.pipeline.isClosed = true
+    this.pipeline.close()
     // Deferred, because the caller may be in the middle of a commit.
     const end = (): void => this.parts.runtime.timers.soon(() => this.end(reason))
     this.waitFor(() => links.every(({ isOpen }) => !isOpen), LINGER_MS, end)

@@ -1,4 +1,5 @@
 import {
+  assert,
   type Leader,
   LeaderReconfigAuthority,
   localOwner,
@@ -84,7 +85,6 @@ export class LeaderServing {
       timers: runtime.timers,
       metrics,
       onAppended: () => replica.snapshots.appended(),
-      onCommitting: (nowMs) => stack.clients.committing(nowMs),
       onCommitted: () => {
         stack.writes.answerReleased()
         this.sendReplies()
@@ -119,7 +119,7 @@ export class LeaderServing {
   }
 
   private sendReplies(): void {
-    this.stack.clients.committed()
+    this.stack.commits.sendReplies()
     this.stack.writes.tellWaiters()
   }
 
@@ -136,10 +136,9 @@ export class LeaderServing {
   }
 
   private requestSync(link: QuorumLink | null): void {
-    const { isClosed, lastZxid } = this.pipeline
     // A closed pipeline drops writes, so the sync is dropped too. Otherwise a client could get the reply to its sync but none to its
     // earlier write.
-    if (!isClosed) this.leader.syncRequested(link, lastZxid)
+    if (this.pipeline.isOpen) this.leader.syncRequested(link, this.pipeline.lastZxid)
   }
 
   /** The oldest sync of this server's clients may be answered. */
@@ -227,7 +226,7 @@ export class LeaderServing {
   /** Accepts no more requests. The caller must stop the pipeline. */
   stop(): void {
     this.isStopped = true
-    this.pipeline.isClosed = true
+    this.pipeline.close()
     this.handover.stop()
     this.reaper.stop()
     this.diskCheck.stop()
@@ -274,7 +273,10 @@ export class LeaderServing {
         this.diskCheck.synced(zxid)
         leader.selfSynced(zxid)
       },
-      answering: () => void stack.writes.takeOldest(),
+      answering: ({ connection, xid }) => {
+        const write = stack.writes.takeOldest()
+        assert(write.connection === connection && write.xid === xid, 'the pipeline must answer the oldest unanswered write')
+      },
       exhausted: () => this.handover.begin('the counter of this epoch is used up'),
     }
   }

@@ -309,7 +309,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.liveness.heard()
     if (this.isOver || this.serving === null) return
     this.serving.pipeline.chunkDone()
-    this.serving.stack.clients.committed()
   }
 
   linkRaw(link: QuorumLink, bytes: Uint8Array, start: number, end: number): number {
@@ -402,7 +401,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    this.parts.clients.isCatchingUp = !this.isOver
+    if (!this.isOver) this.parts.clients.catchUp()
     this.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.writeAckEpoch(this.out(), lastZxid, epoch)
     this.link?.flushLater()

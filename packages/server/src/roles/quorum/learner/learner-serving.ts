@@ -61,7 +61,6 @@ export class LearnerServing {
     stack.commits.finishSteps()
     const nowMs = times.commitMs()
     this.parts.metrics.quorum.learnerCommitsReceived++
-    stack.clients.committing(nowMs)
     if (observers !== null) {
       pipeline.peek((bytes, start, end) => observers.inform(zxid, designatedLeader, bytes, start, end))
       times.informed()
