@@ -95,12 +95,14 @@ export { WATCH_PERSISTENT, WATCH_RECURSIVE, WATCH_STANDARD, type Watcher } from 
 export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
+export { Handover } from './zab/handover.ts'
 export { type Checkpoint, Leader } from './zab/leader.ts'
 export type { LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { Learner } from './zab/learner.ts'
 export type { LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
+export { LifeSigns } from './zab/life-signs.ts'
 export {
   fingerprintOf,
   type Joining,

@@ -1,7 +1,8 @@
 // Changes of leader whose exact course the test chooses. Some tests also plant a bug, to show that they would notice it.
 
+import { Handover } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { Endpoints, ForwardedRequests, Handover, SessionService } from '@tskeeper/server/internals'
+import { Endpoints, ForwardedRequests, SessionService } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { serverAddress } from '../src/world/server-node.ts'

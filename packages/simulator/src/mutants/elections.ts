@@ -1,13 +1,12 @@
 // Bugs that leave a healthy quorum without a leader.
 
-import { FastLeaderElection } from '@tskeeper/core'
+import { FastLeaderElection, LifeSigns } from '@tskeeper/core'
 import {
   ElectionLinks,
   ElectionListener,
   LeaderLivenessCheck,
   LeaderRole,
   LeadingPort,
-  LifeSigns,
   MemberAddresses,
 } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'

@@ -9,6 +9,7 @@ import {
   Leader,
   type LeaderEffects,
   type LearnerLineage,
+  type LifeSigns,
   type OwnTransaction,
   type QuorumVerifier,
   type SyncKind,
@@ -27,7 +28,7 @@ import type { LimitProbe } from '../feeding/limit-probe.ts'
 import { isIntroduction } from '../feeding/member-limits.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { beginSynchronisation, recordSyncs } from '../feeding/sync-sender.ts'
-import { LifeSigns } from '../life-signs.ts'
+import { makeLifeSigns } from '../life-signs.ts'
 import { BackupPacketType } from '../link/backup-packets.ts'
 import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
 import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
@@ -70,7 +71,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   /** The voters that were refused because of their data, each with the epoch on its disk. */
   private readonly outsiders = new Map<number, number>()
   private heartbeatTimer: TimerHandle | null = null
-  private readonly lifeSigns: LifeSigns
+  private readonly lifeSigns: LifeSigns<QuorumLink>
   private serving: LeaderServing | null = null
   private isOver = false
   /**
@@ -109,7 +110,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
       this,
     )
     this.heartbeats = new HeartbeatDelays(parts.runtime.clock, this.leader.heartbeatMs)
-    this.lifeSigns = new LifeSigns(parts, this.leader, (reason) => this.end(reason))
+    this.lifeSigns = makeLifeSigns(parts, this.leader, (reason) => this.end(reason))
   }
 
   // --- Role ------------------------------------------------------------------------------------

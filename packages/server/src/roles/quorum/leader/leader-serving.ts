@@ -24,7 +24,7 @@ import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-parts.ts'
 import type { RoleParts } from '../role-parts.ts'
-import { Handover } from './handover.ts'
+import { type LeaderHandover, makeHandover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
 import { OwnDiskCheck } from './own-disk-check.ts'
@@ -38,7 +38,7 @@ export class LeaderServing {
   readonly pipeline: ProposingPipeline
   readonly broadcast: LearnerBroadcast
   readonly requests: LearnerRequests
-  readonly handover: Handover
+  readonly handover: LeaderHandover
   private readonly parts: RoleParts
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
@@ -92,7 +92,7 @@ export class LeaderServing {
       onFailure: parts.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = new Handover(parts, leader, pipeline, resign)
+    this.handover = makeHandover(parts, leader, pipeline, resign)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,

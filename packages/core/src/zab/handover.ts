@@ -1,0 +1,291 @@
+// Ends a leader's epoch on purpose: because the server stops, because an operator asks for it, or because the zxids are used up.
+//
+//   stage        waits until                                            at most
+//   leading      `move`, `begin` or `retire` is called
+//   checking     a successor answers; only for an operator's `move`     CHECK_MS, and then nothing changes
+//   draining     the accepted writes are committed, or cannot be
+//   replying     the last replies are safe                              LAST_REPLIES_MS
+//   asking       every learner has synced and applied the writes        STRAGGLERS_MS
+//   insisting    the learners that are indispensable have done so       CHECK_MS
+//   lingering    the learners that know the successor have left         LINGER_MS
+//   over
+//
+// The successor is named after `insisting`. It starts a new epoch in the ordinary way, but without an election. Without a successor
+// the leader just resigns. A wrong successor is as harmless as a wrong result of an election.
+
+import { assert } from '@tskeeper/protocol/basics'
+import { serverNames } from '../membership/server-names.ts'
+import type { Checkpoint, Leader } from './leader.ts'
+
+/** A successor that needs longer to answer and to sync the current proposals counts as behind. */
+const CHECK_MS = 1000
+/**
+ * The time for the last replies to reach clients whose connections will be closed, because a reset could discard them. Apache's learners
+ * also need it to apply the commits, which they do in other threads.
+ */
+const LAST_REPLIES_MS = 50
+/** Once the successor is ready, the leader waits this long at most for other learners whose clients can wait for the next leader. */
+const STRAGGLERS_MS = 100
+/** The time that learners have to close their links. If the leader closed first, a reset could discard its last packets. */
+const LINGER_MS = 500
+
+/** What a handover asks of its shell. `Asker` is the shell's token for an operator's request. */
+export interface HandoverEffects<Link, Asker> {
+  /** False for Apache's servers and for releases before 0.4.0. */
+  knowsHandover(link: Link): boolean
+  /** Whether a change of leader closes connections of this learner's clients, or with null, of this server's. */
+  closesConnections(link: Link | null): boolean
+  isOpen(link: Link): boolean
+  /** Whether all accepted writes are committed. */
+  isDrained(): boolean
+  /** Tests whether this server could store the next epoch. Returns the problem, or null. */
+  tryWriteEpoch(): string | null
+  /** `timedOut` must follow after this time, unless `cancelTimer` comes first. There is one timer at most. */
+  startTimer(delayMs: number): void
+  cancelTimer(): void
+  refuse(asker: Asker, reason: string): void
+  /** No more writes may be accepted. */
+  closeWrites(): void
+  /** `progressed` must follow when `isDrained` is true. */
+  awaitDrain(): void
+  /** Tells these learners, and then this server, which server leads next. */
+  nameSuccessor(successorId: number, links: readonly Link[]): void
+  resign(reason: string): void
+}
+
+/** `reason` says why the epoch ends. */
+type Stage<Link, Asker> =
+  /** `deciding` lies between two stages, so that an effect that closes a link cannot end the same stage again. */
+  | { readonly name: 'leading' | 'deciding' | 'over' }
+  | { readonly name: 'checking'; readonly asker: Asker; readonly checkpoint: Checkpoint }
+  | { readonly name: 'draining' | 'replying'; readonly reason: string }
+  | { readonly name: 'asking' | 'insisting'; readonly reason: string; readonly checkpoint: Checkpoint }
+  | { readonly name: 'lingering'; readonly reason: string; readonly links: readonly Link[] }
+
+export class Handover<Link extends object, Asker> {
+  private readonly serverId: number
+  private readonly leader: Leader<Link>
+  private readonly effects: HandoverEffects<Link, Asker>
+  private stage: Stage<Link, Asker> = { name: 'leading' }
+  /** The operator's choice of a successor. */
+  private targetId: number | null = null
+  /** This server will not be part of the next quorum. */
+  private isStopping = false
+
+  constructor(serverId: number, leader: Leader<Link>, effects: HandoverEffects<Link, Asker>) {
+    this.serverId = serverId
+    this.leader = leader
+    this.effects = effects
+  }
+
+  /** Hands over to `targetId`, or to any follower if that is null. If that is not possible, refuses and keeps leading. */
+  move(targetId: number | null, asker: Asker): void {
+    const obstacle =
+      this.stage.name === 'leading'
+        ? (this.obstacleTo(targetId) ?? this.effects.tryWriteEpoch())
+        : 'the leader is already handing over'
+    if (obstacle !== null) {
+      this.effects.refuse(asker, obstacle)
+      return
+    }
+    this.targetId = targetId
+    this.enter({ name: 'checking', asker, checkpoint: this.leader.askAll() }, CHECK_MS)
+  }
+
+  /** Hands over to the best successor, if there is one, and resigns. */
+  begin(reason: string, isStopping = false): void {
+    this.isStopping ||= isStopping
+    if (this.stage.name === 'leading' || this.stage.name === 'checking') this.drain(reason)
+  }
+
+  /** Resigns when these learners have left. They must know the next leader. */
+  retire(reason: string, links: readonly Link[]): void {
+    this.effects.closeWrites()
+    this.enter({ name: 'lingering', reason, links }, LINGER_MS)
+  }
+
+  /** A learner has sent packets or has left, or the writes are drained. */
+  progressed(): void {
+    if (this.isComplete()) this.advance()
+  }
+
+  timedOut(): void {
+    this.advance()
+  }
+
+  /** The role has ended. */
+  stop(): void {
+    this.enter({ name: 'over' })
+  }
+
+  // --- the stages ------------------------------------------------------------------------------
+
+  private enter(stage: Stage<Link, Asker>, limitMs: number | null = null): void {
+    this.effects.cancelTimer()
+    this.stage = stage
+    if (limitMs !== null) this.effects.startTimer(limitMs)
+    this.progressed()
+  }
+
+  /** Whether the stage has what it waits for. */
+  private isComplete(): boolean {
+    const { stage, effects } = this
+    switch (stage.name) {
+      case 'leading':
+      case 'deciding':
+      case 'over':
+        return false
+      case 'checking':
+        return this.successorAt(stage.checkpoint) !== null
+      case 'draining':
+        return effects.isDrained() || !this.mayCommit()
+      case 'replying':
+        return !effects.closesConnections(null) && this.allKnowHandover(this.links)
+      case 'asking':
+        return this.lateAt(stage.checkpoint).length === 0
+      case 'insisting': {
+        const late = this.lateAt(stage.checkpoint)
+        return late.length === 0 || (this.successorAt(stage.checkpoint) !== null && this.allKnowHandover(late))
+      }
+      case 'lingering':
+        return this.haveLeft(stage.links)
+    }
+  }
+
+  /** Ends the stage, because it is complete or its time is up. */
+  private advance(): void {
+    const { stage, effects } = this
+    this.enter({ name: 'deciding' })
+    switch (stage.name) {
+      case 'checking':
+        if (this.successorAt(stage.checkpoint) !== null) this.drain('an operator has asked for another leader')
+        else {
+          effects.refuse(stage.asker, this.refusalAt(stage.checkpoint))
+          this.targetId = null
+          this.enter({ name: 'leading' })
+        }
+        break
+      case 'draining':
+        if (effects.isDrained()) this.enter({ ...stage, name: 'replying' }, LAST_REPLIES_MS)
+        else this.retire(stage.reason, [])
+        break
+      case 'replying':
+        this.enter({ ...stage, name: 'asking', checkpoint: this.leader.askAll() }, STRAGGLERS_MS)
+        break
+      case 'asking':
+        this.enter({ ...stage, name: 'insisting' }, CHECK_MS)
+        break
+      case 'insisting':
+        this.nameSuccessor(stage.reason, stage.checkpoint)
+        break
+      case 'lingering':
+        this.stop()
+        effects.resign(stage.reason)
+        break
+      case 'leading':
+      case 'deciding':
+      case 'over':
+        assert(false, 'only a stage that waits has a timer')
+    }
+  }
+
+  private drain(reason: string): void {
+    this.effects.closeWrites()
+    this.enter({ name: 'draining', reason })
+    this.effects.awaitDrain()
+  }
+
+  private nameSuccessor(reason: string, checkpoint: Checkpoint): void {
+    const { leader, effects } = this
+    // Any successor is better than an election, even if the operator's choice has just failed.
+    if (this.successorAt(checkpoint) === null) this.targetId = null
+    const successor = this.successorAt(checkpoint)
+    if (successor === null) {
+      this.retire(reason, [])
+      return
+    }
+    const told = this.links.filter((link) => effects.knowsHandover(link))
+    effects.nameSuccessor(successor, told)
+    const awaited = told.filter((link) => leader.hasReached(link, checkpoint))
+    this.retire(`${reason}, and server ${successor} takes over`, awaited)
+  }
+
+  private mayCommit(): boolean {
+    const { leader } = this
+    // With an oracle, a leader is answered although no follower is connected.
+    return leader.committed.containsQuorum(new Set([this.serverId, ...this.votersAmong(this.links)])) || leader.isAnswered
+  }
+
+  private lateAt(checkpoint: Checkpoint): Link[] {
+    return this.links.filter((link) => !this.leader.hasReached(link, checkpoint))
+  }
+
+  private allKnowHandover(links: readonly Link[]): boolean {
+    return links.every((link) => this.effects.knowsHandover(link))
+  }
+
+  private haveLeft(links: readonly Link[]): boolean {
+    return links.every((link) => !this.effects.isOpen(link))
+  }
+
+  // --- the successor ---------------------------------------------------------------------------
+
+  /** The learners that get live packets and answer them. */
+  private get links(): Link[] {
+    const { leader } = this
+    return [...leader.forwarding, ...leader.observing].filter((link) => leader.isInBroadcast(link))
+  }
+
+  private votersAmong(links: readonly Link[]): number[] {
+    const { leader } = this
+    return links.flatMap((link) => leader.sidOf(link) ?? []).filter((sid) => leader.committed.voters.has(sid))
+  }
+
+  /** The reason why no successor can be named, whatever the followers answer; null if there is none. */
+  private obstacleTo(targetId: number | null): string | null {
+    const { committed, lastSeen } = this.leader
+    const { links } = this
+    if (lastSeen.version > committed.version) return 'a reconfiguration is in progress'
+    // Such a voter would start an election, and the successor may need it for its quorum.
+    const others = this.votersAmong(links.filter((link) => !this.effects.knowsHandover(link)))
+    if (others.length > 0) return `all voters must run tskeeper 0.4.0 or later, unlike ${serverNames(others)}`
+    const followers = this.votersAmong(links)
+    if (targetId === null) return followers.length === 0 ? 'the leader has no follower that could take over' : null
+    if (!committed.voters.has(targetId))
+      return `server ${targetId} is not a voter; the voters are ${[...committed.voters].join(', ')}`
+    if (committed.weightOf(targetId) === 0) return `server ${targetId} has the weight 0, so it must not lead`
+    return followers.includes(targetId) ? null : `server ${targetId} is not connected to the leader, or is still catching up`
+  }
+
+  private readyAt(checkpoint: Checkpoint): number[] {
+    return this.votersAmong(this.links.filter((link) => this.leader.hasReached(link, checkpoint)))
+  }
+
+  /**
+   * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, and then the highest id, with
+   * which rolling restarts usually begin.
+   */
+  private successorAt(checkpoint: Checkpoint): number | null {
+    const { targetId } = this
+    const { committed } = this.leader
+    const ready = this.readyAt(checkpoint)
+    const remaining = new Set(this.isStopping ? ready : [...ready, this.serverId])
+    if (this.obstacleTo(targetId) !== null || !committed.containsQuorum(remaining)) return null
+    const candidates = ready.filter((sid) => committed.weightOf(sid) > 0 && (targetId === null || sid === targetId))
+    const closing = this.votersAmong(this.links.filter((link) => this.effects.closesConnections(link)))
+    const keeping = candidates.filter((sid) => !closing.includes(sid))
+    return candidates.length === 0 ? null : Math.max(...(keeping.length > 0 ? keeping : candidates))
+  }
+
+  private refusalAt(checkpoint: Checkpoint): string {
+    const { targetId } = this
+    const ready = this.readyAt(checkpoint)
+    const late = [...this.leader.committed.voters].filter((sid) => sid !== this.serverId && !ready.includes(sid))
+    const what = `not confirmed the latest transactions within ${CHECK_MS} ms`
+    if (targetId !== null && late.includes(targetId))
+      return this.obstacleTo(targetId) ?? `server ${targetId} is behind: it has ${what}`
+    return (
+      this.obstacleTo(targetId) ?? `no quorum would remain: ${serverNames(late)} ${late.length === 1 ? 'has' : 'have'} ${what}`
+    )
+  }
+}

@@ -1,0 +1,188 @@
+// The leader's part in early failover. It sends frequent signs of life, so that tskeeper followers notice its failure long before
+// `syncLimit`. The follower's part is in leader-liveness.ts.
+//
+// The next leader can expire sessions one session timeout after its election. By then, no server that stayed with this leader may
+// still answer their clients. Servers with leases stop by themselves. For servers without leases (Apache's and earlier releases),
+// the leader takes two precautions:
+//
+// - It allows early failover only if no such learner could be left behind with it.
+// - It resigns when the silent voters are enough to have replaced it. That closes all its links, and with them those of observers
+// behind an observer master, which the leader does not know.
+
+import { serverNames } from '../membership/server-names.ts'
+import type { Leader } from './leader.ts'
+import { LIFE_SIGN_INTERVAL_MS } from './leader-liveness.ts'
+
+/**
+ * If a voter has been silent for this many intervals, its signs of life carry the "unheard" flag, which asks it to answer. If the
+ * flag stays set, the voter gives up on this leader.
+ */
+const UNHEARD_INTERVALS = 2
+/**
+ * If the leader has not heard from a quorum for this long, it sends the "unheard" flag to all followers. That frees them to join
+ * the other voters in an election. The value is long enough for idle followers of earlier releases, which send a packet only
+ * twice per tick.
+ */
+const NO_QUORUM_MS = 1500
+/**
+ * If no proposal is committed for this long, the disks of some followers may hang. The leader then sends the "unheard" flag to
+ * the followers that have acknowledged the next proposal. These followers are not a quorum, so they start an election only if
+ * other voters have lost the leader too.
+ */
+const NO_COMMIT_MS = 1500
+
+export interface LifeSignSettings {
+  readonly serverId: number
+  /** The silence after which a follower reports its leader as lost. 0 turns the signs of life off. */
+  readonly leaderSilenceLimitMs: number
+  readonly minSessionTimeoutMs: number
+  readonly tickTimeMs: number
+}
+
+/** What the signs of life ask of their shell. */
+export interface LifeSignEffects<Link> {
+  /** From the learner's first packet. `isTold` is false if that had no extension, as with Apache's servers. */
+  abilitiesOf(link: Link): { readonly isTold: boolean; readonly hasLeases: boolean }
+  /** `intervalPassed` must follow after this time, unless `cancelTimer` comes first. */
+  startTimer(delayMs: number): void
+  cancelTimer(): void
+  sendSign(link: Link, isFailoverAllowed: boolean, isUnheard: boolean): void
+  resign(reason: string): void
+}
+
+export class LifeSigns<Link extends object> {
+  private readonly settings: LifeSignSettings
+  private readonly leader: Leader<Link>
+  private readonly effects: LifeSignEffects<Link>
+  /** Until the leader serves, it only records which servers it hears. */
+  private stage: 'listening' | 'signing' | 'over' = 'listening'
+  /**
+   * Time is measured by counting timer intervals, so that a pause of this process is not mistaken for silence of the other
+   * servers.
+   */
+  private interval = 0
+  /** The interval in which each server was last heard. Infinity for Apache's servers, which never leave a leader early. */
+  private readonly heardIn = new Map<number, number>()
+  private readonly ackedZxids = new WeakMap<Link, number>()
+  private committedZxid = -1
+  /** The last interval in which a proposal was committed, or in which none was pending. */
+  private progressIn = 0
+  private readonly signedLinks = new WeakSet<Link>()
+
+  constructor(settings: LifeSignSettings, leader: Leader<Link>, effects: LifeSignEffects<Link>) {
+    this.settings = settings
+    this.leader = leader
+    this.effects = effects
+  }
+
+  start(): void {
+    if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
+    this.stage = 'signing'
+    this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+  }
+
+  intervalPassed(): void {
+    this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+    this.interval++
+    this.noteProgress()
+    this.sign()
+    this.checkSilence()
+  }
+
+  stop(): void {
+    this.stage = 'over'
+    this.effects.cancelTimer()
+  }
+
+  /**
+   * Sends signs of life at once. The new learner needs its first sign. Its arrival may also rule out early failover, and the
+   * followers must learn that before the new learner serves clients.
+   */
+  learnerJoins(): void {
+    if (this.stage === 'signing') this.sign()
+  }
+
+  heard(link: Link): void {
+    const sid = this.leader.sidOf(link)
+    if (sid !== null) this.heardIn.set(sid, this.effects.abilitiesOf(link).isTold ? this.interval : Number.POSITIVE_INFINITY)
+  }
+
+  acknowledged(link: Link, zxid: number): void {
+    this.ackedZxids.set(link, zxid)
+  }
+
+  private noteProgress(): void {
+    const { lastCommitted, lastProposed, committed, lastSeen } = this.leader
+    // A pending reconfiguration does not count as a stall. It needs acknowledgements from the new members too, so a new leader
+    // would not help.
+    if (lastCommitted !== this.committedZxid || lastCommitted === lastProposed || lastSeen.version > committed.version)
+      this.progressIn = this.interval
+    this.committedZxid = lastCommitted
+  }
+
+  private awaitsStalledCommit(link: Link): boolean {
+    const isStalled = this.interval - this.progressIn > NO_COMMIT_MS / LIFE_SIGN_INTERVAL_MS
+    return isStalled && (this.ackedZxids.get(link) ?? -1) > this.leader.lastCommitted
+  }
+
+  private sign(): void {
+    const { leader, effects } = this
+    const links = [...leader.forwarding, ...leader.observing]
+    const isFailoverAllowed = links.every(
+      (link) => effects.abilitiesOf(link).hasLeases || this.isNeededForFailover(leader.sidOf(link)),
+    )
+    const silent = this.silentVoters(NO_QUORUM_MS)
+    const hasQuorum = leader.committed.containsQuorum(new Set([...leader.committed.voters].filter((sid) => !silent.has(sid))))
+    for (const link of links) {
+      if (!leader.isInBroadcast(link) || !this.maySign(link)) continue
+      this.signedLinks.add(link)
+      effects.sendSign(link, isFailoverAllowed, isFailoverAllowed && this.isUnheard(link, hasQuorum))
+    }
+  }
+
+  private isUnheard(link: Link, hasQuorum: boolean): boolean {
+    const sid = this.leader.sidOf(link)
+    if (sid === null || !this.leader.committed.voters.has(sid)) return false
+    return !hasQuorum || this.awaitsStalledCommit(link) || this.interval - (this.heardIn.get(sid) ?? 0) >= UNHEARD_INTERVALS
+  }
+
+  /**
+   * A follower of an earlier release treats its first sign of life as a permanent permission for early failover. So it gets signs
+   * only if a failover needs every other member, as with three voters and no observers. Then no member can stay behind with the
+   * old leader.
+   */
+  private maySign(link: Link): boolean {
+    const { hasLeases, isTold } = this.effects.abilitiesOf(link)
+    if (hasLeases || this.signedLinks.has(link)) return true
+    const { voters, observers } = this.leader.committed
+    return isTold && [...voters, ...observers].every((sid) => sid === this.settings.serverId || this.isNeededForFailover(sid))
+  }
+
+  /**
+   * True if the other followers need server `sid` to form a quorum. In that case they cannot elect a new leader while `sid` still
+   * follows this one.
+   */
+  private isNeededForFailover(sid: number | null): boolean {
+    const { committed } = this.leader
+    const others = [...committed.voters].filter((voter) => voter !== sid && voter !== this.settings.serverId)
+    return !committed.containsQuorum(new Set(others))
+  }
+
+  private silentVoters(limitMs: number): Set<number> {
+    const { leader } = this
+    const sinceInterval = this.interval - limitMs / LIFE_SIGN_INTERVAL_MS
+    const silent = new Set([...leader.committed.voters].filter((sid) => (this.heardIn.get(sid) ?? 0) < sinceInterval))
+    silent.delete(this.settings.serverId)
+    for (const sid of leader.synchronisingSids()) silent.delete(sid)
+    return silent
+  }
+
+  private checkSilence(): void {
+    const { leader, settings } = this
+    // An idle follower only answers PINGs, twice per tick.
+    const limitMs = Math.max(settings.leaderSilenceLimitMs + settings.minSessionTimeoutMs / 2, settings.tickTimeMs)
+    const silent = this.silentVoters(limitMs)
+    if (leader.committed.containsQuorum(silent))
+      this.effects.resign(`${serverNames(silent)} have been silent for ${limitMs} ms, and may have elected another leader`)
+  }
+}

@@ -1,0 +1,130 @@
+import { expect, test } from 'vitest'
+import type { Leader } from '../../src/zab/leader.ts'
+import { LifeSigns } from '../../src/zab/life-signs.ts'
+import { makeConfig } from './configs.ts'
+
+const RELEASES = {
+  new: { isTold: true, hasLeases: true },
+  old: { isTold: true, hasLeases: false },
+  apache: { isTold: false, hasLeases: false },
+}
+type Release = keyof typeof RELEASES
+
+/** Server 1 leads. Its learners have the ids 2, 3 and so on, followers first. */
+function lead(followers: readonly Release[], observers: readonly Release[] = [], leaderSilenceLimitMs = 900) {
+  const links = [...followers, ...observers].map((release, i) => ({ sid: i + 2, release }))
+  type Link = (typeof links)[number]
+  const [forwarding, observing] = [links.slice(0, followers.length), links.slice(followers.length)]
+  const committed = makeConfig([1, ...forwarding.map(({ sid }) => sid)], { observers: observing.map(({ sid }) => sid) })
+  const leader = {
+    ...{ forwarding, observing, committed, lastSeen: committed, lastCommitted: 7, lastProposed: 7 },
+    sidOf: ({ sid }: Link) => sid,
+    isInBroadcast: () => true,
+    synchronisingSids: () => [],
+  }
+  const reasons: string[] = []
+  const sent = new Map<Link, { isFailoverAllowed: boolean; isUnheard: boolean }>()
+  let hasTimer = false
+  const settings = { serverId: 1, tickTimeMs: 2000, minSessionTimeoutMs: 4000, leaderSilenceLimitMs }
+  const signs = new LifeSigns(settings, leader as unknown as Leader<Link>, {
+    abilitiesOf: ({ release }) => RELEASES[release],
+    startTimer: () => {
+      hasTimer = true
+    },
+    cancelTimer: () => {
+      hasTimer = false
+    },
+    sendSign: (link, isFailoverAllowed, isUnheard) => void sent.set(link, { isFailoverAllowed, isUnheard }),
+    resign: (reason) => void reasons.push(reason),
+  })
+  signs.start()
+  for (const link of links) signs.heard(link)
+  return {
+    signs,
+    leader,
+    links,
+    sent,
+    reasons,
+    /** Returns for each learner whether its last sign allows an early failover; null if it got none. */
+    pass(intervalCount: number, heardIds: readonly number[] = []) {
+      for (let i = 0; i < intervalCount; i++) {
+        sent.clear()
+        for (const link of links) if (heardIds.includes(link.sid)) signs.heard(link)
+        if (!hasTimer) break
+        hasTimer = false
+        signs.intervalPassed()
+      }
+      return links.map((link) => sent.get(link)?.isFailoverAllowed ?? null)
+    },
+  }
+}
+
+test.for<[Release[], Release[], (boolean | null)[]]>([
+  [['new', 'new'], ['new'], [true, true, true]],
+  [['new', 'old'], [], [true, true]],
+  [['old', 'old'], [], [true, true]],
+  [['new', 'apache'], [], [true, null]],
+  [['new', 'new'], ['apache'], [false, false, null]],
+  [['new', 'new'], ['old'], [false, false, null]],
+  [['old', 'old'], ['new'], [null, null, true]],
+  [['new', 'new', 'new', 'apache'], [], [false, false, false, null]],
+  [['old', 'old', 'old', 'old'], [], [null, null, null, null]],
+])(
+  'with followers %j and observers %j, early failover is allowed only if every server that could miss it has leases',
+  ([followers, observers, signs]) => {
+    expect(lead(followers, observers).pass(1)).toEqual(signs)
+  },
+)
+
+test('a leader resigns when a quorum has been silent for the silence limit plus half of the minimum session timeout', () => {
+  const leader = lead(['new', 'old'])
+
+  leader.pass(29)
+  expect(leader.reasons).toEqual([])
+  leader.pass(1)
+
+  expect(leader.reasons).toEqual([expect.stringContaining('silent for 2900 ms')])
+})
+
+test("a leader waits for syncLimit if the others cannot replace it without Apache's followers", () => {
+  const leader = lead(['new', 'apache'])
+
+  leader.pass(100)
+
+  expect(leader.reasons).toEqual([])
+})
+
+const ALL = [2, 3, 4, 5]
+
+test.for([
+  { when: 'a voter is silent for one interval', heard: [2, 3, 4], intervals: 1, unheard: [] },
+  { when: 'a voter is silent for two intervals', heard: [2, 3, 4], intervals: 2, unheard: [5] },
+  { when: 'no quorum is heard for 1.5 s', heard: [2], intervals: 15, unheard: [3, 4, 5] },
+  { when: 'no quorum is heard for longer', heard: [2], intervals: 16, unheard: ALL },
+  { when: 'a commit stalls for 1.5 s', heard: ALL, acknowledger: 3, intervals: 16, unheard: [] },
+  { when: 'a commit stalls for longer', heard: ALL, acknowledger: 3, intervals: 17, unheard: [3] },
+  { when: 'a reconfiguration stalls', heard: ALL, acknowledger: 3, isReconfig: true, intervals: 17, unheard: [] },
+])('when $when, the voters $unheard get the unheard flag, and a silent observer never', (row) => {
+  const { signs, leader, links, sent, ...time } = lead(['new', 'new', 'new', 'new'], ['new'])
+  if (row.acknowledger !== undefined) leader.lastProposed = 8
+  if (row.isReconfig === true) leader.lastSeen = makeConfig([1, 2, 3], { version: 8 })
+  for (const link of links) if (link.sid === row.acknowledger) signs.acknowledged(link, 8)
+
+  time.pass(row.intervals, row.heard)
+
+  expect(links.filter((link) => sent.get(link)?.isUnheard).map(({ sid }) => sid)).toEqual(row.unheard)
+})
+
+test.for([
+  { stage: 'listening', limitMs: 0, count: 0 },
+  { stage: 'signing', limitMs: 900, count: 2 },
+  { stage: 'over', limitMs: 900, count: 0 },
+])('in the stage $stage, a joining learner and an interval each cause $count signs', ({ stage, limitMs, count }) => {
+  const leader = lead(['new', 'new'], [], limitMs)
+  if (stage === 'over') leader.signs.stop()
+
+  leader.signs.learnerJoins()
+  expect(leader.sent.size).toBe(count)
+  leader.pass(1)
+  expect(leader.sent.size).toBe(count)
+})
