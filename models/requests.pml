@@ -179,7 +179,7 @@ inline serve(m) {
   fi
 }
 
-// --- applying the log (forwarded-requests.ts, session-service.ts) ------------------------------
+// --- applying the log (unanswered-requests.ts, session-service.ts) -----------------------------
 
 inline applyResumption(m) {
 #ifndef WITHOUT_CLOSE_AT_RESUMPTION
@@ -251,7 +251,7 @@ inline apply(m) {
   applied[m]++
 }
 
-// --- losing and finding a leader (client-side.ts) ----------------------------------------------
+// --- losing and finding a leader (kept-connections.ts, unanswered-requests.ts) -----------------
 
 // Takes the requests that meet the condition, about `type` and `id`, off a link.
 inline lose(m, condition) {

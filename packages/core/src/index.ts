@@ -96,6 +96,15 @@ export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
 export { Handover } from './zab/handover.ts'
+export {
+  type ConnectionEffects,
+  hasMoved,
+  KeptConnections,
+  LEADERLESS_MS,
+  type LeaderTerm,
+  NOT_KEPT,
+  type NotKept,
+} from './zab/kept-connections.ts'
 export { type Checkpoint, Leader } from './zab/leader.ts'
 export type { LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
@@ -114,3 +123,4 @@ export {
 } from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'
+export { type UnansweredRequest, UnansweredRequests } from './zab/unanswered-requests.ts'

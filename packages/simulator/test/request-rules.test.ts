@@ -1,9 +1,9 @@
 // The counterexamples of `models/requests.pml`, on the real servers. Each test runs with its rule, and then with the rule switched
 // off. The tests of the other rules are in `leader-change.test.ts` and `peers/observer-master.test.ts`.
 
-import { SessionCheck, SessionTracker } from '@tskeeper/core'
+import { SessionCheck, SessionTracker, UnansweredRequests } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { ClientSide, ForwardedRequests, ProposingPipeline, SessionService } from '@tskeeper/server/internals'
+import { ForwardedRequests, ProposingPipeline, SessionService } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -91,7 +91,7 @@ test('a leader refuses a late write from the member that the session has left (r
 test("the refusal of an old connection's write does not fail a write of the new one (rule doubt-session-moved)", async () => {
   expect((await raceOfWrites()).answers).toEqual(['/new'])
   plant(
-    ForwardedRequests,
+    UnansweredRequests,
     'doubt',
     () =>
       function (this: { dropOldest(): void }): void {
@@ -140,6 +140,6 @@ async function repeatsUnderSameLeader(): Promise<boolean> {
 
 test('a member that rejoins its leader does not repeat a write that the leader still has (rule sync-before-resend)', async () => {
   expect(await repeatsUnderSameLeader()).toBe(false)
-  plant(ClientSide, 'hasWritesAt', () => () => false)
+  plant(UnansweredRequests, 'hasWritesAt', () => () => false)
   expect(await repeatsUnderSameLeader()).toBe(true)
 })

@@ -3,6 +3,7 @@
 // that it has, and accepts no others.
 
 import {
+  hasMoved,
   localOwner,
   negotiateTimeout,
   passwordMatches,
@@ -401,7 +402,7 @@ export class SessionService {
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
-    if (connection.ownResumptionZxid > 0 && connection.lastResumptionZxid > connection.ownResumptionZxid) {
+    if (connection.ownResumptionZxid > 0 && hasMoved(connection)) {
       this.parts.logger.info(`Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`)
       connection.destroy()
       return

@@ -1,25 +1,16 @@
-// The writes and syncs of a member's own clients, from their arrival until their reply. They outlive the member's roles: the current
-// role only supplies the `RequestSender`, which passes them to the leader.
-//
-// The leader handles a member's requests in order and creates exactly one transaction for each write, even for a failed one. So
-// transactions arrive in the order of the writes. Syncs are ordered separately.
-//
-// When the member loses its leader, the oldest of its unanswered writes may be in the next leader's history, where their transactions
-// answer them. Once the member has applied that history, the others can never commit, and `attach` sends them again.
-//
-// A transaction identifies its request only by session id and xid. A client that moves its session to this server opens a new
-// connection, whose xids start again. Requests that it sent through its old server may still be in flight with the same xids. The
-// learner waits for those that have already reached the leader before it serves the new connection (`awaitOlderRequests`). Those
-// that reach the leader later become SESSION_MOVED transactions. Such a transaction is ambiguous: it may also answer a request
-// from this server, if the session has moved again. The learner marks that request as doubted and sends a sync. The doubt is
-// resolved by a later transaction, or at the latest by the answer to the sync.
-//
-// In the other direction, the transactions of a session's next connection may have the xids of writes that still wait here. The record
-// of the resumption precedes these transactions, and `forgetWritesOf` then keeps them from answering such writes.
+// Passes the writes and syncs of a member's own clients to the leader, and keeps their bytes until the reply. They outlive the member's
+// roles, which supply only the `RequestSender`. `UnansweredRequests` decides which transaction answers a write, and when it is sent again.
 
-import { type AskedPart, askedPartsOf, type Identity, Ring, type Session } from '@tskeeper/core'
+import {
+  type AskedPart,
+  askedPartsOf,
+  type Identity,
+  type Session,
+  type UnansweredRequest,
+  UnansweredRequests,
+} from '@tskeeper/core'
 import { NO_BYTES } from '@tskeeper/protocol/basics'
-import { ErrorCode, Op, TXN_HEADER_SIZE, txnCxid, txnSessionId, txnType } from '@tskeeper/protocol/server'
+import { ErrorCode, Op } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { Clock } from '../runtime/runtime.ts'
@@ -52,10 +43,8 @@ export interface RequestSender
 }
 
 /** A client's unanswered request. */
-export interface ForwardedRequest extends SentRequest {
-  /** A sequence number that writes and syncs share. */
-  readonly serial: number
-  readonly sessionId: bigint
+export interface ForwardedRequest extends SentRequest, UnansweredRequest {
+  readonly connection: ClientConnection
   /** The client's identities when the request arrived. */
   readonly identities: readonly Identity[]
   /** The position of a write's record in `KeptRecords`, and its length. */
@@ -67,43 +56,30 @@ export interface ForwardedRequest extends SentRequest {
   echo: Uint8Array | null
   /** The parts of an answered multi that the leader has logged with another type, or null. */
   askedParts: readonly AskedPart[] | null
-  /**
-   * True if a matching SESSION_MOVED transaction has arrived. That transaction counts as the answer unless another matching one
-   * follows.
-   */
-  isDoubted: boolean
-}
-
-/** A sync that this server sent for its own purposes, or for an observer's client. */
-interface ForwardedSync {
-  readonly serial: number
-  readonly released: () => void
 }
 
 type RequestFacts = Pick<RequestCursor, 'sessionId' | 'xid' | 'op' | 'arrivedMs'>
 
 export class ForwardedRequests implements WritePath, SyncPath {
+  readonly unanswered: UnansweredRequests<ForwardedRequest> = new UnansweredRequests({
+    sendSync: (sessionId) => this.sender?.sendSync(sessionId),
+    sendAgain: (request) => this.sendAgain(request),
+    mayAnswer: () => !this.commits.isBusy,
+    answerSync: (sync) => this.answerSync(sync),
+    removed: (write) => this.removed(write),
+    disconnect: (write) => write.connection.destroy(),
+  })
   largeRequestBytes = 0
   /** Null while the member has no leader. Requests then wait here. */
   private sender: RequestSender | null = null
   private readonly commits: CommitStage
   private readonly clock: Clock
   private readonly slowRequests: SlowRequests | null
-  private readonly writes = new Ring<ForwardedRequest>()
-  private readonly syncs = new Ring<ForwardedRequest | ForwardedSync>()
-  /** The number of syncs that the leader has answered, but this server has not. */
-  private releasedCount = 0
+  private readonly writes = this.unanswered.writes
+  private readonly syncs = this.unanswered.syncs
   private readonly records = new KeptRecords()
   /** Reads a kept record. */
   private readonly cursor = new RequestCursor()
-  /** The `serial` of the last request or sync. */
-  private lastSerial = 0
-  /** While there is no sender: the `serial` of the last request that a leader may have received. */
-  private sentSerial = 0
-  /** The `serial` of the last sync that this server sent because of a doubted request. */
-  private doubtSerial = 0
-  /** For sessions that were resumed while writes waited: the `serial` up to which their writes are forgotten, in ascending order. */
-  private readonly forgottenSerials = new Map<bigint, number>()
   private readonly appliedWaiters = new AppliedWaiters()
   private nextLargeBytes = 0
 
@@ -181,7 +157,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     this.sender?.submitCloseSession(connection, sessionId, xid, timeMs, arrivedMs)
   }
 
-  /** Forwards a client's sync. `releaseSync` sends the reply. */
+  /** Forwards a client's sync. `answerSync` sends the reply. */
   submitSync(connection: ClientConnection, request: RequestCursor): void {
     // A connection outlives its leader only if the next one confirms syncs.
     const echo = syncReplyOf(request.record, this.sender?.areSyncsConfirmed ?? true)
@@ -199,7 +175,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
     const largeBytes = this.nextLargeBytes
     this.nextLargeBytes = 0
     return {
-      serial: ++this.lastSerial,
+      serial: this.unanswered.nextSerial(),
       connection,
       sessionId: facts.sessionId,
       identities,
@@ -214,24 +190,6 @@ export class ForwardedRequests implements WritePath, SyncPath {
       askedParts: null,
       isDoubted: false,
     }
-  }
-
-  /** Calls `released` when the leader answers a sync that the caller sends, for example for an observer's client. */
-  awaitSync(released: () => void): void {
-    this.syncs.push({ serial: ++this.lastSerial, released })
-  }
-
-  /**
-   * Call when a session moves to this server. The leader may still hold requests that the client sent through its old server.
-   * After this call, `whenApplied` also waits for those requests.
-   */
-  awaitOlderRequests(sessionId: bigint): void {
-    this.sendOwnSync(sessionId, NOTHING)
-  }
-
-  private sendOwnSync(sessionId: bigint, released: () => void): void {
-    this.awaitSync(released)
-    this.sender?.sendSync(sessionId)
   }
 
   *outstanding(): Generator<OutstandingRequestView> {
@@ -250,24 +208,6 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   // --- the way back ----------------------------------------------------------------------------
 
-  /** Handles the leader's answer to the oldest sync. Returns false if no sync is waiting. */
-  releaseSync(): boolean {
-    if (this.syncs.size === this.releasedCount) return false
-    this.releasedCount++
-    this.answerReleased()
-    return true
-  }
-
-  /** Answers the released syncs, unless they must wait for the reply to a long transaction. */
-  answerReleased(): void {
-    while (this.releasedCount > 0 && !this.commits.isBusy) {
-      this.releasedCount--
-      const sync = this.syncs.shift() as ForwardedRequest | ForwardedSync
-      if ('released' in sync) sync.released()
-      else this.answerSync(sync)
-    }
-  }
-
   private answerSync(sync: ForwardedRequest): void {
     const code = sync.op === Op.sync ? ErrorCode.OK : ErrorCode.MARSHALLING_ERROR
     const nowMs = this.clock.monotonicMs()
@@ -277,102 +217,19 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   /** Removes and returns the forwarded write that the transaction at `start` answers. Returns null if there is none. */
   takeAnswered(view: DataView, start: number): ForwardedRequest | null {
-    const { writes } = this
-    let index = 0
-    while (index < writes.size && this.isSkipped(view, start, writes.at(index))) index++
-    if (index === writes.size) return null
-    const request = writes.at(index)
-    // The rule `unsent-is-unanswered`.
-    if (!isAnswer(view, start, request) || (this.sender === null && request.serial > this.sentSerial)) return null
-    if (txnType(view, start) === Op.error && view.getInt32(start + TXN_HEADER_SIZE) === ErrorCode.SESSION_MOVED) {
-      this.doubt(request)
-      return null
-    }
-    // The leader answers in order, so the doubted requests before this one did fail with SESSION_MOVED.
-    while (writes.at(0) !== request) this.dropOldest()
-    if (this.sender === null) {
-      // The expiry of a session also has the xid 0, and may have been proposed before the syncs.
-      if (request.op === Op.closeSession && request.xid === 0) {
-        this.dropOldest()
-        return null
-      }
-      this.releaseSyncsBefore(request)
-    }
-    if (request.op === Op.multi) request.askedParts = askedPartsOf(this.cursorAt(request).record)
-    return this.takeOldest()
+    const write = this.unanswered.applyWrite(view, start)
+    if (write === null) return null
+    if (write.op === Op.multi) write.askedParts = askedPartsOf(this.cursorAt(write).record)
+    return this.unanswered.takeOldest()
   }
 
-  /** Whether a write behind this one may be the one that the transaction answers. */
-  private isSkipped(view: DataView, start: number, write: ForwardedRequest): boolean {
-    return this.isForgotten(write) || (write.isDoubted && !isAnswer(view, start, write))
-  }
-
-  /** Removes the oldest write, because it is being answered. */
-  takeOldest(): ForwardedRequest {
-    const write = this.shiftWrite()
-    if (this.forgottenSerials.size > 0) this.dropForgotten()
-    return write
-  }
-
-  private shiftWrite(): ForwardedRequest {
-    const write = this.writes.shift() as ForwardedRequest
+  private removed(write: ForwardedRequest): void {
     this.largeRequestBytes -= write.largeBytes
     if (this.writes.size === 0) this.records.clear()
-    return write
   }
 
-  /**
-   * The rule `forget-at-resumption`: no transaction after the record of a resumption answers a write that the session has sent so far,
-   * whether its connection is open or closed. Such a write leaves the queue when it is the oldest, so a resumption needs no search.
-   */
   forgetWritesOf(sessionId: bigint): void {
-    this.forgottenSerials.delete(sessionId)
-    this.forgottenSerials.set(sessionId, this.lastSerial)
-    this.dropForgotten()
-  }
-
-  private isForgotten({ sessionId, serial }: ForwardedRequest): boolean {
-    return this.forgottenSerials.size > 0 && serial <= (this.forgottenSerials.get(sessionId) ?? 0)
-  }
-
-  private dropForgotten(): void {
-    const { forgottenSerials, writes } = this
-    // A leader's pipeline knows the request of each transaction, and takes each write itself.
-    if ((this.sender?.pipeline ?? null) === null) while (writes.size > 0 && this.isForgotten(writes.at(0))) this.shiftWrite()
-    const oldestSerial = writes.peek()?.serial ?? Number.POSITIVE_INFINITY
-    for (const [sessionId, serial] of forgottenSerials) {
-      if (serial >= oldestSerial) break
-      forgottenSerials.delete(sessionId)
-    }
-  }
-
-  /**
-   * The lost leader will not answer these syncs. It proposed the write after it had received them, so the write's commit proves as
-   * much as an answer.
-   */
-  private releaseSyncsBefore({ serial }: ForwardedRequest): void {
-    while ((this.syncs.peek()?.serial ?? serial) < serial) this.releaseSync()
-  }
-
-  /** The rule `doubt-session-moved`. */
-  private doubt(request: ForwardedRequest): void {
-    request.isDoubted = true
-    // Without a leader, `attach` resolves the doubt. Otherwise a sync that will resolve it may be in flight already.
-    if (this.sender === null || request.serial < this.doubtSerial) return
-    const serial = this.lastSerial + 1
-    this.doubtSerial = serial
-    this.sendOwnSync(request.sessionId, () => this.dropDoubted(serial))
-  }
-
-  /** Drops the doubted requests before `serial`, for which no other transaction has arrived. */
-  private dropDoubted(serial: number): void {
-    for (let oldest = this.writes.peek(); oldest?.isDoubted === true && oldest.serial < serial; oldest = this.writes.peek())
-      this.dropOldest()
-  }
-
-  /** Closes the connection of the oldest request, because its session has moved to another server. */
-  private dropOldest(): void {
-    this.takeOldest().connection.destroy()
+    this.unanswered.forgetWritesOf(sessionId)
   }
 
   /** On a learner, this also waits for the syncs that were sent so far. */
@@ -385,7 +242,7 @@ export class ForwardedRequests implements WritePath, SyncPath {
   /** Calls `done` when all requests so far are answered, synchronously if they already are. Never calls it after `detach`. */
   whenAnswered(done: () => void): void {
     if (this.writes.size + this.syncs.size === 0) done()
-    else this.appliedWaiters.add(this.lastSerial, done)
+    else this.appliedWaiters.add(this.unanswered.nextSerial(), done)
   }
 
   /** Runs the `whenAnswered` callbacks whose requests are all answered. */
@@ -398,43 +255,26 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   // --- a change of leader ----------------------------------------------------------------------
 
-  /** The member has lost its leader. Only the clients' requests remain. */
   detach(): void {
     this.sender = null
-    this.sentSerial = this.lastSerial
-    this.releasedCount = 0
     this.appliedWaiters.clear()
-    this.dropForgotten()
-    for (const sync of takeAll(this.syncs)) if (!('released' in sync)) this.syncs.push(sync)
+    this.unanswered.detach()
   }
 
-  /** Whether the lost leader may have received a write that is still unanswered. */
-  get hasSentWrites(): boolean {
-    return this.writes.size > 0 && this.writes.at(0).serial <= this.sentSerial
-  }
-
-  /**
-   * Sends all unanswered requests of open connections, in their order. The member must have applied every transaction that an earlier
-   * sending can cause (the rule `resend-after-history`), and must have closed the connections whose sessions have moved.
-   */
-  attach(sender: RequestSender): void {
+  attach(sender: RequestSender, epoch: number): void {
     this.sender = sender
     this.largeRequestBytes = 0
-    const requests = [...takeAll(this.writes), ...takeAll(this.syncs)] as ForwardedRequest[]
-    for (const request of requests.sort((a, b) => a.serial - b.serial))
-      if (request.connection.isOpen) this.sendAgain(sender, request)
+    this.unanswered.attach(sender.pipeline === null ? 'following' : 'leading', epoch)
     if (this.writes.size === 0) this.records.clear()
   }
 
-  private sendAgain(sender: RequestSender, request: ForwardedRequest): void {
+  private sendAgain(request: ForwardedRequest): void {
     const { connection, sessionId, xid, op, arrivedMs } = request
-    // The session has not moved, so a SESSION_MOVED transaction belonged to an older connection.
-    request.isDoubted = false
     if (request.echo !== null) this.sendSync(request)
     else if (op !== Op.closeSession) this.send(request, this.cursorAt(request))
     else {
       this.addWrite(request)
-      sender.submitCloseSession(connection, sessionId, xid, this.clock.nowMs(), arrivedMs)
+      this.sender?.submitCloseSession(connection, sessionId, xid, this.clock.nowMs(), arrivedMs)
     }
   }
 
@@ -443,17 +283,3 @@ export class ForwardedRequests implements WritePath, SyncPath {
     return Object.assign(this.cursor, { sessionId, identities, xid, op, arrivedMs, timeMs: this.clock.nowMs() })
   }
 }
-
-function takeAll<T extends object>(ring: Ring<T>): T[] {
-  return Array.from({ length: ring.size }, () => ring.shift() as T)
-}
-
-/** True if the transaction at `start` matches the request's session, xid and type. */
-function isAnswer(view: DataView, start: number, request: ForwardedRequest): boolean {
-  if (txnCxid(view, start) !== request.xid || txnSessionId(view, start) !== request.sessionId) return false
-  const type = txnType(view, start)
-  const isSessionOp = type === Op.createSession || type === Op.closeSession
-  return !isSessionOp || type === request.op
-}
-
-const NOTHING = (): void => {}

@@ -41,7 +41,7 @@ test('a request above the limit of the leader is not sent, and fails after all e
   const answer = (_connection: unknown, { op, xid }: AnsweredRequest, code: number): number =>
     answers.push(`op ${op}, xid ${xid}: ${code}`)
   const requests = new ForwardedRequests({ answer } as unknown as CommitStage, new ManualClock())
-  requests.attach(sender)
+  requests.attach(sender, 1)
   const connection = { identities: [] } as unknown as ClientConnection
   const submit = (xid: number, length: number): void => {
     const request = new RequestCursor()
@@ -53,7 +53,7 @@ test('a request above the limit of the leader is not sent, and fails after all e
   submit(3, 100)
   expect(sender.sent).toEqual(['request 1', 'sync', `refused ${PREFIX + 101}`, 'request 3'])
   expect(answers).toEqual([])
-  expect(requests.releaseSync()).toBe(true)
+  expect(requests.unanswered.releaseSync()).toBe(true)
   expect(answers).toEqual([`op ${Op.setData}, xid 2: ${ErrorCode.MARSHALLING_ERROR}`])
   expect(requests.inProcess).toBe(2)
 })

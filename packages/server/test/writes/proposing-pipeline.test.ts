@@ -260,10 +260,10 @@ test('a sync is not answered between the last change of a long multi and its rep
   syncs.submitSync({} as ClientConnection, new RequestCursor())
   bench.pipeline.commit(EPOCH_START + 1)
   while (database.unfinished !== null) timers.turn()
-  syncs.releaseSync()
+  syncs.unanswered.releaseSync()
   expect(answer).not.toHaveBeenCalled()
   bench.turn()
-  syncs.answerReleased()
+  syncs.unanswered.answerReleased()
   expect(answer).toHaveBeenCalledOnce()
 })
 

@@ -2,8 +2,8 @@
 // and of the connection.
 
 import type { Database } from '@tskeeper/core'
+import { LEADERLESS_MS } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import { LEADERLESS_MS } from '@tskeeper/server/internals'
 import { databaseOf } from '../probe/observer.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import type { ServerNode } from '../world/server-node.ts'

@@ -65,9 +65,9 @@ export const CLIENTS: readonly Mutant[] = [
     ForwardedRequests,
     'submitSync',
     (own) =>
-      function (this: object & { releaseSync(): boolean }, ...args: never[]): void {
+      function (this: ForwardedRequests, ...args: never[]): void {
         own.apply(this, args)
-        this.releaseSync()
+        this.unanswered.releaseSync()
       },
   ),
   {

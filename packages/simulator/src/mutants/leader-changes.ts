@@ -1,6 +1,6 @@
 // Bugs of members that keep their connections through a change of leader.
 
-import { Learner } from '@tskeeper/core'
+import { KeptConnections, Learner, UnansweredRequests } from '@tskeeper/core'
 import {
   ClientConnection,
   ClientSide,
@@ -18,14 +18,14 @@ import { type Mutant, mutant } from './mutant.ts'
 
 interface RequestsFields {
   readonly sender: object | null
-  releaseSync(): boolean
+  readonly unanswered: ForwardedRequests['unanswered']
 }
 
 const IN_SMOOTH_CHANGES: readonly Mutant[] = [
   mutant(
     'closes-at-election',
     'a member closes connections that it could keep',
-    ClientSide,
+    KeptConnections,
     'reasonToClose',
     () => () => 'opening',
   ),
@@ -49,7 +49,7 @@ const IN_SMOOTH_CHANGES: readonly Mutant[] = [
   mutant(
     'resends-to-same-leader',
     'a member that rejoins its leader sends the writes again that the leader still has',
-    ClientSide,
+    UnansweredRequests,
     'hasWritesAt',
     () => () => false,
   ),
@@ -110,7 +110,7 @@ const WITHOUT_LEADER: readonly Mutant[] = [
     (own) =>
       function (this: object & RequestsFields & { readonly inProcess: number }, ...call: never[]): void {
         own.apply(this, call)
-        if (this.sender === null && this.inProcess === 1) this.releaseSync()
+        if (this.sender === null && this.inProcess === 1) this.unanswered.releaseSync()
       },
   ),
 ]
@@ -119,7 +119,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   mutant(
     'closes-on-a-pretext',
     'a member that loses its leader takes all sessions for expiring ones',
-    ClientSide,
+    KeptConnections,
     'reasonToClose',
     () => () => 'expiring',
   ),
@@ -152,7 +152,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
     ...mutant(
       'keeps-half-made-sessions',
       'a member keeps the connections of sessions that are local or not yet created',
-      ClientSide,
+      KeptConnections,
       'reasonToClose',
       () => () => null,
     ),

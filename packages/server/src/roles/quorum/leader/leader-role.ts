@@ -8,6 +8,7 @@ import {
   firstRootOf,
   Leader,
   type LeaderEffects,
+  type LeaderTerm,
   type LearnerLineage,
   type LifeSigns,
   type OwnTransaction,
@@ -23,7 +24,6 @@ import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import type { LeaderTerm } from '../client-side.ts'
 import type { LimitProbe } from '../feeding/limit-probe.ts'
 import { isIntroduction } from '../feeding/member-limits.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
@@ -88,7 +88,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
   constructor(parts: RoleParts) {
     this.parts = parts
     const { config, membership, epochs, replica } = parts
-    this.unloggedEpoch = parts.clients.unloggedEpochAfter(epochs.current)
+    this.unloggedEpoch = parts.clients.kept.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
       {
         sid: parts.serverId,
@@ -421,7 +421,7 @@ export class LeaderRole implements Role, LinkHost, LeaderEffects<QuorumLink> {
 
   persistCurrentEpoch(epoch: number): void {
     this.keep(() => this.parts.epochs.adopt(epoch), undefined)
-    if (!this.isOver) this.parts.clients.adopt(this.termOf(epoch))
+    if (!this.isOver) this.parts.clients.kept.adopt(this.termOf(epoch))
   }
 
   closeRoot(): void {

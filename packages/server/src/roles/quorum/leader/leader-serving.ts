@@ -2,6 +2,7 @@ import {
   assert,
   type Leader,
   LeaderReconfigAuthority,
+  type LeaderTerm,
   localOwner,
   type Preparer,
   type QuorumVerifier,
@@ -19,7 +20,6 @@ import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import type { Replication } from '../../../writes/replication.ts'
 import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
-import type { LeaderTerm } from '../client-side.ts'
 import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-parts.ts'
@@ -86,7 +86,7 @@ export class LeaderServing {
       metrics,
       onAppended: () => replica.snapshots.appended(),
       onCommitted: () => {
-        stack.writes.answerReleased()
+        stack.writes.unanswered.answerReleased()
         this.sendReplies()
       },
       onFailure: parts.onFailure,
@@ -143,7 +143,7 @@ export class LeaderServing {
 
   /** The oldest sync of this server's clients may be answered. */
   releaseSync(): void {
-    this.stack.writes.releaseSync()
+    this.stack.writes.unanswered.releaseSync()
     if (this.isSendScheduled) return
     this.isSendScheduled = true
     this.parts.runtime.timers.soon(() => {
@@ -274,7 +274,7 @@ export class LeaderServing {
         leader.selfSynced(zxid)
       },
       answering: ({ connection, xid }) => {
-        const write = stack.writes.takeOldest()
+        const write = stack.writes.unanswered.takeOldest()
         assert(write.connection === connection && write.xid === xid, 'the pipeline must answer the oldest unanswered write')
       },
       exhausted: () => this.handover.begin('the counter of this epoch is used up'),

@@ -138,7 +138,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.expectAnswer(sessionId, null)
     writeRevalidation(link.out, sessionId, timeoutMs)
     // An Apache leader answers before it has committed all requests that the session sent through its old server.
-    this.learner.serving?.stack.writes.awaitOlderRequests(sessionId)
+    this.learner.serving?.stack.writes.unanswered.awaitOlderRequests(sessionId)
     link.flushLater()
   }
 
@@ -200,7 +200,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   awaitSync(released: () => void): void {
-    this.learner.serving?.stack.writes.awaitSync(released)
+    this.learner.serving?.stack.writes.unanswered.awaitSync(released)
   }
 
   awaitRevalidation(sessionId: bigint, answered: (answer: Revalidation) => void): void {

@@ -4,7 +4,15 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused.
 
-import { firstRootOf, Learner, type LearnerEffects, type QuorumVerifier, type Revalidation, type SyncKind } from '@tskeeper/core'
+import {
+  firstRootOf,
+  type LeaderTerm,
+  Learner,
+  type LearnerEffects,
+  type QuorumVerifier,
+  type Revalidation,
+  type SyncKind,
+} from '@tskeeper/core'
 import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   ByteReader,
@@ -21,7 +29,6 @@ import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { StateObserver } from '../../../telemetry/state-observer.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
-import type { LeaderTerm } from '../client-side.ts'
 import type { LimitProbe } from '../feeding/limit-probe.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { ObserverService } from '../feeding/observer-service.ts'
@@ -59,7 +66,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   serving: LearnerServing | null = null
   /** True once UPTODATE has arrived. */
   private isServing = false
-  /** The clients wait for the answer to a sync: see `ClientSide.hasWritesAt`. */
+  /** The clients wait for the answer to a sync: see `UnansweredRequests.hasWritesAt`. */
   private isAwaitingWrites = false
   /** When the connection was established, in monotonic milliseconds. */
   private connectedMs = 0
@@ -373,7 +380,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   persistCurrentEpoch(epoch: number): void {
     this.stateObserver?.adopted(epoch, this.historyEnd)
     this.keep(() => this.parts.epochs.adopt(epoch), undefined)
-    if (!this.isOver) this.parts.clients.adopt(this.term)
+    if (!this.isOver) this.parts.clients.kept.adopt(this.term)
   }
 
   private get historyEnd(): number {
@@ -401,7 +408,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    if (!this.isOver) this.parts.clients.catchUp()
+    if (!this.isOver) this.parts.clients.kept.catchUp()
     this.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.writeAckEpoch(this.out(), lastZxid, epoch)
     this.link?.flushLater()
@@ -633,7 +640,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.parts.onSynchronised(this.learner.leaderEpoch, this.hasSnapshot)
     if (this.isOver) return
     if (!this.isLimitTold) this.probeLimit()
-    this.isAwaitingWrites = clients.hasWritesAt(this.term)
+    this.isAwaitingWrites = clients.stack.writes.unanswered.hasWritesAt(this.term.epoch)
     if (this.isAwaitingWrites) this.upstream.sendSync(0n)
     else this.serveClients()
   }
@@ -673,7 +680,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   releaseSync(): void {
     if (this.isAwaitingWrites) this.serveClients()
-    else if (this.serving?.stack.writes.releaseSync() === false) this.report('the leader answered a sync that nobody waits for')
+    else if (this.serving?.stack.writes.unanswered.releaseSync() === false)
+      this.report('the leader answered a sync that nobody waits for')
   }
 
   revalidated(sessionId: bigint, answer: Revalidation): void {

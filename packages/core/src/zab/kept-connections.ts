@@ -1,0 +1,146 @@
+// Decides which client connections of a member outlive a change of leader. `models/requests.pml` checks the named rules.
+//
+// Keeping a connection is safe for these reasons:
+//
+// - While clients are connected, the tree gets only committed transactions. The rest of the log waits in `Replica.unapplied`.
+// - A leader logs each resumption of a session before the client gets its response (the rule `log-resumptions`). A member closes the
+//   abandoned connection at that record, so after the next leader's history it sends only the writes of current connections again.
+// - Only a leader with a quorum renews leases.
+//
+// `NOT_KEPT` lists the cases in which that is not enough.
+
+import type { Session } from '../session/session.ts'
+
+/** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
+export const LEADERLESS_MS = 5000
+/** A member that is receiving its leader's history waits up to this many times as long. */
+const CATCHING_UP_FACTOR = 3
+
+/** The reasons for which a connection does not outlive a change of leader, with their texts for the log. */
+export const NOT_KEPT = {
+  opening: 'the session was being created or resumed',
+  expiring: 'the session was expiring',
+  local: 'the session is local',
+  moved: 'the session was resumed on another connection',
+  replaced: 'the data of this server are replaced or loaded again',
+  backlog: 'the transactions that this server has missed do not fit into its memory',
+  unlogged: 'a leader runs another release, or has keepConnections=false',
+  master: 'the observer master has changed',
+  leaderless: 'this server has had no leader for 5 s',
+  readOnly: 'this server enters read-only mode',
+  notServing: 'this server leads and has leaderServes=no',
+  keeper: 'the new leader differs in keeper.extensions, so ClickHouse must ask for the features again',
+  off: 'this server has keepConnections=false',
+} as const
+export type NotKept = keyof typeof NOT_KEPT
+
+/** The facts about a leader that decide whether connections may stay. */
+export interface LeaderTerm {
+  readonly epoch: number
+  /** The latest epoch whose leader may not have logged resumptions. This is `epoch` itself if this leader does not. */
+  readonly unloggedEpoch: number
+  readonly isBehindObserverMaster: boolean
+  /** See `Extension`. */
+  readonly hasKeeper: boolean
+}
+
+export interface KeptConnection {
+  readonly session: Pick<Session<never>, 'id' | 'isLocal' | 'isClosing'> | null
+  readonly hasAskedToClose: boolean
+  readonly hasKeeperFlags: boolean | null
+  readonly ownResumptionZxid: number
+  readonly lastResumptionZxid: number
+}
+
+export interface ConnectionEffects {
+  hasClients(): boolean
+  /** Whether the session's createSession is applied. */
+  hasSession(sessionId: bigint): boolean
+  closeAll(reason: NotKept): void
+  closeEach(reasonOf: (connection: KeptConnection, isConnecting: boolean) => NotKept | null): void
+  /** Calls `timerFired` after this time, unless the member has a leader by then. */
+  startTimer(delayMs: number): void
+}
+
+/** The rule `close-at-resumption`: a connection must close once the member has applied a later resumption of its session than its own. */
+export function hasMoved(connection: KeptConnection): boolean {
+  return connection.lastResumptionZxid > connection.ownResumptionZxid
+}
+
+export class KeptConnections {
+  private readonly effects: ConnectionEffects
+  /** The setting `keepConnections`. */
+  private readonly isEnabled: boolean
+  private state: 'leaderless' | 'catchingUp' | 'served' = 'leaderless'
+  /** The periods of `LEADERLESS_MS` that have passed since the member lost its leader. */
+  private waitedCount = 0
+  /** The leader under which the connections were last served. Only `attach` sets it. */
+  servedTerm: LeaderTerm | null = null
+  /** The last leader whose history this process has adopted. */
+  private adoptedTerm: LeaderTerm | null = null
+
+  constructor(effects: ConnectionEffects, isEnabled: boolean) {
+    this.effects = effects
+    this.isEnabled = isEnabled
+  }
+
+  /** A role has ended. `isGivingUp` is true if the caller closes all connections anyway. */
+  detach(isGivingUp: boolean): void {
+    const lost = this.state === 'served' ? this.servedTerm : null
+    this.state = 'leaderless'
+    if (lost === null || isGivingUp) return
+    if (!this.isEnabled) this.effects.closeAll('off')
+    else if (lost.unloggedEpoch === lost.epoch) this.effects.closeAll('unlogged')
+    else this.effects.closeEach((connection, isConnecting) => this.reasonToClose(connection, isConnecting))
+    this.waitedCount = 0
+    this.effects.startTimer(LEADERLESS_MS)
+  }
+
+  private reasonToClose(connection: KeptConnection, isConnecting: boolean): NotKept | null {
+    const { session, hasAskedToClose } = connection
+    if (session === null || isConnecting) return 'opening'
+    if (session.isLocal) return 'local'
+    // A local session's upgrade may be lost. Its writes would then create ephemeral nodes without a session.
+    if (!this.effects.hasSession(session.id)) return 'opening'
+    if (session.isClosing && !hasAskedToClose) return 'expiring'
+    return hasMoved(connection) ? 'moved' : null
+  }
+
+  timerFired(): void {
+    if (this.state === 'catchingUp' && ++this.waitedCount < CATCHING_UP_FACTOR) this.effects.startTimer(LEADERLESS_MS)
+    else this.effects.closeAll('leaderless')
+  }
+
+  /** A leader begins to send its history. */
+  catchUp(): void {
+    this.state = 'catchingUp'
+  }
+
+  /** The `unloggedEpoch` that this server announces if it leads with the history of `currentEpoch`; undefined if it logs no resumptions. */
+  unloggedEpochAfter(currentEpoch: number): number | undefined {
+    if (!this.isEnabled) return undefined
+    // No leader between that epoch and the new one has had a quorum, or this server could not lead.
+    return this.adoptedTerm?.epoch === currentEpoch ? this.adoptedTerm.unloggedEpoch : currentEpoch
+  }
+
+  /** Call when this server adopts a leader's history, before any of it is applied. */
+  adopt(term: LeaderTerm): void {
+    const { effects, servedTerm } = this
+    this.adoptedTerm = term
+    if (servedTerm === null || !effects.hasClients()) return
+    // The previous master may still forward requests, and the leader takes it for the owner of the sessions.
+    const isMasterInvolved = term.isBehindObserverMaster || servedTerm.isBehindObserverMaster
+    // The rule `log-resumptions` must hold for this leader, and for each one since the connections were last served.
+    if (term.unloggedEpoch > servedTerm.epoch || term.unloggedEpoch === term.epoch) effects.closeAll('unlogged')
+    else if (term.epoch === servedTerm.epoch && isMasterInvolved) effects.closeAll('master')
+  }
+
+  /** The member has applied this leader's history. */
+  attach(term: LeaderTerm, own: { readonly isServing: boolean; readonly hasKeeper: boolean }): void {
+    if (!own.isServing) this.effects.closeAll('notServing')
+    // A client that has read other flags could send requests that this leader cannot read, or would never use the extensions.
+    if (own.hasKeeper) this.effects.closeEach(({ hasKeeperFlags }) => (hasKeeperFlags === !term.hasKeeper ? 'keeper' : null))
+    this.state = 'served'
+    this.servedTerm = term
+  }
+}
