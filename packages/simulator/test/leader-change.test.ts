@@ -2,7 +2,7 @@
 
 import { Handover } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { Endpoints, ForwardedRequests, SessionService } from '@tskeeper/server/internals'
+import { Endpoints, ForwardedRequests, SessionService, WriteBudget } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -228,9 +228,9 @@ async function acceptedWithoutLeader(): Promise<number> {
   return count
 }
 
-test('a member without a leader stops reading after 32 MiB of writes, and answers all of them later', async () => {
-  expect(await acceptedWithoutLeader()).toBe(34)
-  plant(ForwardedRequests, 'isFull', () => () => false)
+test('a member without a leader stops reading when its budget for writes is used up, and answers all of them later', async () => {
+  expect(await acceptedWithoutLeader()).toBe(1)
+  plant(WriteBudget, 'costOf', () => () => 0)
   expect(await acceptedWithoutLeader()).toBe(48)
 })
 

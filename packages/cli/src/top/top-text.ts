@@ -35,6 +35,8 @@ interface Table {
 
 const HIDDEN = '(hidden)'
 const NUMBER_WIDTH = 9
+/** A client that waits less than this in a second is not worth a note. */
+const HELD_MS_MIN = 10
 
 /** With a screen, rows and lines are cut to fit it. */
 export function topLines(top: Top, screen: Screen | null = null): string[] {
@@ -46,6 +48,7 @@ export function topLines(top: Top, screen: Screen | null = null): string[] {
   const notes = [
     `${countText(top.requests)} requests/s at ${source}, measured for ${Math.round(top.seconds)} s`,
     ...absent.map(({ problem }) => `Not counted: ${problem}`),
+    ...heldNotes(clients),
     ...(isHiding ? [`${HIDDEN}: set TSKEEPER_AUTH to a login that may read these nodes.`] : []),
   ].map(shownText)
   const tables: Table[] = [
@@ -82,6 +85,13 @@ export function topLines(top: Top, screen: Screen | null = null): string[] {
   let rowsMax = Math.max(...tables.map(({ rows }) => rows.length), 1)
   while (screen !== null && rowsMax > 1 && linesWith(rowsMax).length >= screen.rows) rowsMax--
   return linesWith(rowsMax)
+}
+
+function heldNotes(clients: readonly ClientLoad[]): string[] {
+  const held = clients.flatMap(({ address, user, held_ms: heldMs = 0 }) =>
+    heldMs < HELD_MS_MIN ? [] : `${`${address} ${user ?? HIDDEN}`.trimEnd()} (${countText(heldMs)} ms/s)`,
+  )
+  return held.length === 0 ? [] : [`Writes held back: ${held.join(', ')}`]
 }
 
 /** Breaks lines between words, and a longer word anywhere. */

@@ -129,6 +129,7 @@ export class LoadMeter {
         requests: statistics.measuredRequests,
         bytes_in: statistics.measuredBytesIn,
         bytes_out: statistics.measuredBytesOut,
+        held_ms: Math.round(statistics.measuredHeldMs(runtime.clock.monotonicMs())),
         new_connections: older.delete(connection) ? 0 : 1,
         connections: isOpen ? 1 : 0,
         watches: isOpen ? database.watches.listing.countPathsOf(connection) : 0,
@@ -139,7 +140,7 @@ export class LoadMeter {
       })
     }
     await this.eachConnection((connection) => {
-      connection.statistics.beginMeasurement()
+      connection.statistics.beginMeasurement(startMs)
       older.add(connection)
     })
     listener.onClosed = count

@@ -47,7 +47,7 @@ export class ClientService implements ConnectionService {
     this.parts = parts
     this.flusher = new ReplyFlusher(parts.metrics, parts, parts.fanOut)
     this.times = new RequestTimes(parts.clock, parts.metrics)
-    this.limits = new RequestLimits(parts)
+    this.limits = new RequestLimits(parts, (connection, ended) => this.reader.continue(connection, ended))
     this.stale = new StaleRequests(parts)
     this.router = new RequestRouter(parts, this.limits, this.times)
     this.reader = new RequestReader(parts, this.router, this.limits, this.stale, this.times, this.flusher)
@@ -65,6 +65,7 @@ export class ClientService implements ConnectionService {
   /** Stops handling requests. */
   stop(): void {
     this.router.stop()
+    this.limits.stop()
   }
 
   /** Call before applying a batch of writes, or one slice of a long transaction. */

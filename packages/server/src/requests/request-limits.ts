@@ -1,15 +1,31 @@
-// Enforces the two limits on requests in progress, and queues the connections that wait because of them:
+// Enforces the limits on requests in progress, and queues the connections that wait because of them:
 //
-// - `globalOutstandingLimit` pauses each connection that has requests in progress. So does a full write path.
+// - The `WriteBudget` holds writes back, also in the middle of a chunk. The held connections then take turns.
+// - `globalOutstandingLimit` stops the reading of each connection that has requests in progress.
 // - `requestThrottleLimit` stops the handling of all requests.
 
 import { Ring } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import { PauseReason } from '../connections/listener/read-pause.ts'
+import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
+import { WriteBudget } from './write-budget.ts'
+
+/** A connection may have writes of this cost in flight whatever the budget says, so a quiet client never waits for a turn. */
+const QUIET_COST_MAX = 2048
+/** The least cost of a turn. Shorter turns would need a socket write for every few replies. */
+const TURN_COST_MIN = 16 * 1024
+/**
+ * A client's pings wait behind its held write. So after this share of its session's timeout, one write passes above the budget.
+ * That leaves as much time again for the reply to arrive within a third of the timeout.
+ */
+const HELD_TIMEOUT_SHARE = 1 / 6
+const OVERDUE_CHECK_MS = 50
 
 export interface RequestLimitsParts {
+  readonly clock: Clock
+  readonly timers: Timers
   readonly metrics: ServerMetrics
   readonly writes: WritePath
   /** When more requests than this are in progress, the server pauses every connection that has a request in progress. */
@@ -22,19 +38,35 @@ export interface RequestLimitsParts {
   readonly largeFrameBytesMax: number
 }
 
+/** Removes the reason from a connection, and handles its buffered requests. */
+type Resume = (connection: ClientConnection, ended: PauseReason) => void
+
 export class RequestLimits {
   /** True while `requestThrottleLimit` is reached. */
   isThrottled = false
   /** The number of reads that wait behind writes. Reads that wait only for a blocked client are excluded. */
   deferredReads = 0
   private readonly parts: RequestLimitsParts
+  private readonly resume: Resume
+  private readonly budget = new WriteBudget()
+  /** The connections whose next write waits for the budget, in the order of their turns. */
+  private readonly held = new Set<ClientConnection>()
+  /** The connection that is taking its turn, and the cost that it may still add. */
+  private turnHolder: ClientConnection | null = null
+  private turnRoom = 0
+  private overdueTimer: TimerHandle | null = null
   /** The connections that `globalOutstandingLimit` has paused, in the order in which they resume. */
-  private readonly unread = new Ring<ClientConnection>()
+  private readonly unread = new Set<ClientConnection>()
   /** Connections whose requests wait because of `requestThrottleLimit`, in the order in which they are handled. */
   private readonly throttled = new Ring<ClientConnection>()
 
-  constructor(parts: RequestLimitsParts) {
+  constructor(parts: RequestLimitsParts, resume: Resume) {
     this.parts = parts
+    this.resume = resume
+  }
+
+  stop(): void {
+    this.overdueTimer?.cancel()
   }
 
   /** The number of requests that have been accepted but not answered. */
@@ -50,20 +82,21 @@ export class RequestLimits {
 
   /** Makes the connection wait until the server is below `requestThrottleLimit`. */
   throttle(connection: ClientConnection): void {
-    this.addTo(this.throttled, connection, PauseReason.REQUEST_LIMIT)
+    if (this.pause(connection, PauseReason.REQUEST_LIMIT)) this.throttled.push(connection)
   }
 
   /** Call after handling a connection's input. Pauses the connection if `globalOutstandingLimit` is exceeded. */
   inputHandled(connection: ClientConnection): void {
-    if (connection.queue.size > 0 && (this.outstanding > this.parts.outstandingLimit() || this.parts.writes.isFull))
-      this.addTo(this.unread, connection, PauseReason.OUTSTANDING_LIMIT)
+    if (connection.queue.size === 0 || this.outstanding <= this.parts.outstandingLimit()) return
+    if (this.pause(connection, PauseReason.OUTSTANDING_LIMIT)) this.unread.add(connection)
   }
 
-  private addTo(line: Ring<ClientConnection>, connection: ClientConnection, reason: PauseReason): void {
-    if (connection.pause.has(reason)) return
+  /** Returns false if the connection has this reason already. */
+  private pause(connection: ClientConnection, reason: PauseReason): boolean {
+    if (connection.pause.has(reason)) return false
     connection.pause.add(reason)
-    line.push(connection)
     this.parts.metrics.throttle.waits++
+    return true
   }
 
   /** The connection that has waited longest for `requestThrottleLimit`, if there is room for its requests now; else null. */
@@ -73,11 +106,84 @@ export class RequestLimits {
     return this.throttled.shift()
   }
 
-  /** The connection that has waited longest for `globalOutstandingLimit`, once the load has fallen to half of it; else null. */
-  nextUnread(): ClientConnection | null {
-    const { outstandingLimit, writes } = this.parts
-    return this.unread.size === 0 || writes.isFull || this.outstanding > outstandingLimit() / 2 ? null : this.unread.shift()
+  /** Call after a batch of writes. Resumes connections as far as the budget and `globalOutstandingLimit` allow. */
+  batchAnswered(nowMs: number): void {
+    const isNewRound = this.budget.endRound(nowMs)
+    if (this.unread.size > 0 && this.outstanding <= this.parts.outstandingLimit() / 2)
+      for (const connection of [...this.unread]) this.readAgain(connection)
+    if (this.held.size > 0) this.giveTurns(nowMs, isNewRound)
   }
+
+  /** Call after answering a write and the reads behind it. */
+  writeAnswered(connection: ClientConnection, cost: number): void {
+    this.budget.answered(cost)
+    // The other connections may keep the load high for any time.
+    if (connection.queue.writeCount === 0 && connection.pause.has(PauseReason.OUTSTANDING_LIMIT)) this.readAgain(connection)
+  }
+
+  private readAgain(connection: ClientConnection): void {
+    this.unread.delete(connection)
+    this.resume(connection, PauseReason.OUTSTANDING_LIMIT)
+  }
+
+  // --- the budget for writes -------------------------------------------------------------------
+
+  /** Whether the connection's next write must wait. If so, the connection is paused until its turn. */
+  holdsWrite(connection: ClientConnection, frameLength: number, nowMs: number): boolean {
+    if (connection.pause.has(PauseReason.WRITE_BUDGET)) return true
+    if (connection === this.turnHolder ? this.turnRoom > 0 : this.held.size === 0 && this.budget.room > 0) return false
+    if (connection.session === null || connection.queue.writeCost + this.budget.costOf(frameLength) <= QUIET_COST_MAX)
+      return false
+    connection.pause.add(PauseReason.WRITE_BUDGET)
+    connection.statistics.heldSinceMs = nowMs
+    this.held.add(connection)
+    this.parts.metrics.throttle.writesHeld++
+    this.watchOverdue()
+    return true
+  }
+
+  /** Charges a write to the budget, and returns its cost. */
+  admitWrite(frameLength: number, nowMs: number): number {
+    const cost = this.budget.costOf(frameLength)
+    this.budget.admitted(cost, nowMs)
+    this.turnRoom -= cost
+    return cost
+  }
+
+  /** Each round has at least one turn, because the writes of many quiet clients can use up the budget for good. */
+  private giveTurns(nowMs: number, isNewRound: boolean): void {
+    const { budget, held } = this
+    let isOwed = isNewRound
+    // A connection with more to write joins the end of the line, where this loop meets it again.
+    for (const connection of held) {
+      if (budget.room <= 0 && !isOwed) return
+      isOwed = false
+      this.giveTurn(connection, Math.max(TURN_COST_MIN, Math.floor(budget.room / held.size)), nowMs)
+    }
+  }
+
+  /** The last write of a turn may exceed `room`. */
+  private giveTurn(connection: ClientConnection, room: number, nowMs: number): void {
+    this.held.delete(connection)
+    connection.statistics.released(nowMs)
+    this.turnHolder = connection
+    this.turnRoom = room
+    this.resume(connection, PauseReason.WRITE_BUDGET)
+    this.turnHolder = null
+  }
+
+  private watchOverdue(): void {
+    this.overdueTimer ??= this.parts.timers.after(OVERDUE_CHECK_MS, () => {
+      this.overdueTimer = null
+      const nowMs = this.parts.clock.monotonicMs()
+      // Connections that have closed leave room without a commit.
+      this.giveTurns(nowMs, false)
+      for (const connection of [...this.held]) if (isOverdue(connection, nowMs)) this.giveTurn(connection, 1, nowMs)
+      if (this.held.size > 0) this.watchOverdue()
+    })
+  }
+
+  // --- queues and large requests ---------------------------------------------------------------
 
   /**
    * The client has stopped reading. The reads after its last write no longer count as in progress, so that they do not throttle
@@ -93,7 +199,11 @@ export class RequestLimits {
   }
 
   /** Discards the connection's queued requests. */
-  dropQueue({ queue, isBlocked }: ClientConnection): void {
+  dropQueue(connection: ClientConnection): void {
+    const { queue, isBlocked } = connection
+    this.held.delete(connection)
+    this.unread.delete(connection)
+    if (queue.writeCost > 0) this.budget.abandoned(queue.writeCost)
     this.deferredReads -= isBlocked ? queue.readsBeforeWrite : queue.frameCount
     queue.clear()
   }
@@ -114,4 +224,9 @@ export class RequestLimits {
     metrics.throttle.largeRequestsRejected++
     return `no room for a large request of ${length} bytes, because other large requests hold ${heldBytes} bytes; the limit (largeRequestMaxBytes) is ${largeFrameBytesMax}`
   }
+}
+
+/** A connection with a write in flight is never overdue: a further write would not be answered any sooner. */
+function isOverdue({ queue, session, statistics }: ClientConnection, nowMs: number): boolean {
+  return queue.writeCount === 0 && nowMs - statistics.heldSinceMs >= (session?.timeoutMs ?? 0) * HELD_TIMEOUT_SHARE
 }

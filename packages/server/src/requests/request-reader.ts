@@ -115,7 +115,9 @@ export class RequestReader {
 
   /** Handles buffered requests if the connection may proceed. `ended` is a pause reason that no longer applies. */
   continue(connection: ClientConnection, ended: PauseReason | 0 = 0): void {
-    const mayHandle = connection.input.size > 0 && this.mayHandle(connection)
+    // Handling input renews the session, which waiting alone must not do.
+    const isHeld = ended !== PauseReason.WRITE_BUDGET && connection.pause.has(PauseReason.WRITE_BUDGET)
+    const mayHandle = connection.input.size > 0 && !isHeld && this.mayHandle(connection)
     // `begin` must run before the pause reason is removed, because the requests' arrival time depends on it.
     if (mayHandle) this.begin(connection)
     connection.pause.remove(ended)
@@ -206,7 +208,7 @@ export class RequestReader {
 
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */
   private handleFrames(connection: ClientConnection, bytes: Uint8Array, view: DataView, start: number, end: number): number {
-    const { request, limits, router } = this
+    const { request, limits, router, times } = this
     const { frameLengthMax, gate, leases, share } = this.parts
     const { pause, queue } = connection
     pause.remove(PauseReason.WRITE_WAITS)
@@ -230,7 +232,8 @@ export class RequestReader {
         limits.throttle(connection)
         break
       }
-      if (holdsWrites(queue) && isWriteFrame(view, frameStart, length)) {
+      const isWrite = isWriteFrame(view, frameStart, length)
+      if (isWrite && holdsWrites(queue)) {
         pause.add(PauseReason.WRITE_WAITS)
         break
       }
@@ -238,7 +241,7 @@ export class RequestReader {
         this.yieldThread(connection)
         break
       }
-      if (!isWriteFrame(view, frameStart, length) && leases.holds(connection, this.times.nowMs)) break
+      if (isWrite ? limits.holdsWrite(connection, length, times.nowMs) : leases.holds(connection, times.nowMs)) break
       if (gate.isClosed && gate.holds(connection, { bytes, view }, frameStart, length)) break
       at = frameStart + length
       count++
@@ -311,8 +314,9 @@ export class RequestReader {
   writeAnswered(connection: ClientConnection): void {
     const { queue, pause } = connection
     assert(!queue.isFrameNext(), 'reads that precede a write must be answered before that write')
-    queue.popMark()
+    const cost = queue.popMark()
     if (queue.isFrameNext()) this.answerDeferred(connection)
+    this.limits.writeAnswered(connection, cost)
     if (pause.has(PauseReason.WRITE_WAITS) && !holdsWrites(queue)) this.continue(connection)
   }
 
@@ -363,8 +367,7 @@ export class RequestReader {
     const { limits } = this
     if (limits.isThrottled)
       for (let next = limits.nextThrottled(); next !== null; next = limits.nextThrottled()) this.continueThrottled(next)
-    for (let next = limits.nextUnread(); next !== null; next = limits.nextUnread())
-      if (next.isOpen) this.continue(next, PauseReason.OUTSTANDING_LIMIT)
+    limits.batchAnswered(this.times.nowMs)
   }
 
   private continueThrottled(connection: ClientConnection): void {

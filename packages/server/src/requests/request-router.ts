@@ -195,7 +195,8 @@ export class RequestRouter {
 
   private submit(connection: ClientConnection, sessionId: bigint, request: RequestCursor): void {
     const { audit, writes } = this.parts
-    connection.queue.pushMark(request.op === Op.multi ? estimateMultiParts(request.record) : 0)
+    const cost = this.limits.admitWrite(request.frameLength, this.times.nowMs)
+    connection.queue.pushMark(request.op === Op.multi ? estimateMultiParts(request.record) : 0, cost)
     request.sessionId = sessionId
     const mayUseKeeper = connection.hasKeeperFlags === true && request.op === Op.multi
     request.identities = mayUseKeeper ? [...connection.identities, KEEPER_CLIENT] : connection.identities

@@ -25,8 +25,6 @@ import { type SentRequest, traceSync } from './write-traces.ts'
 
 /** The bytes before a request's record in a packet: long session id, int xid, int opcode. */
 const REQUEST_PREFIX_SIZE = 16
-/** Connections with requests in process pause while the records of all unanswered writes are longer than this. */
-const RECORD_BYTES_MAX = 32 * 1024 * 1024
 
 /** Passes requests to the leader: over a learner's link, or into the leader's own pipeline. */
 export interface RequestSender
@@ -93,10 +91,6 @@ export class ForwardedRequests implements WritePath, SyncPath {
 
   get inProcess(): number {
     return (this.sender?.pipeline?.inProcess ?? this.writes.size) + this.syncs.size
-  }
-
-  get isFull(): boolean {
-    return this.writes.size > 0 && this.records.end - this.writes.at(0).recordAt > RECORD_BYTES_MAX
   }
 
   addLargeRequest(length: number): void {

@@ -49,7 +49,6 @@ export interface ProposingPipelineParts {
 }
 
 export class ProposingPipeline implements WritePath {
-  readonly isFull = false
   private readonly parts: ProposingPipelineParts
   private readonly replication: Replication
   private readonly prepare: PrepareStage

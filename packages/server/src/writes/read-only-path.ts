@@ -13,7 +13,6 @@ import type { AnsweredRequest } from './write-replies.ts'
 
 export class ReadOnlyPath implements WritePath, SyncPath {
   readonly inProcess = 0
-  readonly isFull = false
   readonly largeRequestBytes = 0
   private readonly commits: CommitStage
   private readonly clock: Clock

@@ -17,8 +17,6 @@ export interface SessionFacts {
 export interface WritePath {
   /** The number of writes that are submitted but not yet applied. */
   readonly inProcess: number
-  /** True while so many bytes wait for replies that connections with requests in process must pause. */
-  readonly isFull: boolean
   /** The total size of the large requests among those writes. */
   readonly largeRequestBytes: number
   /** Counts the next submitted write as a large request of `length` bytes. */

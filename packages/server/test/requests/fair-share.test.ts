@@ -1,7 +1,15 @@
 import { ByteWriter, Op, writeMultiRequest } from '@tskeeper/protocol/server'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { ReadAnswers } from '../../src/requests/read-answers.ts'
-import { bareRequest, createRequest, existsRequest, setDataRequest, type VirtualClient, VirtualServer } from './virtual-server.ts'
+import {
+  bareRequest,
+  createRequest,
+  existsRequest,
+  liftWriteBudget,
+  setDataRequest,
+  type VirtualClient,
+  VirtualServer,
+} from './virtual-server.ts'
 
 let server: VirtualServer
 let busy: VirtualClient
@@ -92,6 +100,7 @@ test('reads that waited for a write also yield, unless another write follows the
 })
 
 test('a multi waits while its connection has thousands of multi operations in progress, however short they are', () => {
+  liftWriteBudget()
   server.isDiskHeld = true
   busy.send(...upTo(20).map((xid) => multiRequest(xid, 1000)))
   other.send(...upTo(20).map((xid) => multiRequest(xid, 2, new Uint8Array(20_000))))

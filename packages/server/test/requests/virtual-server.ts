@@ -3,12 +3,14 @@
 import { SESSION_PASSWORD_LENGTH, sessionPassword } from '@tskeeper/core'
 import { ByteReader, ByteWriter, Op } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
+import { onTestFinished, vi } from 'vitest'
 import { FixedRandom } from '../../../protocol/test/basics/manual-runtime.ts'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { configFromProperties } from '../../src/config/load-config.ts'
 import { IoThread, type IoThreadData } from '../../src/connections/threads/io-thread.ts'
 import type { MainMessage } from '../../src/connections/threads/thread-messages.ts'
+import { WriteBudget } from '../../src/requests/write-budget.ts'
 import type {
   ConnectionAttempt,
   ConnectionHandler,
@@ -343,10 +345,16 @@ export function createRequest(xid: number, path: string, data: Uint8Array | null
   return out.toBytes()
 }
 
-export function setDataRequest(xid: number, path: string): Uint8Array {
+/** For tests of the limits behind the budget for writes. A server reaches those once its budget has grown. */
+export function liftWriteBudget(): void {
+  const room = vi.spyOn(WriteBudget.prototype, 'room', 'get').mockReturnValue(2 ** 30)
+  onTestFinished(() => room.mockRestore())
+}
+
+export function setDataRequest(xid: number, path: string, data: Uint8Array | null = null): Uint8Array {
   const out = header(xid, Op.setData)
   out.writeString(path)
-  out.writeBuffer(null)
+  out.writeBuffer(data)
   out.writeInt(-1)
   return out.toBytes()
 }

@@ -18,6 +18,7 @@ import {
   bareRequest,
   createRequest,
   existsRequest,
+  liftWriteBudget,
   setDataRequest,
   syncRequest,
   type VirtualClient,
@@ -147,6 +148,7 @@ test('a session that gains many ephemeral nodes while its close request is queue
 })
 
 test('the server prepares only as many writes as it can apply in one turn, across all connections', async () => {
+  liftWriteBudget()
   await start()
   const clients = Array.from({ length: 20 }, () => server.connect())
   const sets = Array<MultiPart>(1000).fill({ op: Op.setData, request: { path: '/m', data: null, version: -1 } })

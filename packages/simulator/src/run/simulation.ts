@@ -27,7 +27,15 @@ import { DiskSteps } from './disk-steps.ts'
 import { Ensemble } from './ensemble.ts'
 import { Faults } from './faults.ts'
 import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
-import { hasSmallLimits, shortenEpochs, shrinkLimits, shrinkRecentPages, shrinkWindow, slowSnapshots } from './small-limits.ts'
+import {
+  hasSmallLimits,
+  inflateWrites,
+  shortenEpochs,
+  shrinkLimits,
+  shrinkRecentPages,
+  shrinkWindow,
+  slowSnapshots,
+} from './small-limits.ts'
 import { Transcript } from './transcript.ts'
 import { comparePastTrees, compareTrees } from './tree-checks.ts'
 
@@ -80,9 +88,11 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
   if (settings.snapshotPauseMs !== undefined) slowSnapshots(simulation.world, settings.snapshotPauseMs)
   const restoreWindow = settings.windowLength === undefined ? null : shrinkWindow(settings.windowLength)
+  const restoreCost = settings.writeCost === undefined ? null : inflateWrites(settings.writeCost)
   const restoreAudits = settings.isAudited === true ? listenToAudits() : null
   const failure = await simulation.run(options)
   restoreAudits?.()
+  restoreCost?.()
   restoreWindow?.()
   restorePages?.()
   restoreLimits?.()

@@ -1,7 +1,7 @@
 // Shrinks the servers' limits, so that the small trees of a run exercise the code for large ones.
 
 import { CommittedWindow, RecentChanges, TreeReader } from '@tskeeper/core'
-import { DEFAULT_LIMITS, Replica } from '@tskeeper/server/internals'
+import { DEFAULT_LIMITS, Replica, WriteBudget } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import type { World } from '../world/world.ts'
 
@@ -79,6 +79,11 @@ export function shrinkWindow(length: number): () => void {
         while (this.committedCount > length) this.evictOldest()
       },
   )
+}
+
+/** Makes each write take `cost` from its server's budget, so that a few small ones use it up. Returns a function that undoes this. */
+export function inflateWrites(cost: number): () => void {
+  return insteadOf(WriteBudget, 'costOf', () => () => cost)
 }
 
 /** Makes a snapshot take seconds, so that it lasts across elections. */

@@ -36,6 +36,7 @@ const PLANS: Readonly<Record<string, Plan>> = {
   handovers: withHandovers,
   memory: withMemoryLimit,
   abandoned: withAbandonment,
+  budget: (random, scenario) => withSettings(scenario, { writeCost: random.pick([50_000, 1_000_000, 40_000_000]) }),
 }
 
 export const EXTRAS: readonly string[] = Object.keys(PLANS)

@@ -175,6 +175,8 @@ export type Operation = { readonly waitMs: number } & (
 export interface Settings {
   /** The number of committed transactions that a member keeps in memory. */
   readonly windowLength?: number
+  /** What each write takes from the budget of its server, whatever its length. */
+  readonly writeCost?: number
   /** `globalOutstandingLimit` and `requestThrottleLimit`. */
   readonly outstandingLimit?: number
   readonly throttleLimit?: number

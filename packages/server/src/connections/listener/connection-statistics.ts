@@ -24,6 +24,10 @@ export class ConnectionStatistics {
   measuredRequests = 0
   measuredBytesIn = 0
   measuredBytesOut = 0
+  /** The monotonic time since which a write waits for the `WriteBudget`; -1 if none does. */
+  heldSinceMs = -1
+  /** The length of such waits that have ended, less the part before the measurement. */
+  private heldMs = 0
   /** The connection has sent `srvr`, as the console does to see whether a member is up. */
   isProbe = false
 
@@ -45,7 +49,18 @@ export class ConnectionStatistics {
     this.latencyCount++
   }
 
-  beginMeasurement(): void {
+  /** How long writes have waited for the budget since `top` last began to measure. */
+  measuredHeldMs(nowMs: number): number {
+    return this.heldMs + (this.heldSinceMs < 0 ? 0 : Math.max(0, nowMs - this.heldSinceMs))
+  }
+
+  released(nowMs: number): void {
+    this.heldMs = this.measuredHeldMs(nowMs)
+    this.heldSinceMs = -1
+  }
+
+  beginMeasurement(nowMs: number): void {
+    this.heldMs -= this.measuredHeldMs(nowMs)
     this.measuredRequests = 0
     this.measuredBytesIn = 0
     this.measuredBytesOut = 0

@@ -16,24 +16,29 @@ export const PauseReason = {
   OUTSTANDING_LIMIT: 16,
   /** The output waits for the server: everything in front of an open `OutputSlot` has been sent. */
   SLOT_OPEN: 32,
+  /** The next request is a write, and it waits for its turn because the server's `WriteBudget` is used up. */
+  WRITE_BUDGET: 64,
 
   // An I/O thread uses `REPLIES_UNREAD` and the following reasons.
 
   /** The connection has used up its time, and waits for the scheduler to resume it. */
-  SHARE_USED: 64,
+  SHARE_USED: 128,
   /** The main thread has one of its own reasons. */
-  PAUSED_BY_MAIN: 128,
+  PAUSED_BY_MAIN: 256,
   /** Too many bytes of forwarded requests are unanswered. */
-  REQUESTS_UNANSWERED: 256,
+  REQUESTS_UNANSWERED: 512,
   /** The thread holds much memory, and the memory guard has not yet approved the growth of this connection's buffers. */
-  MEMORY_UNAPPROVED: 512,
+  MEMORY_UNAPPROVED: 1024,
 } as const
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
 export type OutputReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
 
 /** While one of these reasons applies, no replies can be sent. */
 const BLOCKS_OUTPUT = PauseReason.REPLIES_UNREAD | PauseReason.SLOT_OPEN
-/** While one of these reasons applies, complete requests may be waiting in the connection's input. */
+/**
+ * While one of these reasons applies, complete requests may be waiting in the connection's input, and can become too old.
+ * `WRITE_BUDGET` is not among them, because it must cause no errors.
+ */
 const HOLDS_REQUESTS = BLOCKS_OUTPUT | PauseReason.WRITE_WAITS | PauseReason.REQUEST_LIMIT
 
 /**

@@ -1,7 +1,7 @@
 // The unanswered requests of a connection, in the order of arrival: writes that wait for the disk, and reads that wait for those writes.
 // The queue keeps a copy of a read's frame. For a write it keeps a mark only, because the data is in the log.
 //
-//   | length | arrival | frame of a read | -1 (a write) | -1 | length | arrival | frame | ...
+//   | length | arrival | frame of a read | -1 (a write) | cost | length | arrival | frame | ...
 //   head                                                            tail
 
 import type { Identity } from '@tskeeper/core'
@@ -10,6 +10,7 @@ import type { RequestCursor } from './request-cursor.ts'
 
 /** A multi's mark is `MARK` minus the number of its parts. */
 const MARK = -1
+const MARK_BYTES = 8
 /** The prefix of a read: int length, double arrival time. */
 const FRAME_PREFIX_BYTES = 12
 const CAPACITY_MIN = 512
@@ -30,6 +31,8 @@ export class RequestQueue {
   /** The total length of the reads. */
   frameBytes = 0
   writeCount = 0
+  /** What the writes have taken from the `WriteBudget`. */
+  writeCost = 0
   /** The total number of parts of the multis in the queue. */
   partCount = 0
   /** Previous identities of the client, each with the number of queued reads that must use them. Nearly always empty. */
@@ -45,13 +48,15 @@ export class RequestQueue {
   }
 
   /** Adds a write. For a multi, `partCount` is its number of parts. */
-  pushMark(partCount = 0): void {
+  pushMark(partCount = 0, cost = 0): void {
+    this.writeCost += cost
     this.writeCount++
     this.partCount += partCount
     this.readsBeforeWrite = this.frameCount
-    this.reserve(4)
+    this.reserve(MARK_BYTES)
     this.view.setInt32(this.tail, MARK - partCount)
-    this.tail += 4
+    this.view.setInt32(this.tail + 4, cost)
+    this.tail += MARK_BYTES
     this.size++
   }
 
@@ -71,10 +76,14 @@ export class RequestQueue {
     return this.size > 0 && this.view.getInt32(this.head) > MARK
   }
 
-  popMark(): void {
+  /** Removes a write, and returns its cost. */
+  popMark(): number {
+    const cost = this.view.getInt32(this.head + 4)
+    this.writeCost -= cost
     this.writeCount--
     this.partCount -= MARK - this.view.getInt32(this.head)
-    this.advance(4)
+    this.advance(MARK_BYTES)
+    return cost
   }
 
   /** Points `request` at the next read. Its bytes remain valid until `dropFrame`. */
@@ -117,6 +126,7 @@ export class RequestQueue {
     this.frameCount = 0
     this.frameBytes = 0
     this.writeCount = 0
+    this.writeCost = 0
     this.readsBeforeWrite = 0
     this.partCount = 0
   }

@@ -156,6 +156,12 @@ export const COUNTERS: readonly CounterDefinition[] = [
     (m) => m.throttle.waits,
   ),
   counter(
+    'writes_held_back',
+    'every server',
+    'times that a busy connection had to wait for its turn to write; `tskeeper top` names the clients',
+    (m) => m.throttle.writesHeld,
+  ),
+  counter(
     'stale_requests',
     'every server',
     'throttled requests that became stale: their connection closed, or they waited longer than the session time-out',

@@ -126,6 +126,8 @@ export class ThrottleMetrics {
   throttledOps: number = 0
   /** How often a connection was paused because too many requests were in progress. */
   waits: number = 0
+  /** How often a write had to wait for its turn, because the `WriteBudget` was used up. */
+  writesHeld: number = 0
   /** Waiting requests whose connection was closed or whose session timeout had passed. */
   staleRequests: number = 0
   staleRequestsDropped: number = 0

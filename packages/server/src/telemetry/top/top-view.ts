@@ -11,6 +11,8 @@ export type ClientLoad = {
   requests: number
   bytes_in: number
   bytes_out: number
+  /** How long the connections have waited for their turns to write, in sum. Members before 0.5.0 omit it. */
+  held_ms?: number
   new_connections: number
   /** This and `watches` describe the end of the measurement, and are never rates. */
   connections: number
@@ -101,6 +103,7 @@ function ratesOf(client: ClientLoad, seconds: number): ClientLoad {
     requests: rounded(client.requests / seconds),
     bytes_in: rounded(client.bytes_in / seconds),
     bytes_out: rounded(client.bytes_out / seconds),
+    held_ms: rounded((client.held_ms ?? 0) / seconds),
     new_connections: rounded(client.new_connections / seconds),
     busiest_session: session === null ? null : { ...session, requests: rounded(session.requests / seconds) },
   }
@@ -129,6 +132,7 @@ export class ClientTally {
     sum.requests += load.requests
     sum.bytes_in += load.bytes_in
     sum.bytes_out += load.bytes_out
+    sum.held_ms = (sum.held_ms ?? 0) + (load.held_ms ?? 0)
     sum.new_connections += load.new_connections
     sum.connections += load.connections
     sum.watches += load.watches

@@ -1,0 +1,128 @@
+// How a server sizes its budget for writes, and how connections share it.
+
+import { expect, onTestFinished, test } from 'vitest'
+import { WriteBudget } from '../../src/requests/write-budget.ts'
+import { createRequest, existsRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
+
+const LARGE = 200_000
+
+/** Keeps the budget full for five seconds, in front of a link. Reports the last two seconds. */
+function saturate(budget: WriteBudget, fromMs: number, cost: number, bytesPerMs: number, distanceMs: number) {
+  const flying: { sentMs: number; dueMs: number }[] = []
+  const latenciesMs: number[] = []
+  let freeMs = 0
+  for (let nowMs = fromMs; nowMs < fromMs + 5000 || flying.length > 0; nowMs++) {
+    const isSending = nowMs < fromMs + 5000
+    for (let first = flying[0]; first !== undefined && first.dueMs <= nowMs; first = flying[0]) {
+      flying.shift()
+      budget.answered(cost)
+      if (isSending && nowMs >= fromMs + 3000) latenciesMs.push(nowMs - first.sentMs)
+    }
+    budget.endRound(nowMs)
+    while (isSending && budget.room > 0) {
+      budget.admitted(cost, nowMs)
+      freeMs = Math.max(freeMs, nowMs) + cost / bytesPerMs
+      flying.push({ sentMs: nowMs, dueMs: freeMs + distanceMs })
+    }
+  }
+  return { usage: (latenciesMs.length * cost) / (2000 * bytesPerMs), longestMs: Math.max(...latenciesMs) }
+}
+
+test.each([
+  ['large writes on a slow link', LARGE, 1000, 1, 600],
+  ['small writes on a slow link', 300, 1000, 1, 500],
+  ['a near quorum', 10_000, 100_000, 1, 12],
+  ['a distant quorum', 10_000, 100_000, 50, 160],
+])('the budget fills the link and keeps its queue short: %s', (_, cost, bytesPerMs, distanceMs, longestMs) => {
+  const result = saturate(new WriteBudget(), 0, cost, bytesPerMs, distanceMs)
+  expect(result.usage).toBeGreaterThan(0.98)
+  expect(result.longestMs).toBeLessThanOrEqual(longestMs)
+})
+
+test('the budget follows a quorum that becomes distant, and starts small after a pause', () => {
+  const budget = new WriteBudget()
+  saturate(budget, 0, 10_000, 100_000, 1)
+  expect(saturate(budget, 5020, 10_000, 100_000, 50).usage).toBeGreaterThan(0.98)
+  budget.admitted(LARGE, 20_000)
+  expect(budget.room).toBeLessThan(0)
+})
+
+/** A server with a node, and with clients whose writes stay in flight until `commit`. */
+async function stalled(settings = {}) {
+  const server = await VirtualServer.start(settings)
+  onTestFinished(() => server.stop())
+  const clients = { busy: server.connect(30_000), other: server.connect(6000), quiet: server.connect(30_000) }
+  clients.quiet.send(createRequest(1, '/a'))
+  server.settle()
+  clients.quiet.takeReplies()
+  server.isDiskHeld = true
+  const commit = (): void => {
+    server.isDiskHeld = false
+    server.settle()
+  }
+  return { server, ...clients, commit, inFlight: () => server.metric('outstanding_requests') }
+}
+
+function writes(count: number, bytes: number): Uint8Array[] {
+  return Array.from({ length: count }, (_, index) => setDataRequest(index + 1, '/a', new Uint8Array(bytes)))
+}
+
+test('a burst stops in the middle of its chunk, lets a quiet client pass, and ends in order without an error', async () => {
+  const { server, busy, quiet, commit, inFlight } = await stalled({ throttledOpWaitTime: 10 })
+  busy.send(...writes(2000, 110), existsRequest(2001, '/a'))
+  expect([inFlight(), busy.isRead, server.metric('writes_held_back')]).toEqual([505, false, 1])
+  quiet.send(...writes(1, 100))
+  expect(inFlight()).toBe(506)
+  server.advance(200)
+  commit()
+  expect(busy.takeReplies().map(({ xid, err }) => [xid, err])).toEqual(Array.from({ length: 2001 }, (_, at) => [at + 1, 0]))
+  expect(busy.isRead).toBe(true)
+})
+
+test('large first writes take turns, too', async () => {
+  const { server, busy, other, commit, inFlight } = await stalled()
+  busy.send(...writes(10, LARGE))
+  other.send(...writes(1, LARGE))
+  expect(inFlight()).toBe(1)
+  server.advance(500)
+  commit()
+  const [{ zxid } = { zxid: 0 }] = other.takeReplies()
+  expect(busy.takeReplies().filter((reply) => reply.zxid < zxid)).toHaveLength(2)
+})
+
+test('one write passes after a sixth of the timeout, and further waiting does not renew the session', async () => {
+  const { server, busy, other, commit, inFlight } = await stalled()
+  busy.send(...writes(10, LARGE))
+  other.send(...writes(10, LARGE))
+  server.advance(950)
+  expect(inFlight()).toBe(1)
+  server.advance(50)
+  expect(inFlight()).toBe(2)
+  server.advance(5000)
+  expect(inFlight()).toBe(2)
+  server.advance(4000)
+  commit()
+  expect([other.isClosed, busy.isClosed]).toEqual([true, false])
+})
+
+test('a connection that closes gives its part of the budget back', async () => {
+  const { server, busy, other, inFlight } = await stalled()
+  busy.send(...writes(2, LARGE))
+  other.send(...writes(1, LARGE))
+  busy.cut()
+  server.advance(50)
+  expect([inFlight(), other.isRead]).toEqual([2, true])
+})
+
+test('above `globalOutstandingLimit`, a connection is read again as soon as its own writes are answered', async () => {
+  const { server, busy, quiet, other, commit, inFlight } = await stalled({ globalOutstandingLimit: 2 })
+  other.send(...writes(3, 10))
+  quiet.send(...writes(1, 10))
+  server.settle()
+  busy.send(...writes(3, 10))
+  expect(quiet.isRead).toBe(false)
+  const loads: number[] = []
+  quiet.resume = () => void loads.push(Number(inFlight()))
+  commit()
+  expect(loads).toEqual([3])
+})
