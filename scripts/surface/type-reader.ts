@@ -19,7 +19,7 @@ import { ANY, CLASS, type Members, PARAMETER, type Shape, type Signature, type T
 const SERVER_PARTS = ['storage', 'history']
 
 /** Public modules export these for the other packages of the same version. */
-const INTERNAL_EXPORTS = ['internalChecks', 'rules']
+const INTERNAL_EXPORTS = ['internalChecks', 'rules', 'addressText', 'asError', 'messageOf', 'NO_BYTES', 'NO_VIEW']
 
 /** `modules` has the declaration file of each module name. Only the modules in `publicNames` are described. */
 export function readTypes(root: string, modules: ReadonlyMap<string, string>, publicNames: readonly string[]): TypeSurface {

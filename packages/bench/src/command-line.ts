@@ -55,6 +55,17 @@ export function readCommandLine<T extends ParseArgsConfig, R>(
   }
 }
 
+/** Runs a program that reads its own command line. A `UsageError` is printed with the usage. */
+export async function runProgram(usage: string, main: () => Promise<void>): Promise<void> {
+  try {
+    await main()
+  } catch (error) {
+    if (!(error instanceof UsageError)) throw error
+    console.error(`${error.message}\n\n${usage}`)
+    process.exitCode = 1
+  }
+}
+
 /** A whole number of at least `min`. */
 export function wholeFrom(min: number): NumberRange {
   return { min, max: Number.MAX_SAFE_INTEGER, isInteger: true }

@@ -1,7 +1,7 @@
 /** `npm run bench:compare`: two servers side by side, in one run on one machine. See docs/internals/benchmarks.md. */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { shellWords, UsageError } from './command-line.ts'
+import { runProgram, shellWords, UsageError } from './command-line.ts'
 import { COMPARE_USAGE, type CompareOptions, parseCompareOptions } from './compare/compare-options.ts'
 import { type Comparison, comparisonTables, failures } from './compare/comparison-report.ts'
 import { compareEnsembleLife, ensembleLifeRowNames } from './compare/ensemble-life.ts'
@@ -10,7 +10,7 @@ import { compareLoads, type LoadPair } from './compare/load-comparison.ts'
 import { fileSystemOf, machineFacts } from './compare/machine-facts.ts'
 import { ENSEMBLE_BLOCK, replaceBlock, SERVER_BLOCK } from './compare/markdown-block.ts'
 import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
-import { type LoadedServer, MeasuredServer } from './compare/measured-server.ts'
+import { discard, MeasuredServer } from './compare/measured-server.ts'
 import { killAllGroups } from './compare/process-group.ts'
 import { ensembleRows, type LoadRow, loadRows } from './compare/rows.ts'
 import { checkTarget, parseTarget, type Target } from './compare/target.ts'
@@ -18,11 +18,13 @@ import { checkTarget, parseTarget, type Target } from './compare/target.ts'
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
 const MEMORY_FILE_SYSTEMS: readonly string[] = ['tmpfs', 'ramfs']
 
-async function main(): Promise<number> {
+type Side = MeasuredServer | MeasuredEnsemble
+
+async function main(): Promise<void> {
   const argv = process.argv.slice(2)
   if (argv.includes('--help')) {
     console.log(COMPARE_USAGE)
-    return 0
+    return
   }
   if (process.platform !== 'linux') throw new UsageError('the comparison reads /proc: it runs on Linux only')
   const options = parseCompareOptions(argv)
@@ -30,7 +32,7 @@ async function main(): Promise<number> {
   const lifeNames = options.ensembleSize === null ? lifeRowNames(options.nodes) : ensembleLifeRowNames(options.nodes)
   if (options.isList) {
     console.log([...allRows.map((row) => row.name), ...lifeNames].join('\n'))
-    return 0
+    return
   }
   const rows = allRows.filter((row) => options.only === null || options.only.test(row.name))
   const targets: readonly [Target, Target] = [parseTarget(options.a), parseTarget(options.b)]
@@ -54,7 +56,7 @@ async function main(): Promise<number> {
   }
   const failed = failures(result)
   for (const line of failed) console.error(`FAILED: ${line}`)
-  return failed.length === 0 ? 0 : 2
+  if (failed.length > 0) process.exitCode = 2
 }
 
 async function compare(
@@ -86,15 +88,26 @@ async function compare(
     { ...a, name: names.a },
     { ...b, name: names.b },
   ] as const
-  const run = (first: LoadedServer, second: LoadedServer): Promise<LoadPair[]> =>
-    compareLoads(first, second, rows, { ...options, log, save: (some) => save(made(some, [])) })
+  const both = async <T>(create: (target: Target, directory: string) => Promise<T>): Promise<readonly [T, T]> => [
+    await create(named[0], join(options.directory, 'a')),
+    await create(named[1], join(options.directory, 'b')),
+  ]
+  const load = async (sides: readonly [Side, Side]): Promise<LoadPair[]> => {
+    try {
+      for (const side of sides) await side.startEmpty()
+      return await compareLoads(...sides, rows, { ...options, log, save: (some) => save(made(some, [])) })
+    } finally {
+      await discard(sides)
+    }
+  }
+  const { ensembleSize } = options
   let life: readonly LifeRow[]
-  if (options.ensembleSize === null) {
-    if (rows.length > 0) pairs = await withBothServers(options, named, run)
+  if (ensembleSize === null) {
+    if (rows.length > 0) pairs = await load(await both((target, directory) => MeasuredServer.create(target, directory)))
     life = await compareLifeCycle(...named, { ...options, repeats: options.lifeRepeats, log })
   } else {
-    const ensembles = await createEnsembles(options, named, options.ensembleSize)
-    if (rows.length > 0) pairs = await withBothEnsembles(ensembles, run)
+    const ensembles = await both((target, directory) => MeasuredEnsemble.create(target, directory, ensembleSize))
+    if (rows.length > 0) pairs = await load(ensembles)
     life = await compareEnsembleLife(ensembles, { ...options, log })
   }
   const result = made(pairs, life)
@@ -102,63 +115,6 @@ async function compare(
   return result
 }
 
-/** Runs a task while both servers are up. */
-async function withBothServers<T>(
-  options: CompareOptions,
-  [a, b]: readonly [Target, Target],
-  run: (a: MeasuredServer, b: MeasuredServer) => Promise<T>,
-): Promise<T> {
-  const servers = [
-    await MeasuredServer.create(a, join(options.directory, 'a')),
-    await MeasuredServer.create(b, join(options.directory, 'b')),
-  ] as const
-  try {
-    for (const server of servers) {
-      server.clear()
-      await server.start()
-    }
-    return await run(...servers)
-  } finally {
-    for (const server of servers) {
-      await server.stop()
-      server.clear()
-    }
-  }
-}
-
-async function createEnsembles(
-  options: CompareOptions,
-  [a, b]: readonly [Target, Target],
-  size: number,
-): Promise<readonly [MeasuredEnsemble, MeasuredEnsemble]> {
-  return [
-    await MeasuredEnsemble.create(a, join(options.directory, 'a'), size),
-    await MeasuredEnsemble.create(b, join(options.directory, 'b'), size),
-  ]
-}
-
-/** Runs a task while both ensembles are up. */
-async function withBothEnsembles<T>(
-  ensembles: readonly [MeasuredEnsemble, MeasuredEnsemble],
-  run: (a: MeasuredEnsemble, b: MeasuredEnsemble) => Promise<T>,
-): Promise<T> {
-  try {
-    for (const ensemble of ensembles) await ensemble.startEmpty()
-    return await run(...ensembles)
-  } finally {
-    for (const ensemble of ensembles) {
-      await ensemble.stop()
-      ensemble.clear()
-    }
-  }
-}
-
 process.once('exit', killAllGroups)
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(130))
-try {
-  process.exitCode = await main()
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error
-  console.error(`${error.message}\n\n${COMPARE_USAGE}`)
-  process.exitCode = 1
-}
+await runProgram(COMPARE_USAGE, main)

@@ -1,5 +1,5 @@
 /** `npm run bench:scale`: measures how many more reads an ensemble serves with more servers. See docs/internals/benchmarks.md. */
-import { numberOption, parseCommandLine, realFrom, UsageError, wholeFrom } from './command-line.ts'
+import { numberOption, parseCommandLine, realFrom, runProgram, wholeFrom } from './command-line.ts'
 import { scratchDirectory } from './compare/scratch-directory.ts'
 import { checkTarget, parseTarget } from './compare/target.ts'
 import { measureScale, type ScaleRow } from './scale/measure-scale.ts'
@@ -65,10 +65,4 @@ function markdownTable(head: string, lines: readonly string[]): string {
   return [head, rule, ...lines].map((line) => `| ${line} |`).join('\n')
 }
 
-try {
-  await main()
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error
-  console.error(`${error.message}\n\n${USAGE}`)
-  process.exitCode = 1
-}
+await runProgram(USAGE, main)

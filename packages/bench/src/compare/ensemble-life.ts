@@ -2,12 +2,11 @@ import { ControlSession } from '../load/control-session.ts'
 import { FailoverLoad, type FailoverOutcome } from '../load/failover-load.ts'
 import { SocketTransport } from '../load/socket-transport.ts'
 import { inTurn, pick, type Turns } from './in-turn.ts'
-import type { LifeRow } from './life-cycle.ts'
+import { createNodes, type LifeRow, NODE_BYTES, SETTLE_MS } from './life-cycle.ts'
 import { prime } from './load-comparison.ts'
 import { HOST, sleep, tryRequest } from './loopback.ts'
 import type { MeasuredEnsemble } from './measured-ensemble.ts'
-import { measureLoad } from './measured-load.ts'
-import type { MeasuredServer } from './measured-server.ts'
+import { discard, type MeasuredServer } from './measured-server.ts'
 
 /** The size of the measurement. */
 export interface EnsembleLifePlan {
@@ -20,8 +19,6 @@ export interface EnsembleLifePlan {
   readonly log: (line: string) => void
 }
 
-const SETTLE_MS = 3000
-const NODE_BYTES = 100
 /** The wait before a kill. It lets idle members settle, and lets the JIT compilers of loaded members finish. */
 const QUIET_MS = 1000
 const LOADED_MS = 3000
@@ -35,16 +32,7 @@ const FAILOVER_LOAD = { connections: 16, window: 4, payloadBytes: 1024 } as cons
 
 type Pair = readonly [MeasuredEnsemble, MeasuredEnsemble]
 
-interface RowNames {
-  readonly leader: string
-  readonly loadedLeader: string
-  readonly loadedFollower: string
-  readonly idle: string
-  readonly idleOnce: string
-  readonly loaded: string
-}
-
-function rowNames(nodes: number): RowNames {
+function rowNames(nodes: number) {
   return {
     leader: 'leader killed: time to the first write',
     loadedLeader: 'leader killed under load: longest time without a write',
@@ -89,10 +77,7 @@ export async function compareEnsembleLife(ensembles: Pair, plan: EnsembleLifePla
       rows.push({ name: names.loadedFollower, unit: 'ms', ...loadedFollowerMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    for (const ensemble of ensembles) {
-      await ensemble.stop()
-      ensemble.clear()
-    }
+    await discard(ensembles)
   }
   return rows.filter((row) => isWanted(row.name))
 }
@@ -105,13 +90,11 @@ interface MemoryFigures {
 }
 
 async function measureMemory(ensemble: MeasuredEnsemble, plan: EnsembleLifePlan): Promise<MemoryFigures> {
-  const load = ['--workload', 'load', '--operations', `${plan.nodes}`, '--payload', `${NODE_BYTES}`, '--keep', '--stall', '60']
   await ensemble.startEmpty()
   await sleep(SETTLE_MS)
   const idleMb = ensemble.residentMb()
   const idleOnceMb = ensemble.proportionalMb()
-  const result = await measureLoad(ensemble, [...load, '--connections', '8', '--window', '64'])
-  if ('failed' in result) throw new Error(`loading ${ensemble.name} failed: ${result.failed}`)
+  await createNodes(ensemble, plan.nodes)
   await sleep(SETTLE_MS)
   const loadedMb = ensemble.residentMb()
   await ensemble.stop()

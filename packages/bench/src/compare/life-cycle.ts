@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { inTurn, pick } from './in-turn.ts'
 import { sleep } from './loopback.ts'
 import { measureLoad } from './measured-load.ts'
-import { type ExtraConfig, MeasuredServer } from './measured-server.ts'
+import { discard, type ExtraConfig, type LoadedServer, MeasuredServer } from './measured-server.ts'
 import { writeCachesBack } from './resting-machine.ts'
 import type { Target } from './target.ts'
 
@@ -34,8 +34,8 @@ export interface LifePlan {
 }
 
 /** Long enough for the garbage collector to clean up after a start or a load. */
-const SETTLE_MS = 3000
-const NODE_BYTES = 100
+export const SETTLE_MS = 3000
+export const NODE_BYTES = 100
 const LOADED_ROOT = '/loaded'
 /** A node that certainly exists after the load. */
 const LOADED_NODE = `${LOADED_ROOT}/d000000/n0000000000`
@@ -81,10 +81,7 @@ export async function compareLifeCycle(a: Target, b: Target, plan: LifePlan): Pr
       rows.push({ name: names.snapshot, unit: 'ms', ...gapMs, goal: { kind: 'absolute', most: 50 } })
     }
   } finally {
-    for (const server of servers) {
-      await server.stop()
-      server.clear()
-    }
+    await discard(servers)
   }
   return rows.filter((row) => isWanted(row.name))
 }
@@ -94,19 +91,7 @@ export function lifeRowNames(nodes: number): string[] {
   return Object.values(rowNames(nodes))
 }
 
-interface RowNames {
-  readonly start: string
-  readonly idle: string
-  readonly load: string
-  readonly loaded: string
-  readonly restart: string
-  readonly restarted: string
-  /** The control: the longest gap of the same load without a snapshot. */
-  readonly quiet: string
-  readonly snapshot: string
-}
-
-function rowNames(count: number): RowNames {
+function rowNames(count: number) {
   const nodes = `${count} znodes of ${NODE_BYTES} bytes`
   return {
     start: 'start to first served request, empty',
@@ -115,6 +100,7 @@ function rowNames(count: number): RowNames {
     loaded: `resident memory, ${nodes} just created`,
     restart: `start to first served request, ${nodes}`,
     restarted: `resident memory, ${nodes} after a restart`,
+    // The control: the longest gap of the same load without a snapshot.
     quiet: `longest time without any reply, ${nodes} under load, no snapshot`,
     snapshot: `longest time without any reply, snapshot of ${nodes} under load`,
   }
@@ -126,8 +112,7 @@ interface StartFigures {
 }
 
 async function measureEmpty(server: MeasuredServer, plan: LifePlan): Promise<StartFigures> {
-  server.clear()
-  const startMs = await server.start()
+  const startMs = await server.startEmpty()
   const rssMb = await settledMb(server)
   await server.stop()
   plan.log(`  start, empty: ${server.name} ${startMs.toFixed(0)} ms, ${rssMb.toFixed(0)} MB`)
@@ -136,26 +121,20 @@ async function measureEmpty(server: MeasuredServer, plan: LifePlan): Promise<Sta
 
 /** Creates the nodes and stops the server, keeping its data. */
 async function loadNodes(server: MeasuredServer, plan: LifePlan): Promise<{ readonly perS: number; readonly rssMb: number }> {
-  const load = [
-    '--workload',
-    'load',
-    '--operations',
-    `${plan.nodes}`,
-    '--payload',
-    `${NODE_BYTES}`,
-    '--root',
-    LOADED_ROOT,
-    '--keep',
-  ]
-  server.clear()
-  await server.start()
-  const result = await measureLoad(server, [...load, '--connections', `${LOAD_CONNECTIONS}`, '--window', '64', '--stall', '60'])
-  if ('failed' in result) throw new Error(`loading ${server.name} failed: ${result.failed}`)
-  const perS = result.report.throughputPerS
+  await server.startEmpty()
+  const perS = await createNodes(server, plan.nodes, ['--root', LOADED_ROOT])
   const rssMb = await settledMb(server)
   await server.stop()
   plan.log(`  ${plan.nodes} znodes: ${server.name} ${perS.toFixed(0)}/s, ${rssMb.toFixed(0)} MB`)
   return { perS, rssMb }
+}
+
+/** Returns the nodes created per second. `more` has further arguments for the load generator. */
+export async function createNodes(server: LoadedServer, count: number, more: readonly string[] = []): Promise<number> {
+  const load = ['--workload', 'load', '--operations', `${count}`, '--payload', `${NODE_BYTES}`, '--keep', ...more]
+  const result = await measureLoad(server, [...load, '--connections', `${LOAD_CONNECTIONS}`, '--window', '64', '--stall', '60'])
+  if ('failed' in result) throw new Error(`loading ${server.name} failed: ${result.failed}`)
+  return result.report.throughputPerS
 }
 
 async function measureRestart(server: MeasuredServer, plan: LifePlan): Promise<StartFigures> {

@@ -65,6 +65,11 @@ export class MeasuredServer implements LoadedServer {
     return (await this.untilServing(path)) - startedMs
   }
 
+  startEmpty(): Promise<number> {
+    this.clear()
+    return this.start()
+  }
+
   /** Starts the process without waiting for it. `number` is its server id in an ensemble. */
   launch(extra: ExtraConfig, number: number | null = null): void {
     mkdirSync(this.dataDirectory, { recursive: true })
@@ -106,6 +111,10 @@ export class MeasuredServer implements LoadedServer {
     if (group !== null) await group.kill()
   }
 
+  signal(signal: NodeJS.Signals): void {
+    for (const id of this.groupIds) process.kill(-id, signal)
+  }
+
   residentMb(): number {
     return residentMb(this.groupIds)
   }
@@ -139,5 +148,13 @@ export class MeasuredServer implements LoadedServer {
     }
     const lines = Object.entries(config).map(([key, value]) => `${key}=${value}\n`)
     return lines.join('')
+  }
+}
+
+/** Stops servers or ensembles, and removes their data. */
+export async function discard(servers: readonly Pick<MeasuredServer, 'stop' | 'clear'>[]): Promise<void> {
+  for (const server of servers) {
+    await server.stop()
+    server.clear()
   }
 }

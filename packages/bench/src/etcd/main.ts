@@ -1,5 +1,5 @@
 /** `npm run bench:etcd`: linearizable reads from three members of tskeeper and of etcd. See packages/bench/README.md. */
-import { numberOption, parseCommandLine, realFrom, UsageError, wholeFrom } from '../command-line.ts'
+import { numberOption, parseCommandLine, realFrom, runProgram, UsageError, wholeFrom } from '../command-line.ts'
 import { table } from '../compare/comparison-report.ts'
 import { machineFacts, machineText } from '../compare/machine-facts.ts'
 import { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
@@ -102,10 +102,4 @@ function cells({ connections, window }: ReadLoad, pairs: readonly Pair[]): strin
   ]
 }
 
-try {
-  await main()
-} catch (error) {
-  if (!(error instanceof UsageError)) throw error
-  console.error(`${error.message}\n\n${USAGE}`)
-  process.exitCode = 1
-}
+await runProgram(USAGE, main)

@@ -1,3 +1,5 @@
+import type { ProcessGroup } from '../compare/process-group.ts'
+
 /** A system whose leader changes, as the benchmark sees it. Members are numbered from 0. */
 export interface Cluster {
   readonly name: string
@@ -5,9 +7,7 @@ export interface Cluster {
   readonly moveLeader: ((from: number, to: number) => Promise<void>) | null
   start(): Promise<void>
   leader(): Promise<number>
-  signal(member: number, signal: 'SIGSTOP' | 'SIGCONT'): void
-  /** Resolves when the member's process has ended. */
-  end(member: number, signal: 'SIGTERM' | 'SIGKILL'): Promise<void>
+  process(member: number): Pick<ProcessGroup, 'signal' | 'stop' | 'kill'>
   /** Starts a member that has ended, and waits until it serves. */
   revive(member: number): Promise<void>
   kill(): Promise<void>

@@ -46,12 +46,8 @@ export class EtcdMembers implements Cluster {
     await this.post(from, 'maintenance/transfer-leadership', { targetID: (await this.status(to)).header.member_id })
   }
 
-  signal(member: number, signal: NodeJS.Signals): void {
-    this.group(member).signal(signal)
-  }
-
-  end(member: number, signal: NodeJS.Signals): Promise<void> {
-    return signal === 'SIGKILL' ? this.group(member).kill() : this.group(member).stop()
+  process(member: number): ProcessGroup {
+    return this.cluster.groups[member] as ProcessGroup
   }
 
   async revive(member: number): Promise<void> {
@@ -60,7 +56,7 @@ export class EtcdMembers implements Cluster {
     // A linearizable read succeeds when the member has caught up.
     while ((await this.post(member, 'kv/range', { key: btoa('/k0') }).catch(() => null)) === null) {
       if (performance.now() > deadlineMs)
-        throw new Error(`etcd does not serve; its log ends with:\n${this.group(member).logTail()}`)
+        throw new Error(`etcd does not serve; its log ends with:\n${this.process(member).logTail()}`)
       await sleep(POLL_INTERVAL_MS)
     }
   }
@@ -101,9 +97,5 @@ export class EtcdMembers implements Cluster {
     const text = await response.text()
     if (!response.ok) throw new Error(`etcd's ${path} failed: ${text}`)
     return text
-  }
-
-  private group(member: number): ProcessGroup {
-    return this.cluster.groups[member] as ProcessGroup
   }
 }

@@ -13,8 +13,9 @@ export interface ChangeFigures {
 }
 
 const PAUSE_MS = 2000
-/** The load before an event, and after it: a member may close its connections only when it has noticed the change. */
+/** The load before an event. */
 const LEAD_IN_MS = 400
+/** The load after an event: a member may close its connections only when it has noticed the change. */
 const LEAD_OUT_MS = 200
 /** Real clients wait longer. Without a wait, the attempts would take the processors from the election. */
 const RETRY_MS = 20
@@ -82,8 +83,9 @@ async function connectTo(client: WriteClient, member: number): Promise<void> {
 async function cause(cluster: Cluster, event: LeaderEvent, leader: number): Promise<void> {
   if (event === 'move-leader') await cluster.moveLeader?.(leader, (leader + 1) % MEMBERS)
   else if (event === 'pause') {
-    cluster.signal(leader, 'SIGSTOP')
+    cluster.process(leader).signal('SIGSTOP')
     await sleep(PAUSE_MS)
-    cluster.signal(leader, 'SIGCONT')
-  } else await cluster.end(leader, event)
+    cluster.process(leader).signal('SIGCONT')
+  } else if (event === 'SIGKILL') await cluster.process(leader).kill()
+  else await cluster.process(leader).stop()
 }

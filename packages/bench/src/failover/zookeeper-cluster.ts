@@ -2,6 +2,7 @@ import { freePort, HOST } from '../compare/loopback.ts'
 import type { MeasuredEnsemble } from '../compare/measured-ensemble.ts'
 import type { MeasuredServer } from '../compare/measured-server.ts'
 import { ControlSession } from '../load/control-session.ts'
+import { HANDSHAKE_TIMEOUT_MS, SESSION_TIMEOUT_MS } from '../load/failover-load.ts'
 import type { ReplyFrame } from '../load/reply-frame.ts'
 import { SET_TAIL, type SessionTicket, setPrefix } from '../load/request-frames.ts'
 import { Session, type SessionHandler } from '../load/session.ts'
@@ -9,10 +10,6 @@ import { SocketTransport } from '../load/socket-transport.ts'
 import type { Transport } from '../load/transport.ts'
 import { Violation } from '../load/violation.ts'
 import { CLIENTS, type Cluster, PAYLOAD_BYTES, type WriteClient } from './cluster.ts'
-
-const SESSION_TIMEOUT_MS = 30000
-/** A server that changes its role may accept a connection and never answer it. */
-const HANDSHAKE_TIMEOUT_MS = 1000
 
 /** An ensemble of tskeeper or of Apache's servers. */
 export class ZooKeeperCluster implements Cluster {
@@ -43,16 +40,12 @@ export class ZooKeeperCluster implements Cluster {
     return this.ensemble.members.indexOf(await this.ensemble.leader())
   }
 
-  signal(member: number, signal: NodeJS.Signals): void {
-    for (const id of this.server(member).groupIds) process.kill(-id, signal)
-  }
-
-  end(member: number, signal: NodeJS.Signals): Promise<void> {
-    return signal === 'SIGKILL' ? this.server(member).kill() : this.server(member).stop()
+  process(member: number): MeasuredServer {
+    return this.ensemble.members[member] as MeasuredServer
   }
 
   revive(member: number): Promise<void> {
-    return this.ensemble.revive(this.server(member))
+    return this.ensemble.revive(this.process(member))
   }
 
   kill(): Promise<void> {
@@ -68,10 +61,6 @@ export class ZooKeeperCluster implements Cluster {
     const response = await fetch(url, { method: 'POST', headers: { authorization: 'ip' } })
     const text = await response.text()
     if (!response.ok) throw new Error(`move_leader failed: ${text}`)
-  }
-
-  private server(member: number): MeasuredServer {
-    return this.ensemble.members[member] as MeasuredServer
   }
 }
 

@@ -28,10 +28,10 @@ export interface FailoverOutcome {
   readonly lostConnections: number
 }
 
-const SESSION_TIMEOUT_MS = 30000
+export const SESSION_TIMEOUT_MS = 30000
 const RESUME_DELAY_MS = 5
 /** A server that changes its role may accept a connection and never answer it. */
-const HANDSHAKE_TIMEOUT_MS = 1000
+export const HANDSHAKE_TIMEOUT_MS = 1000
 const FINISH_TIMEOUT_MS = 60000
 const PAYLOAD_SEED = 1
 
@@ -56,6 +56,9 @@ interface Lane {
 /**
  * Writes continuously while servers stop and start. Each session has its own node, whose version shows which writes were applied:
  * all acknowledged ones, and possibly some unanswered ones, in order.
+ *
+ * It pipelines writes and measures the longest gap of the whole ensemble. `bench:failover` has another load, because it measures the
+ * delay of single writes with their retries, also on etcd.
  */
 export class FailoverLoad implements SessionHandler {
   private readonly transport: Transport

@@ -36,8 +36,9 @@ const OPERATORS_STREAM = 0x09e7a700
 const OPERATORS_RATE = 0.25
 /** The random stream for the steady writers of standalone servers. */
 const STEADY_STREAM = 0x57ead000
-/** The random streams for choosing a special scenario and for its plan. */
+/** The random stream for choosing a special scenario. */
 const SPECIAL_STREAM = 0x150a7e00
+/** The random stream for the plan of such a run. */
 const PLAN_STREAM = 0x150a7e01
 /** The special scenarios, with their shares of the ensembles without operators. */
 const SPECIALS: readonly (readonly [number, (seed: number) => Scenario])[] = [

@@ -3,8 +3,9 @@
 import { SeededRandom } from '@tskeeper/core'
 import { COUNTING_WRITES, type Fault, type Operation, type Scenario } from './scenario.ts'
 
-/** The random streams for choosing the runs and for their plans. */
+/** The random stream for choosing the runs. */
 const CHOICE_STREAM = 0x7e7a1e00
+/** The random stream for the plan of such a run. */
 const PLAN_STREAM = 0x7e7a1e01
 const RETRIES_RATE = 0.2
 const COUNTER_COUNT = 2

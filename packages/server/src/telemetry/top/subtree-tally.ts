@@ -1,6 +1,8 @@
 // Sums figures by subtree in bounded memory, and finds the subtrees that explain the sums. The console's page uses this module,
 // too, so it imports nothing.
 
+import { parentPath } from '@tskeeper/protocol/server'
+
 /**
  * Two figures of a subtree, without the subtrees below it that are in the same list: reads and writes, or nodes and bytes of
  * data. The path is null for the sum of the subtrees that the caller may not see.
@@ -18,10 +20,6 @@ const ENTRIES_MAX = 1024
 /** Entries that are still apart after moving up this many levels go to the root. This limits the time of `shrink`. */
 const LEVELS_MAX = 16
 
-export function parentOfPath(path: string): string {
-  return path.slice(0, Math.max(path.lastIndexOf('/'), 0)) || '/'
-}
-
 /** When the tally is full, its light entries are added to their parents. So the sums stay exact, and only lose detail. */
 export class SubtreeTally<Key> {
   private readonly entries = new Map<Key, { first: number; second: number }>()
@@ -36,7 +34,7 @@ export class SubtreeTally<Key> {
   }
 
   static ofPaths(weigh: Weigh): SubtreeTally<string> {
-    return new SubtreeTally('/', parentOfPath, weigh)
+    return new SubtreeTally('/', parentPath, weigh)
   }
 
   get size(): number {
