@@ -109,7 +109,7 @@ export { type Checkpoint, Leader } from './zab/leader.ts'
 export type { LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { Learner } from './zab/learner.ts'
-export type { LearnerEffects, Revalidation } from './zab/learner-effects.ts'
+export type { ConfigEffects, LearnerEffects, Revalidation } from './zab/learner-effects.ts'
 export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts'
 export { LifeSigns } from './zab/life-signs.ts'
 export {

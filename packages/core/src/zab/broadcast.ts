@@ -25,7 +25,7 @@ export class Broadcast<Link extends object> {
   private readonly sid: number
   private readonly configs: LeaderConfigs
   private readonly learners: LearnerLinks<Link>
-  private readonly effects: LeaderEffects<Link>
+  private effects: LeaderEffects<Link>
   private readonly tracker: CommitTracker
   private readonly pendingSyncs = new Ring<PendingSync<Link>>()
   private readonly rounds: ConfirmationRounds
@@ -57,6 +57,11 @@ export class Broadcast<Link extends object> {
   /** The number of the latest confirmation round, which PINGs carry. */
   get round(): number {
     return this.rounds.begun
+  }
+
+  /** See `Leader.stop`. */
+  redirect(effects: LeaderEffects<Link>): void {
+    this.effects = effects
   }
 
   /** Stops committing, because another server leads from now on or this leader has resigned. */

@@ -4,7 +4,7 @@ import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
- * `beginSync` and `handedOver` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
+ * `stop`, `beginSync` and `handedOver` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
  *
  * - "Durable on return" means: on disk when the call returns. So "persist, then send" is the order of two calls.
  * - Packets to one link leave in the order of the calls, and after all packets that the shell queued for that link before.

@@ -18,6 +18,7 @@ import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
 import { readLearnerLineage } from './lineage-marks.ts'
+import { noEffects } from './no-effects.ts'
 import { readerOf } from './packet-data.ts'
 import { PromisedDisks } from './promised-disks.ts'
 import { ReachableVoters } from './reachable-voters.ts'
@@ -47,7 +48,7 @@ export interface Checkpoint {
  */
 export class Leader<Link extends object> {
   private readonly options: LeaderOptions
-  private readonly effects: LeaderEffects<Link>
+  private effects: LeaderEffects<Link>
   private readonly learners: LearnerLinks<Link>
   private readonly voters: ReachableVoters<Link>
   private readonly configs: LeaderConfigs
@@ -192,6 +193,17 @@ export class Leader<Link extends object> {
   /** The quorum port is bound; the database is loaded and its snapshot written. */
   start(): void {
     this.considerEpoch(this.options.sid, this.options.acceptedEpoch)
+  }
+
+  /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
+  stop(): void {
+    this.effects = noEffects({
+      askOracle: () => false,
+      adoptedEpochOf: () => -1,
+      historyId: () => 0,
+      transactionAt: () => 'unknown',
+    })
+    this.broadcast?.redirect(this.effects)
   }
 
   /** A learner has connected. */

@@ -6,7 +6,7 @@ export interface Revalidation {
 }
 
 /**
- * What a learner asks of its shell, in the order of the calls. During these calls, the shell must not call the learner.
+ * What a learner asks of its shell, in the order of the calls. During these calls, the shell's only input may be `stop`.
  *
  * - "Durable on return" means: on disk when the call returns.
  * - Packets leave in the order of the calls.
@@ -55,23 +55,7 @@ export interface LearnerEffects {
    * Returns the zxids at the end of the log that the tree lacks. They count as received and logged.
    */
   beginSync(): readonly number[]
-  /**
-   * Stores the configuration text from NEWLEADER as the last seen configuration, durable on return if it is newer.
-   * `activateLastSeen` may activate it later.
-   */
-  adoptLastSeen(bytes: Uint8Array, start: number, end: number): void
-  /** A reconfiguration is proposed. The configuration in this transaction becomes the last seen one, durable on return. */
-  adoptProposed(zxid: number, bytes: Uint8Array, start: number, end: number): void
-  /**
-   * Runs processReconfig for the reconfiguration `zxid` and its designated leader. Returns true if the role or the leader
-   * changes.
-   */
-  activateProposed(zxid: number, designatedLeader: number): boolean
-  /**
-   * Runs processReconfig for the configuration from NEWLEADER, even if another was proposed later. No leader is designated.
-   * Returns true if the role or the leader changes.
-   */
-  activateLastSeen(): boolean
+  readonly configs: ConfigEffects
 
   /** A transaction has arrived. The shell must copy it, because the bytes are valid only during the call. It is not logged yet. */
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void
@@ -108,6 +92,27 @@ export interface LearnerEffects {
    * server serves or votes. `exitStatus` is not null if the process must end.
    */
   leave(reason: string, isDatabaseBroken: boolean, exitStatus: number | null): void
+}
+
+/** The effects of a learner on the list of members. */
+export interface ConfigEffects {
+  /**
+   * Stores the configuration text from NEWLEADER as the last seen configuration, durable on return if it is newer.
+   * `activateLastSeen` may activate it later.
+   */
+  adoptLastSeen(bytes: Uint8Array, start: number, end: number): void
+  /** A reconfiguration is proposed. The configuration in this transaction becomes the last seen one, durable on return. */
+  adoptProposed(zxid: number, bytes: Uint8Array, start: number, end: number): void
+  /**
+   * Runs processReconfig for the reconfiguration `zxid` and its designated leader. Returns true if the role or the leader
+   * changes.
+   */
+  activateProposed(zxid: number, designatedLeader: number): boolean
+  /**
+   * Runs processReconfig for the configuration from NEWLEADER, even if another was proposed later. No leader is designated.
+   * Returns true if the role or the leader changes.
+   */
+  activateLastSeen(): boolean
 }
 
 /** The values with which a learner starts. */

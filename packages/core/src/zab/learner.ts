@@ -1,6 +1,7 @@
 import { assert, bareHexText, EPOCH_MAX, epochOf, epochStart, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import { QuorumPacketType, quorumPacketName, TXN_HEADER_SIZE } from '@tskeeper/protocol/server'
 import type { LearnerEffects, LearnerOptions } from './learner-effects.ts'
+import { noEffects } from './no-effects.ts'
 import { isReconfig, readerOf, readFingerprint, readSid, versionIn, zxidInHeader } from './packet-data.ts'
 import { ZxidQueue } from './zxid-queue.ts'
 
@@ -39,7 +40,7 @@ const EXIT_UNEXPECTED_PACKET = 13
  */
 export class Learner {
   private readonly options: LearnerOptions
-  private readonly effects: LearnerEffects
+  private effects: LearnerEffects
   private state: LearnerStage = 'discovery'
   private waitingFor: Wait | null = null
   private acceptedEpoch: number
@@ -117,6 +118,16 @@ export class Learner {
   /** The connection with the leader is established. */
   start(): void {
     this.effects.sendLearnerInfo(epochStart(this.acceptedEpoch), this.options.currentEpoch === this.acceptedEpoch)
+  }
+
+  /** The role has ended. No effect follows, not even of the current input. */
+  stop(): void {
+    this.effects = noEffects({
+      configs: noEffects({ activateProposed: () => true, activateLastSeen: () => true }),
+      beginSync: () => [],
+      isTreeObserved: () => true,
+      backlogBytesMax: () => Number.POSITIVE_INFINITY,
+    })
   }
 
   /** A packet from the leader; its data are `bytes[start, end)`, empty for none. */
@@ -339,7 +350,7 @@ export class Learner {
       return
     }
     if (end - start > 1) {
-      this.effects.adoptLastSeen(bytes, start, end)
+      this.effects.configs.adoptLastSeen(bytes, start, end)
       this.configVersion = versionIn(bytes, start, end)
     }
     this.state = 'adopting'
@@ -392,7 +403,7 @@ export class Learner {
       return
     }
     this.applyHistory()
-    if (this.isConfigDecided() && this.effects.activateLastSeen()) {
+    if (this.isConfigDecided() && this.effects.configs.activateLastSeen()) {
       this.leave('the configuration that came with NEWLEADER changes the role or the leader')
       return
     }
@@ -475,7 +486,7 @@ export class Learner {
       this.leave('the leader activated a configuration without naming a leader')
       return
     }
-    const isMajor = this.effects.activateProposed(zxid, designated)
+    const isMajor = this.effects.configs.activateProposed(zxid, designated)
     this.commit(zxid)
     if (isMajor) this.leave('the new configuration changes the role or the leader')
   }
@@ -514,7 +525,7 @@ export class Learner {
     }
     this.lastReceived = zxid
     this.effects.receive(zxid, bytes, start, end)
-    if (isReconfig(bytes, start)) this.effects.adoptProposed(zxid, bytes, start, end)
+    if (isReconfig(bytes, start)) this.effects.configs.adoptProposed(zxid, bytes, start, end)
     this.pending.push(zxid)
     return true
   }
@@ -534,7 +545,8 @@ export class Learner {
   private isMajorChange(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     const designated = readSid(bytes, start, end)
     if (designated === null) this.leave('the leader activated a configuration without naming a leader')
-    else if (this.effects.activateProposed(zxid, designated)) this.leave('the new configuration changes the role or the leader')
+    else if (this.effects.configs.activateProposed(zxid, designated))
+      this.leave('the new configuration changes the role or the leader')
     return this.state === 'over'
   }
 

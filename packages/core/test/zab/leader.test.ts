@@ -1134,3 +1134,23 @@ test("a leader with a copy of another member's disk waits for the voter that may
   bench.promise(bench.greet(3), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('newLeader')
 })
+
+test('a leader that is stopped while it stores its epoch does not announce it', () => {
+  const bench = new Bench()
+  bench.effects.persistAcceptedEpoch = () => bench.leader.stop()
+  bench.greet(2)
+  expect(bench.take()).toEqual([])
+})
+
+test.each([
+  [false, ['commit 2.1']],
+  [true, []],
+])('a quorum commits a proposal unless the leader is stopped: %s', (isStopped, effects) => {
+  const bench = new Bench()
+  const links = bench.lead(2)
+  bench.leader.proposed(zxidOf(2, 1))
+  bench.leader.selfSynced(zxidOf(2, 1))
+  if (isStopped) bench.leader.stop()
+  for (const link of links) bench.ack(link, 2, 1)
+  expect(bench.take()).toEqual(effects)
+})

@@ -641,3 +641,28 @@ test('a backlog after NEWLEADER costs no connection, waits for no sync, and is a
 
   expect(bench.take()).toEqual(['log 2.1', 'log 2.2', 'apply 2.1', 'apply 2.2', 'send ack 2.0', 'serve', 'send acks (1.3, 2.1]'])
 })
+
+test('a learner that is stopped while it stores its promise does not send it', () => {
+  const bench = new Bench()
+  bench.take()
+  bench.effects.persistAcceptedEpoch = () => bench.learner.stop()
+  bench.discover()
+  expect(bench.take()).toEqual([])
+})
+
+test('a learner that is stopped by a proposal neither stores nor logs it', () => {
+  const bench = new Bench().broadcast()
+  bench.effects.receive = () => bench.learner.stop()
+  bench.propose(2, 1, TYPE_RECONFIG)
+  bench.commit(2, 1)
+  expect(bench.take()).toEqual([])
+})
+
+test('a sync of the log that ends after the role does not adopt the epoch', () => {
+  const bench = new Bench().diff()
+  bench.newLeader()
+  expect(bench.take()).toEqual(['flush log'])
+  bench.learner.stop()
+  bench.learner.logFlushed()
+  expect(bench.take()).toEqual([])
+})

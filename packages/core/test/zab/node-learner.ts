@@ -62,24 +62,26 @@ export function learnerEffectsOf(node: LinkedNode, link: EnsembleLink): LearnerE
         node.learner?.logFlushed()
       }),
     beginSync: () => [],
-    adoptLastSeen() {
-      const config = node.incomingConfig
-      assert(config !== null, 'a NEWLEADER with data must have a configuration')
-      // Adopts the last configuration of the surviving history, replacing any other proposed one.
-      const inHistory = [...received.keys()].map((zxid) => node.environment.configs.get(zxid) ?? config)
-      node.disk.lastSeen = [...inHistory, node.disk.committed].reduce((newest, other) => {
-        return other.version > newest.version ? other : newest
-      }, config)
-    },
-    adoptProposed(zxid) {
-      const config = configOf(zxid)
-      if (config.version > node.disk.lastSeen.version) node.disk.lastSeen = config
-    },
-    activateProposed: (zxid, designatedLeader) => node.activate(configOf(zxid), designatedLeader, zxid),
-    activateLastSeen() {
-      const config = node.incomingConfig
-      assert(config !== null, 'a NEWLEADER with data must have a configuration')
-      return node.activate(config, null, config.version)
+    configs: {
+      adoptLastSeen() {
+        const config = node.incomingConfig
+        assert(config !== null, 'a NEWLEADER with data must have a configuration')
+        // Adopts the last configuration of the surviving history, replacing any other proposed one.
+        const inHistory = [...received.keys()].map((zxid) => node.environment.configs.get(zxid) ?? config)
+        node.disk.lastSeen = [...inHistory, node.disk.committed].reduce((newest, other) => {
+          return other.version > newest.version ? other : newest
+        }, config)
+      },
+      adoptProposed(zxid) {
+        const config = configOf(zxid)
+        if (config.version > node.disk.lastSeen.version) node.disk.lastSeen = config
+      },
+      activateProposed: (zxid, designatedLeader) => node.activate(configOf(zxid), designatedLeader, zxid),
+      activateLastSeen() {
+        const config = node.incomingConfig
+        assert(config !== null, 'a NEWLEADER with data must have a configuration')
+        return node.activate(config, null, config.version)
+      },
     },
     receive(zxid, bytes, start, end) {
       received.set(zxid, invariants.received(zxid, bytes, start, end))

@@ -2,7 +2,7 @@
 
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
-import type { LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
+import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
 import { type LearnerLineage, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
 
@@ -19,6 +19,7 @@ export function zxidText(zxid: number): string {
 
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
+  readonly configs: ConfigEffects = this
   backlogLimit: number = Number.POSITIVE_INFINITY
   areClientsKept = false
   unapplied: readonly number[] = []

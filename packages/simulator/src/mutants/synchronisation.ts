@@ -9,7 +9,6 @@ import { type Mutant, mutant } from './mutant.ts'
 interface LearnerRoleFields {
   readonly parts: { readonly runtime: { readonly timers: { soon(callback: () => void): void } } }
   readonly learner: { logFlushed(): void; snapshotWritten(): void; readonly leaderEpoch: number }
-  readonly isOver: boolean
   persistCurrentEpoch(epoch: number): void
   releaseUnlessWaiting(): void
 }
@@ -83,7 +82,6 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     () =>
       function (this: LearnerRoleFields): void {
         this.parts.runtime.timers.soon(() => {
-          if (this.isOver) return
           this.learner.logFlushed()
           this.releaseUnlessWaiting()
         })
@@ -97,7 +95,6 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     () =>
       function (this: LearnerRoleFields): void {
         this.parts.runtime.timers.soon(() => {
-          if (this.isOver) return
           this.learner.snapshotWritten()
           this.releaseUnlessWaiting()
         })

@@ -294,7 +294,7 @@ export class PeerParts {
       packetLengthMax: config.juteMaxBuffer,
       initLimitMs: config.tickTimeMs * config.initLimit,
       servingRole: () => host.servingRole,
-      isSynchronising: () => host.role?.progress.startsWith('synchronization') ?? false,
+      isSynchronising: () => host.role?.progress === 'synchronization',
       leaderId: () => host.leaderId,
       onFailure: (error) => host.fail(error),
     })

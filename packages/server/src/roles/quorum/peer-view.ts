@@ -25,7 +25,9 @@ export function peerViewOf(facts: PeerFacts): RoleView {
   return {
     mode: MODES[state],
     get peerState(): string {
-      return role === null ? 'looking' : `${STATE_NAMES[state]} - ${role.progress}`
+      if (role === null) return 'looking'
+      const kind = role.progress === 'synchronization' && role.syncKind !== null ? ` - ${role.syncKind}` : ''
+      return `${STATE_NAMES[state]} - ${role.progress}${kind}`
     },
     get observerMasterId(): string | null {
       return role?.observerMasterId ?? null
@@ -49,7 +51,7 @@ function ensembleViewOf({ serverId, membership, role, leaderId, waitingFor }: Pe
     },
     leaderId: role === null ? null : leaderId,
     get phase(): EnsemblePhase {
-      return role === null ? 'election' : phaseOf(role)
+      return role?.progress ?? 'election'
     },
     get contact(): Contact | null {
       return role?.contact ?? null
@@ -62,12 +64,6 @@ function ensembleViewOf({ serverId, membership, role, leaderId, waitingFor }: Pe
       for (const { link } of role?.observerLinks ?? []) link.traffic?.reset()
     },
   }
-}
-
-/** Strips the kind of synchronisation that learners add to the phase. Only `mntr` shows that kind. */
-function phaseOf({ progress }: Role): EnsemblePhase {
-  if (progress === 'broadcast' || progress === 'discovery') return progress
-  return 'synchronization'
 }
 
 /** The entry for `looking` is a placeholder: no mode is shown in that state. */

@@ -26,7 +26,7 @@ import { LearnerRole } from './learner/learner-role.ts'
 import { type PeerHost, PeerParts, type PeerStart } from './peer-parts.ts'
 import { peerViewOf } from './peer-view.ts'
 import { ReadOnlyService } from './read-only-service.ts'
-import { type ForeignData, orFail, type Role, SERVER_STOPS } from './role-parts.ts'
+import { type ForeignData, orFail, type Role, SERVER_STOPS, store } from './role-parts.ts'
 
 /** The delay before a server without a leader enters read-only mode, if that is enabled. It is at least one tick. */
 const READ_ONLY_DELAY_MS = 2000
@@ -292,7 +292,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     unavailableTimeMs.record(this.sinceLookingMs())
     if (this.roleState === PeerState.leading) leaderUnavailableTimeMs.record(this.sinceLookingMs())
     joinState.synchronised()
-    if (!orFail({ onFailure: (error) => this.fail(error) }, () => this.forgetBeginning(), false)) return
+    if (!store({ onFailure: (error) => this.fail(error) }, () => this.forgetBeginning())) return
     this.hasServed = true
     this.options.journal?.note({ event: 'joined', leader: this.leaderId ?? this.parts.serverId, epoch })
     this.searchPause.served()
@@ -310,10 +310,9 @@ class QuorumPeer implements RunningServer, PeerHost {
    * Call when the server begins to serve. Consumes the operator's permission for a new disk, and records on the disk that it
    * belongs to this server.
    */
-  private forgetBeginning(): true {
+  private forgetBeginning(): void {
     this.parts.newDiskPermission.use()
     claimDisk(this.options.runtime.disk, this.replica.directories.snapshotDirectory, this.parts.serverId)
-    return true
   }
 
   /** Called when the role has ended. */

@@ -1,7 +1,8 @@
+import type { SyncKind } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
-import type { Contact } from '../../telemetry/server-view.ts'
+import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
 import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
@@ -107,8 +108,9 @@ export interface Role {
   readonly contact: Contact | null
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null
-  /** The current phase: `discovery`, `synchronization` or `broadcast`. Learners append the kind of their synchronisation. */
-  readonly progress: string
+  readonly progress: Exclude<EnsemblePhase, 'election'>
+  /** How a learner is synchronised; null for a leader. */
+  readonly syncKind: SyncKind | null
   /** The id of the server that feeds this observer; null for other roles. */
   readonly observerMasterId: string | null
   /** Metrics of a leader; null for other roles, and before the leader serves. */
@@ -144,6 +146,11 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
     parts.onFailure(asError(error))
     return otherwise
   }
+}
+
+/** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
+export function store(parts: Pick<RoleParts, 'onFailure'>, write: () => void): boolean {
+  return orFail(parts, () => void write(), null) !== null
 }
 
 /** Creates the queue metrics for the link to the learner `sid`. */

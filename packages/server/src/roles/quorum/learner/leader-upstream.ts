@@ -1,14 +1,14 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { Identity, Revalidation, Session, Silence } from '@tskeeper/core'
-import { ByteReader, type Extension, Op } from '@tskeeper/protocol/server'
+import type { Identity, LeaderTerm, Revalidation, Session, Silence } from '@tskeeper/core'
+import { ByteReader, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
-import type { TooLongReports } from '../../../writes/transaction-limits.ts'
 import type { SessionFacts } from '../../../writes/write-path.ts'
+import type { LimitProbe } from '../feeding/limit-probe.ts'
 import type { ObserverService, ObserverUpstream } from '../feeding/observer-service.ts'
 import { sendMove } from '../link/handover-packets.ts'
 import {
@@ -21,6 +21,7 @@ import {
 } from '../link/learner-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import type { LearnerServing } from './learner-serving.ts'
+import type { MasterSearchParts } from './master-search.ts'
 
 /** A live view of the learner's state. */
 export interface UpstreamLearner {
@@ -39,33 +40,48 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   hasKeeper = false
   readonly isRemote = true
   readonly pipeline = null
+  limitProbe: LimitProbe | null = null
+  private isLimitTold = false
   private knowsHandover = false
   /** The callback for the leader's refusal of the last `moveLeader`. */
   private refuseMove: ((reason: string) => void) | null = null
   private readonly learner: UpstreamLearner
-  private readonly silentBytes: number
-  private readonly reports: TooLongReports
+  private readonly parts: MasterSearchParts
   /**
    * For each session, the callbacks of its unanswered revalidations, oldest first. An entry is null if the client is connected to
    * this server rather than to an observer.
    */
   private readonly questions = new Map<bigint, (((answer: Revalidation) => void) | null)[]>()
 
-  /** `silentBytes` is the limit to assume for a leader that does not announce its own. */
-  constructor(learner: UpstreamLearner, silentBytes: number, reports: TooLongReports) {
+  constructor(parts: MasterSearchParts, learner: UpstreamLearner) {
+    this.parts = parts
     this.learner = learner
-    this.silentBytes = silentBytes
-    this.requestBytesMax = silentBytes
-    this.reports = reports
+    this.requestBytesMax = parts.config.silentReadableBytes
   }
 
   /** Takes the limits from the leader's LEADERINFO. `extension` is null if it contained only the epoch. */
   leaderGreeted(extension: Extension | null): void {
-    this.requestBytesMax = extension?.readableBytes ?? this.silentBytes
+    this.requestBytesMax = extension?.readableBytes ?? this.parts.config.silentReadableBytes
+    this.isLimitTold = extension !== null
     this.areSyncsConfirmed = extension?.hasLeases === true
     this.knowsHandover = extension?.knowsHandover === true
     this.hasKeeper = extension?.hasKeeper === true
     this.unloggedEpoch = extension?.unloggedEpoch
+  }
+
+  termOf(epoch: number): LeaderTerm {
+    const isBehindObserverMaster = this.parts.isObserver && this.parts.config.quorum.observerMasterPort !== null
+    return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster, hasKeeper: this.hasKeeper }
+  }
+
+  probeLimit(masterId: string, link: QuorumLink): void {
+    const { limits } = this.parts
+    // Large requests need not wait for the probe's answer. If the leader cannot read the probe, it closes the link and never sees
+    // those requests.
+    const onSent = (): void => {
+      this.requestBytesMax = limits.probeBytes
+    }
+    if (!this.isLimitTold) this.limitProbe = limits.probe(masterId, { link, type: QuorumPacketType.revalidate, onSent })
   }
 
   /** See `Role`. */
@@ -110,7 +126,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   tooLong(sessionId: bigint, op: number, bytes: number): void {
-    this.reports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
+    this.parts.replica.tooLongReports.notForwarded(sessionId, op, bytes, this.requestBytesMax)
   }
 
   submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: SessionFacts): void {

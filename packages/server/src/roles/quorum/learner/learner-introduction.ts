@@ -1,26 +1,34 @@
 import { firstRootOf, type Joining, reportedZxidOf, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
 import type { ByteWriter, Extension, FirstRoot, TransactionMark } from '@tskeeper/protocol/server'
-import { writeAckEpoch } from '../link/learner-packets.ts'
-import type { RoleParts } from '../role-parts.ts'
+import { readableBytesMax } from '../../../writes/transaction-limits.ts'
+import { writeAckEpoch, writeLearnerInfo } from '../link/learner-packets.ts'
+import type { MasterSearchParts } from './master-search.ts'
 
 /** The last zxid that a server reports if its data must not count towards a quorum. */
 const UNCOUNTED_ZXID = -1
 
-/** Describes a learner's data to its leader in ACKEPOCH, so that the leader can check that both have the same lineage. */
+/** Describes a learner and its data to its leader, so that the leader can check that both have the same lineage. */
 export class LearnerIntroduction {
   /** The root of this server before the synchronisation. */
   readonly firstRoot: FirstRoot | undefined
   readonly joining: Joining
-  private readonly parts: RoleParts
+  private readonly parts: MasterSearchParts
   /** The leader's last transaction when the link began, or null if the leader did not send it. */
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare lineages. */
   private comparesHistories = false
 
-  constructor(parts: RoleParts, leaderId: number) {
-    this.joining = { leaderId, currentEpoch: parts.epochs.current }
+  constructor(parts: MasterSearchParts) {
+    this.joining = { leaderId: parts.leaderId, currentEpoch: parts.epochs.current }
     this.parts = parts
     this.firstRoot = firstRootOf(parts.replica.database)
+  }
+
+  writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {
+    const { isObserver, serverId, membership, config, clients } = this.parts
+    const { version } = membership.committed
+    const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
+    writeLearnerInfo(out, isObserver, zxid, serverId, version, readableBytesMax(config), flags)
   }
 
   /** `extension` is null for an Apache leader. */

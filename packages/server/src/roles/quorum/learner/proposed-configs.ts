@@ -1,19 +1,20 @@
-import { ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
+import { type ConfigEffects, ConfigError, makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { ByteReader, DecodeError, TXN_HEADER_SIZE, utf8Read } from '@tskeeper/protocol/server'
-import type { RoleMembership } from '../member-parts.ts'
+import { orFail, type RoleParts, store } from '../role-parts.ts'
 
 /**
  * The configurations that a leader has proposed to a learner. Each is stored durably on arrival, and looked up by zxid when it is
  * committed.
  */
-export class ProposedConfigs {
-  private readonly membership: RoleMembership
-  private readonly isMultiAddressEnabled: boolean
+export class ProposedConfigs implements ConfigEffects {
+  private readonly parts: RoleParts
   private readonly byZxid = new Map<number, QuorumVerifier>()
+  /** The last seen configuration may be newer than this one, if the leader has since proposed a reconfiguration. */
+  private fromNewLeader: QuorumVerifier | null = null
+  private designatedLeader: number | null = null
 
-  constructor(membership: RoleMembership, isMultiAddressEnabled: boolean) {
-    this.membership = membership
-    this.isMultiAddressEnabled = isMultiAddressEnabled
+  constructor(parts: RoleParts) {
+    this.parts = parts
   }
 
   /**
@@ -21,20 +22,19 @@ export class ProposedConfigs {
    * reached a quorum, or this leader would know it. If the learner kept it, elections and leaders would wait for servers that no
    * other member knows.
    */
-  keepText(bytes: Uint8Array, start: number, end: number): QuorumVerifier {
+  adoptLastSeen(bytes: Uint8Array, start: number, end: number): void {
     const config = this.parse(bytes, start, end)
-    this.keep(config)
+    this.fromNewLeader = config
     let newest = config
     for (const proposed of this.byZxid.values()) if (proposed.version > newest.version) newest = proposed
-    this.membership.dropProposed(newest)
-    return config
+    if (this.keep(config)) store(this.parts, () => this.parts.membership.dropProposed(newest))
   }
 
   /**
    * Stores the configuration that the transaction `bytes[start, end)` proposes. Its record has the layout of a setData: path,
    * data, version.
    */
-  keepTransaction(zxid: number, bytes: Uint8Array, start: number, end: number): void {
+  adoptProposed(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     const reader = new ByteReader(bytes)
     reader.position = start + TXN_HEADER_SIZE
     reader.end = end
@@ -45,24 +45,37 @@ export class ProposedConfigs {
     this.keep(config)
   }
 
-  /** Removes and returns the configuration that this transaction proposed, or null if there is none. */
-  take(zxid: number): QuorumVerifier | null {
-    const config = this.byZxid.get(zxid) ?? null
+  activateProposed(zxid: number, designatedLeader: number): boolean {
+    const config = this.byZxid.get(zxid)
     this.byZxid.delete(zxid)
-    return config
+    this.designatedLeader = designatedLeader
+    return config !== undefined && orFail(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid), true)
+  }
+
+  activateLastSeen(): boolean {
+    const config = this.fromNewLeader
+    return config !== null && orFail(this.parts, () => this.parts.membership.activate(config, null, config.version), true)
+  }
+
+  /** Call for each applied transaction. Returns the leader that it designates, or null unless it is a reconfiguration. */
+  takeDesignatedLeader(): number | null {
+    const { designatedLeader } = this
+    this.designatedLeader = null
+    return designatedLeader
   }
 
   /** Throws `DecodeError` for an invalid configuration, which closes the link like any other malformed packet. */
   private parse(bytes: Uint8Array, start: number, end: number): QuorumVerifier {
     try {
-      return makeQuorumVerifier(parseMembershipText(utf8Read(bytes, start, end), this.isMultiAddressEnabled))
+      return makeQuorumVerifier(parseMembershipText(utf8Read(bytes, start, end), this.parts.config.quorum.isMultiAddressEnabled))
     } catch (error) {
       if (!(error instanceof ConfigError)) throw error
       throw new DecodeError(`an invalid configuration: ${error.message}`, start)
     }
   }
 
-  private keep(config: QuorumVerifier): void {
-    if (config.version > this.membership.lastSeen.version) this.membership.keepProposed(config)
+  private keep(config: QuorumVerifier): boolean {
+    const { membership } = this.parts
+    return config.version <= membership.lastSeen.version || store(this.parts, () => membership.keepProposed(config))
   }
 }

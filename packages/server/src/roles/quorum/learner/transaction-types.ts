@@ -1,4 +1,8 @@
 import { DecodeError, Op, TXN_HEADER_SIZE, TXN_TYPE_AT } from '@tskeeper/protocol/server'
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
+
+/** The exit code if this server cannot apply a transaction that the leader proposes. */
+const EXIT_UNKNOWN_TRANSACTION = 1
 
 /**
  * Returns the first unknown type in the transaction `bytes[start, end)` or its parts, or null if all are known. Throws
@@ -9,6 +13,15 @@ export function unknownTypeOf(bytes: Uint8Array, start: number, end: number): nu
   if (type === Op.multi) return unknownPartOf(bytes, start + TXN_HEADER_SIZE, end)
   const isKnown = isPartType(type) || type === Op.createSession || type === Op.closeSession || type === Op.error
   return isKnown ? null : type
+}
+
+/**
+ * The error that stops the server before it logs a transaction that it cannot apply. A restart could not replay that
+ * transaction, and the leader would rely on its acknowledgement.
+ */
+export function refusalOf(zxid: number, unknownType: number): StartupError {
+  const message = `the leader proposes a transaction, 0x${zxid.toString(16)}, of the type ${unknownType}, which this release does not know. It was not logged. If the leader runs a newer release, upgrade this server, or let a server of this release lead`
+  return new StartupError(message, EXIT_UNKNOWN_TRANSACTION)
 }
 
 /** The parts of a multi, from `at` on: int count, then int type, int length and the record of each part. */

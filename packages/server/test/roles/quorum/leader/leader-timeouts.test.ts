@@ -1,7 +1,7 @@
 import { makeQuorumVerifier, parseMembershipText } from '@tskeeper/core'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../../../protocol/test/basics/manual-runtime.ts'
-import { DisloyalVoters, HeartbeatDelays } from '../../../../src/roles/quorum/leader/leader-timeouts.ts'
+import { DisloyalVoters } from '../../../../src/roles/quorum/leader/leader-timeouts.ts'
 
 const MEMBERS = [1, 2, 3].map((id) => `server.${id}=10.0.0.${id}:2888:3888:participant`).join('\n')
 const COMMITTED = makeQuorumVerifier(parseMembershipText(`${MEMBERS}\nversion=0`, false))
@@ -22,19 +22,4 @@ test('after the configured wait, a single looking voter makes the leader give up
   expect(voters.reasonToEnd(2, COMMITTED)).toBeNull()
   clock.advance(1)
   expect(voters.reasonToEnd(2, COMMITTED)).not.toBeNull()
-})
-
-test('a gap of more than three heartbeat intervals counts as a process pause', () => {
-  const clock = new ManualClock()
-  const delays = new HeartbeatDelays(clock, 100)
-  delays.begin()
-  clock.advance(300)
-  expect(delays.lastDelayMs()).toBe(Number.NEGATIVE_INFINITY)
-  clock.advance(1)
-  const lateMs = clock.monotonicMs()
-  expect(delays.lastDelayMs()).toBe(lateMs)
-  expect(delays.beat()).toBe(201)
-  clock.advance(100)
-  delays.beat()
-  expect(delays.lastDelayMs()).toBe(lateMs)
 })

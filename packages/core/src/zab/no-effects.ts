@@ -1,0 +1,16 @@
+/** The members of `Effects` from which a state machine expects a result. */
+type Answers<Effects> = {
+  [Name in keyof Effects as Effects[Name] extends (...call: never[]) => infer Result
+    ? undefined extends Result
+      ? never
+      : Name
+    : Name]: Effects[Name]
+}
+
+/**
+ * The effects of a stopped state machine, which do nothing. A failed disk write ends a role in the middle of an input. The state
+ * machine still finishes that input, but its later effects rely on the write, so they must reach neither the disk nor a peer.
+ */
+export function noEffects<Effects>(answers: NoInfer<Answers<Effects>>): Effects {
+  return new Proxy(answers, { get: (target, name) => Reflect.get(target, name) ?? ((): void => {}) }) as Effects
+}

@@ -1,0 +1,245 @@
+// The connections to a leader's quorum port. Their packets go to the state machine, to the write pipeline or to a restore.
+
+import type { Leader, LifeSigns } from '@tskeeper/core'
+import { NO_BYTES } from '@tskeeper/protocol/basics'
+import { type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
+import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
+import type { WriteBatch } from '../../../writes/write-batch.ts'
+import type { LimitProbe } from '../feeding/limit-probe.ts'
+import { isIntroduction } from '../feeding/member-limits.ts'
+import type { ObserverLink } from '../feeding/observer-link.ts'
+import { BackupPacketType } from '../link/backup-packets.ts'
+import { dataOf, HandoverPacketType, sendRefusal } from '../link/handover-packets.ts'
+import { AcknowledgementProbe, LinkTraffic } from '../link/link-metrics.ts'
+import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
+import { learnerQueueOf, type Role, type RoleParts } from '../role-parts.ts'
+import { BackupReceiver, leaderGone } from './backup-receiver.ts'
+import type { LeaderServing } from './leader-serving.ts'
+
+/** The state that a leader keeps for each link. */
+interface LinkFacts {
+  isObserver: boolean
+  /** The highest ACK that is not yet passed to the state machine, or -1. */
+  ackedZxid: number
+  /**
+   * The current chunk contains revalidations or unsolicited session reports. A learner sends these even if it cannot hear the
+   * leader, so they do not prove that the link works.
+   */
+  hasAsked: boolean
+  /**
+   * The current chunk contains an answer or a request. A request counts as proof of contact, because on a slow link the learner's
+   * answers are queued behind its requests. If the learner cannot hear the leader, its missing ACKs still reveal that.
+   */
+  hasAnswered: boolean
+  /** Null until the learner is synchronised. */
+  probe: AcknowledgementProbe | null
+  limitProbe: LimitProbe | null
+}
+
+interface OwningRole extends Pick<Role, 'moveLeader' | 'end'> {
+  readonly serving: LeaderServing | null
+  listening(): void
+}
+
+export class LearnerConnections implements LinkHost {
+  private readonly parts: RoleParts
+  private readonly leader: Leader<QuorumLink>
+  private readonly lifeSigns: LifeSigns<QuorumLink>
+  private readonly role: OwningRole
+  private readonly links = new Map<QuorumLink, LinkFacts>()
+  /** Connections over which other members send a backup for the ensemble. They may last longer than the role. */
+  private readonly backups = new Map<QuorumLink, BackupReceiver>()
+  private readonly listeners: Listener[] = []
+  private isAccepting = true
+
+  constructor(parts: RoleParts, leader: Leader<QuorumLink>, lifeSigns: LifeSigns<QuorumLink>, role: OwningRole) {
+    this.parts = parts
+    this.leader = leader
+    this.lifeSigns = lifeSigns
+    this.role = role
+  }
+
+  get all(): QuorumLink[] {
+    return [...this.links.keys()]
+  }
+
+  get observerLinks(): readonly ObserverLink[] {
+    const { leader, links } = this
+    const observers = [...links].filter(([, { isObserver }]) => isObserver)
+    return observers.map(([link]) => ({ link, serverId: leader.sidOf(link), isSynced: leader.observing.includes(link) }))
+  }
+
+  isObserver(link: QuorumLink): boolean {
+    return this.links.get(link)?.isObserver === true
+  }
+
+  listen(): void {
+    const { config, membership, serverId, logger } = this.parts
+    const addresses = membership.committed.member(serverId)?.addresses ?? []
+    if (addresses.length === 0) {
+      this.role.end('the configuration does not name this server')
+      return
+    }
+    logger.info(`LEADING: waiting for learners on ${addresses.map((a) => `${a.host}:${a.quorumPort}`).join(', ')}`)
+    let waiting = addresses.length
+    let boundCount = 0
+    let problem = ''
+    for (const { host, quorumPort } of addresses) {
+      const listener = this.parts.runtime.network.listen(
+        { host: config.quorum.listensOnAllAddresses ? '' : host, port: quorumPort, backlog: -1, keepAlive: false },
+        (connection) => this.accept(connection),
+        (error) => {
+          waiting--
+          if (error === null) boundCount++
+          else problem = `Cannot listen for learners on ${host}:${quorumPort} (${error.message})`
+          if (error !== null && boundCount > 0) logger.error(problem, { error })
+          if (waiting > 0 || !this.isAccepting) return
+          if (boundCount > 0) {
+            this.role.listening()
+            return
+          }
+          this.parts.onPortProblem(problem)
+          this.role.end('this server cannot listen for learners on any of its addresses')
+        },
+      )
+      this.listeners.push(listener)
+    }
+  }
+
+  private accept(connection: NetworkConnection): void {
+    if (!this.isAccepting) {
+      connection.destroy()
+      return
+    }
+    const { config, runtime } = this.parts
+    const link = new QuorumLink(connection, this, runtime.timers, config.juteMaxBuffer + config.juteMaxBufferExtraSize)
+    this.links.set(link, { isObserver: false, ackedZxid: -1, hasAsked: false, hasAnswered: false, probe: null, limitProbe: null })
+    this.leader.linkOpened(link)
+  }
+
+  /** Starts the metrics for a learner that receives live packets from now on. */
+  measure(link: QuorumLink): void {
+    const { metrics, runtime } = this.parts
+    const facts = this.links.get(link)
+    const sid = this.leader.sidOf(link)
+    link.queue = learnerQueueOf(this.parts, sid)
+    if (facts?.isObserver === false)
+      facts.probe = new AcknowledgementProbe(runtime.clock, metrics.quorum.ackLatencyMs.get(String(sid)))
+  }
+
+  proposed(batch: WriteBatch): void {
+    for (const { probe } of this.links.values()) probe?.proposed(batch.lastZxid, batch.startedMs)
+  }
+
+  probeLimit(link: QuorumLink): void {
+    const { limits } = this.parts
+    const facts = this.links.get(link)
+    if (facts === undefined || limits.of(link).isTold) return
+    const onRead = (): void => {
+      limits.proved(link)
+      this.role.serving?.checkMembers()
+    }
+    facts.limitProbe = limits.probe(String(this.leader.sidOf(link)), { link, type: QuorumPacketType.ping, onRead })
+  }
+
+  stopListening(): void {
+    this.isAccepting = false
+    for (const listener of this.listeners) listener.close(() => {})
+  }
+
+  close(link: QuorumLink): void {
+    this.links.delete(link)
+    link.close()
+  }
+
+  closeAll(): void {
+    for (const backup of this.backups.values()) backup.fail(leaderGone())
+    for (const link of this.links.keys()) link.close()
+    this.links.clear()
+  }
+
+  // --- LinkHost --------------------------------------------------------------------------------
+
+  linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
+    const facts = this.links.get(link)
+    if (facts === undefined) {
+      this.backups.get(link)?.packet(packet, bytes)
+      return
+    }
+    const { type, zxid, dataStart, dataLength } = packet
+    // An unsolicited session report is a PING with round 0.
+    if (type === QuorumPacketType.revalidate || (type === QuorumPacketType.ping && zxid === 0 && this.leader.round !== 0))
+      facts.hasAsked = true
+    else facts.hasAnswered = true
+    if (type === QuorumPacketType.ack && this.leader.isInBroadcast(link)) {
+      // Of consecutive ACKs, keep only the highest zxid. The last ACK is not always the highest, because Apache's followers mix
+      // in late ACKs from their synchronisation.
+      facts.ackedZxid = Math.max(facts.ackedZxid, zxid)
+      return
+    }
+    if (type === QuorumPacketType.observerInfo) {
+      facts.isObserver = true
+      link.traffic = new LinkTraffic(this.parts.runtime.clock.nowMs())
+    }
+    if (type === HandoverPacketType.move && this.leader.isInBroadcast(link)) {
+      const data = dataOf(packet, bytes)
+      this.role.moveLeader(data.remaining() === 0 ? null : data.readNumber(), (reason) => sendRefusal(link, reason))
+      return
+    }
+    if (type === BackupPacketType.begin) {
+      this.links.delete(link)
+      this.leader.linkClosed(link)
+      this.backups.set(link, new BackupReceiver(link, this.parts.endpoints.data, packet, bytes, view))
+      return
+    }
+    this.deliverAck(link, facts)
+    // The answer to a probe is also a session report, so processing continues after this call.
+    facts.limitProbe?.take(packet, view)
+    const dataEnd = dataStart + Math.max(dataLength, 0)
+    const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
+    if (isIntroduction(type) && link.isOpen) {
+      link.learnerId = this.leader.sidOf(link)
+      this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), facts.isObserver)
+      this.role.serving?.checkMembers()
+    }
+    if (isForShell && link.isOpen) this.role.serving?.requests.serve(link, packet, bytes, view)
+  }
+
+  linkChunkDone(link: QuorumLink): void {
+    const facts = this.links.get(link)
+    if (facts === undefined) return
+    // A chunk without a complete packet also counts as contact, because it is part of a long request.
+    if (facts.hasAnswered || !facts.hasAsked) this.lifeSigns.heard(link)
+    facts.hasAsked = false
+    facts.hasAnswered = false
+    this.deliverAck(link, facts)
+    this.role.serving?.handover.progressed()
+  }
+
+  private deliverAck(link: QuorumLink, facts: LinkFacts): void {
+    const zxid = facts.ackedZxid
+    if (zxid < 0) return
+    facts.ackedZxid = -1
+    facts.probe?.acknowledged(zxid)
+    this.lifeSigns.acknowledged(link, zxid)
+    this.leader.packet(link, QuorumPacketType.ack, zxid, NO_BYTES, 0, 0)
+  }
+
+  linkRaw(): number {
+    return 0
+  }
+
+  linkClosed(link: QuorumLink, reason: string): void {
+    const backup = this.backups.get(link)
+    if (backup !== undefined) {
+      this.backups.delete(link)
+      backup.fail(new Error(`the backup is incomplete: ${reason}`))
+      return
+    }
+    this.parts.logger.warn(`The link to server ${this.leader.sidOf(link) ?? link.name} is gone: ${reason}`)
+    if (this.leader.isInBroadcast(link)) this.parts.replica.extendWindow()
+    this.links.delete(link)
+    this.leader.linkClosed(link)
+    this.role.serving?.handover.progressed()
+  }
+}

@@ -1,0 +1,43 @@
+// Replaces a learner's tree: with the leader's snapshot, and with the state on disk if the role ends while the two differ.
+
+import { type Database, firstRootOf } from '@tskeeper/core'
+import { asError } from '@tskeeper/protocol/basics'
+import type { FirstRoot } from '@tskeeper/protocol/server'
+import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
+import { store } from '../role-parts.ts'
+import type { LearnerServing } from './learner-serving.ts'
+import type { MasterSearchParts } from './master-search.ts'
+
+export function installSnapshot(parts: MasterSearchParts, database: Database, formerRoot: FirstRoot | undefined): void {
+  // The snapshot is fuzzy: it contains parts of transactions that this server has yet to receive. Digests cannot match before
+  // those are applied.
+  database.compareDigestsFrom(Number.POSITIVE_INFINITY)
+  store(parts, () => parts.replica.replaceDatabase(database))
+  parts.logger.info(`Took the leader's snapshot of 0x${database.lastZxid.toString(16)}`)
+  if (formerRoot === 'closed' && firstRootOf(database) === 'open')
+    parts.logger.warn(`The leader's tree replaces the closed root of "tskeeper init". ${OPEN_ROOT_ADVICE}`)
+}
+
+/** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
+export function settleData(parts: MasterSearchParts, serving: LearnerServing | null, isDatabaseBroken: boolean): void {
+  const { config, isObserver, membership, replica, serverId } = parts
+  // If an observer without a log has become a voter, its vote must not claim transactions that exist only in memory.
+  const isToVoteFromMemory = isObserver && !config.quorum.isObserverLogging && !membership.committed.observers.has(serverId)
+  const finish = isDatabaseBroken || replica.isUnloaded || isToVoteFromMemory ? (): void => reload(parts) : parts.onEnded
+  if (serving === null) finish()
+  else
+    serving.pipeline.stop((unapplied) => {
+      replica.keepUnapplied(unapplied)
+      finish()
+    })
+}
+
+function reload({ replica, onEnded, onFailure }: MasterSearchParts): void {
+  replica.reload().then(
+    () => {
+      replica.dropOrphanedEphemerals()
+      onEnded()
+    },
+    (error: unknown) => onFailure(asError(error)),
+  )
+}
