@@ -4,11 +4,9 @@
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ClientConnection, ConnectionService } from './client-connection.ts'
+import { IDLE_FRAME_LENGTH_MAX } from './kept-input.ts'
 import { ReplyFlusher } from './reply-flusher.ts'
 import { answerWord, type WordService } from './word-service.ts'
-
-/** Enough for a connect request, which is read but not parsed. */
-const FRAME_LENGTH_MAX = 64 * 1024
 
 export interface IdleServiceParts {
   readonly metrics: ServerMetrics
@@ -48,7 +46,7 @@ export class IdleService implements ConnectionService {
       if (!isCut && size - 4 < wordBytes) return
       answerWord(words, metrics, connection, first, bytes.slice(start + 4, limit))
       this.flusher.flushAll()
-    } else if (first < 0 || first > FRAME_LENGTH_MAX) {
+    } else if (first < 0 || first > IDLE_FRAME_LENGTH_MAX) {
       connection.destroy()
     } else if (size - 4 >= first) {
       this.parts.onRefused()

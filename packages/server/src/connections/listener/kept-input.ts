@@ -2,6 +2,9 @@ import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { SpareBuffers } from './spare-buffers.ts'
 
+/** The longest frame that is buffered while the server takes no sessions. It is enough for a connect request. */
+export const IDLE_FRAME_LENGTH_MAX: number = 64 * 1024
+
 const BYTES_MIN = 1024
 const REUSED_BYTES_MIN = 32 * 1024
 const LENGTH_SIZE = 4

@@ -8,7 +8,7 @@ import type { ConnectionHandler, NetworkConnection } from '../../runtime/network
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { FairShare } from '../fair-share.ts'
-import { InputSpares, KeptInput } from '../listener/kept-input.ts'
+import { IDLE_FRAME_LENGTH_MAX, InputSpares, KeptInput } from '../listener/kept-input.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
 import { PauseReason, ReadPause } from '../listener/read-pause.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
@@ -31,6 +31,9 @@ const GATHERED_BYTES_MAX = 256 * 1024
  * It then forwards all reads, and pauses connections whose buffers have grown.
  */
 const HELD_BYTES_MAX = 16 * 1024 * 1024
+
+/** The length, xid and opcode of a request, which decide whether it is too long. */
+const HEADER_BYTES = 12
 
 /** In the order in which a connection goes through them. */
 const State = {
@@ -89,6 +92,8 @@ export class IoConnection implements ConnectionHandler {
   private isEndDue = false
   /** The input is not a valid frame, for example a four-letter word. From then on, all of it goes to the main thread. */
   private isRaw = false
+  /** The main thread already has this many bytes of the first buffered frame. */
+  private announcedBytes = 0
   private unansweredCount = 0
   private unansweredBytes = 0
   /** The remaining length of a reply that the main thread has sent only in part. */
@@ -167,7 +172,7 @@ export class IoConnection implements ConnectionHandler {
     let at = start
     // The frames from `forwardFrom` to `at` go to the main thread. They fit into one record, because all frames after a forwarded
     // frame are forwarded too.
-    let forwardFrom = start
+    let forwardFrom = start + this.announcedBytes
     while (!this.isRaw && !this.output.isBlocked && !this.hasYielded && end - at >= 4) {
       const length = view.getInt32(at)
       const next = at + 4 + length
@@ -182,17 +187,30 @@ export class IoConnection implements ConnectionHandler {
       }
       request.moveTo(bytes, view, at + 4, next)
       if (!request.readHeader()) this.unansweredCount++
-      else if (isLeased && this.isInTurn() && this.answer()) forwardFrom = next
+      else if (isLeased && at === forwardFrom && this.isInTurn() && this.answer()) forwardFrom = next
       else this.expectReply()
       at = next
     }
     if (this.isRaw) at = end
-    this.unansweredBytes += at - forwardFrom
-    if (at > forwardFrom) {
+    const forwardTo = Math.max(forwardFrom, at + this.bytesToAnnounce(view, at, end))
+    this.announcedBytes = forwardTo - at
+    this.unansweredBytes += at - Math.min(at, forwardFrom)
+    if (forwardTo > forwardFrom) {
       this.reportReads()
-      this.send(ToMain.INPUT, bytes, forwardFrom, at)
+      this.send(ToMain.INPUT, bytes, forwardFrom, forwardTo)
     }
     return at
+  }
+
+  /**
+   * Some limits depend on facts that only the main thread knows: whether the server serves, and whether the client has read Keeper's
+   * flags. The main thread gets the header of such a frame at once, so that it can refuse the frame before the rest arrives.
+   */
+  private bytesToAnnounce(view: DataView, at: number, end: number): number {
+    if (end - at < 4) return 0
+    const length = view.getInt32(at)
+    const mayBeRefused = length > this.parts.frameLengthMax || (length > IDLE_FRAME_LENGTH_MAX && !this.permit.isGiven)
+    return mayBeRefused ? Math.min(end - at, HEADER_BYTES) : 0
   }
 
   private isInTurn(): boolean {

@@ -88,7 +88,7 @@ class Stage {
   private readonly messages: MainMessage[] = []
   private readonly later: (() => void)[] = []
 
-  constructor() {
+  constructor(frameLengthMax = 2 ** 31 - 1) {
     const memory = newTreeVersionMemory()
     this.version = new TreeVersion(memory)
     const engine = { nowMs: () => (this.nowMs += this.msPerClockRead), collectSoon: () => void this.collectionCount++ }
@@ -106,7 +106,8 @@ class Stage {
       timers,
       scheduler: Scheduler.of({ clock: { nowMs: engine.nowMs, monotonicMs: engine.nowMs }, timers }),
       version: memory,
-      frameLengthMax: 2 ** 31 - 1,
+      frameLengthMax,
+      hasKeeperExtensions: true,
       childrenCacheSize: 400,
       reportIntervalMs: 100,
       toMain: { post: (message) => this.note(message) },
@@ -319,4 +320,26 @@ test('a thread answers for a node with an ACL once that ACL is granted', () => {
   stage.turn()
   stage.client.ask(frameOf(2, Op.getData, '/'))
   expect(stage.client.received).toEqual([1, 2])
+})
+
+test.each([
+  ['a multiRead above jute.maxbuffer', 1000, Op.multiRead, 'SERVE_READS'],
+  ['another request above jute.maxbuffer', 1000, Op.getData, 'SERVE_READS'],
+  ['a frame that is too long for a server without a role', 3_000_000, Op.getData, 'HOLD_READS'],
+] as const)('the main thread can refuse %s by its header, and otherwise gets each byte once', (_, lengthMax, op, permit) => {
+  const stage = new Stage(lengthMax)
+  const frame = frameOf(1, op, '/'.repeat(70_000))
+  const forwardedAfter = (piece: Uint8Array): Buffer => {
+    stage.turn()
+    stage.client.ask(piece)
+    stage.turn()
+    return Buffer.concat(stage.forwarded)
+  }
+  stage.tell(ToThread[permit])
+  expect(forwardedAfter(frame.subarray(0, 4))).toHaveLength(4)
+  expect(forwardedAfter(frame.subarray(4, 12))).toHaveLength(12)
+  stage.tell(ToThread.SERVE_READS)
+  forwardedAfter(frame.subarray(12, 100))
+  expect(forwardedAfter(Buffer.concat([frame.subarray(100), get(2)])).equals(Buffer.concat([frame, get(2)]))).toBe(true)
+  expect(stage.client.received).toEqual([])
 })
