@@ -29,7 +29,7 @@ export class Ensemble {
   constructor(world: World, network: VirtualNetwork, scenario: Scenario, loggerOf: (server: string) => Logger) {
     const count = scenario.voterCount + scenario.observerCount
     const properties = new Map([...serverProperties(scenario), ...rareProperties(scenario)])
-    const { closingServer, freeMemoryBytes } = scenario.settings ?? {}
+    const { closingServer, freeMemoryBytes, linkBytesPerMs } = scenario.settings ?? {}
     const systemProperties = new Map([
       ['zookeeper.forceSnapshotSync', String(scenario.isSnapshotForced)],
       // Only the super user may reconfigure or write below a closed root, and the runs have none, so ACLs are skipped.
@@ -61,6 +61,8 @@ export class Ensemble {
       return node
     })
     this.byName = new Map(this.nodes.map((node) => [node.machine.name, node]))
+    const addresses = this.nodes.map(({ machine }) => machine.address)
+    if (linkBytesPerMs !== undefined) network.narrowAmong(addresses, linkBytesPerMs)
   }
 
   get connectString(): string {

@@ -16,6 +16,7 @@ import { databaseOf, listenTo, listenToAudits, stopListening } from '../probe/ob
 import { usesKeeper } from '../scenario/keeper-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { Administrator } from '../workload/administrator.ts'
+import { scheduleBurst } from '../workload/burst-work.ts'
 import { WorkloadClient } from '../workload/client.ts'
 import { Machine } from '../world/machine.ts'
 import { CLIENT_PORT, type ServerNode } from '../world/server-node.ts'
@@ -210,6 +211,7 @@ class Simulation {
     this.backups = new Backups({ history, note, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     for (const id of scenario.closedRoots ?? []) putClosedRoot(ensemble.node(id))
+    this.placeBurst(network)
     const service = new ServiceWatch(network, ensemble.nodes, scenario)
     service.start()
     new ToolWatch(network, ensemble.nodes, history, scenario.traits.tickMs).start()
@@ -224,6 +226,22 @@ class Simulation {
       service,
       note,
     })
+  }
+
+  private placeBurst(network: VirtualNetwork): void {
+    const { world, ensemble } = this
+    const { burst, traits, calmMs } = this.scenario
+    if (burst === undefined) return
+    const machine = new Machine(world, 'burst', '10.0.3.1')
+    machine.boot()
+    network.addMachine(machine)
+    const onViolation = (error: unknown): void => world.fail(error)
+    scheduleBurst(
+      { machine, network, sessionTimeoutMs: traits.sessionTimeoutMs, onViolation },
+      burst,
+      ensemble.nodes.length,
+      calmMs - 1,
+    )
   }
 
   private makeAdministrator(network: VirtualNetwork, note: (who: string, what: string) => void): Administrator {

@@ -37,6 +37,7 @@ const PLANS: Readonly<Record<string, Plan>> = {
   memory: withMemoryLimit,
   abandoned: withAbandonment,
   budget: (random, scenario) => withSettings(scenario, { writeCost: random.pick([50_000, 1_000_000, 40_000_000]) }),
+  narrow: withNarrowLinks,
 }
 
 export const EXTRAS: readonly string[] = Object.keys(PLANS)
@@ -76,6 +77,10 @@ function withIdleLeader(_: SeededRandom, scenario: Scenario): Scenario {
   // As with Apache's, a restarted member that reaches only the leader does not join. Clients then depend on the leader.
   const staysUnreachable = scenario.faults.some((fault) => fault.kind === 'unknown-name' && fault.isLasting)
   return staysUnreachable ? scenario : withSettings(scenario, { isLeaderIdle: true })
+}
+
+function withNarrowLinks(random: SeededRandom, scenario: Scenario): Scenario {
+  return mayBeDisturbed(scenario) ? withSettings(scenario, { linkBytesPerMs: random.pick([100, 300, 1000]) }) : scenario
 }
 
 function withSlowSnapshots(random: SeededRandom, scenario: Scenario): Scenario {

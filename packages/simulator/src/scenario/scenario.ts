@@ -182,6 +182,8 @@ export interface Settings {
   readonly throttleLimit?: number
   /** The size of each socket's send buffer. */
   readonly sendBufferBytes?: number
+  /** The rate of each connection between members, in each direction, until the faults are over. */
+  readonly linkBytesPerMs?: number
   /** The servers have a `memoryLimit`, and each measurement finds this much room for data. */
   readonly freeMemoryBytes?: number
   /** Each client logs in, and creates nodes that only its user may change. */
@@ -193,6 +195,15 @@ export interface Settings {
   readonly isLeaderIdle?: boolean
   /** A snapshot that nobody waits for sleeps this long after each node. */
   readonly snapshotPauseMs?: number
+}
+
+/** A writer connects to each of `servers`, and sends all its writes `waitMs` later. Every member has a quiet reader. */
+export interface Burst {
+  readonly connectMs: number
+  readonly waitMs: number
+  readonly servers: readonly number[]
+  readonly writeCount: number
+  readonly writeBytes: number
 }
 
 export interface Scenario {
@@ -211,6 +222,7 @@ export interface Scenario {
   readonly settings?: Settings
   readonly faults: readonly Fault[]
   readonly clients: readonly (readonly Operation[])[]
+  readonly burst?: Burst
   /** The faults are so mild that no running member may close the connection of a session that has not moved. */
   readonly mustKeepConnections?: boolean
   /** No session that has been silent for this long may be alive when the faults are over. */

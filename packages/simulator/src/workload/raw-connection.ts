@@ -8,6 +8,8 @@ import { VirtualTransport } from '../world/machine-client-runtime.ts'
 import { CLIENT_PORT } from '../world/server-node.ts'
 import type { ClientParts } from './client-parts.ts'
 
+export type RawParts = Pick<ClientParts, 'machine' | 'network' | 'sessionTimeoutMs' | 'onViolation'>
+
 export interface SessionKey {
   readonly sessionId: bigint
   readonly password: Uint8Array
@@ -36,7 +38,7 @@ export class RawConnection {
   sessionId = 0n
   /** The xid of the last request. */
   xid = 0
-  private readonly parts: ClientParts
+  private readonly parts: RawParts
   private readonly options: RawOptions
   private readonly transport: TransportConnection
   /** The requests that wait for a reply, in their order. */
@@ -45,7 +47,7 @@ export class RawConnection {
   private isRetired = false
   private isLost = false
 
-  constructor(parts: ClientParts, options: RawOptions) {
+  constructor(parts: RawParts, options: RawOptions) {
     this.parts = parts
     this.options = options
     const { address, session, lastZxidSeen } = options

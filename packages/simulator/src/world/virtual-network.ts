@@ -19,7 +19,7 @@ export interface NetworkWeather {
   /** The shortest and longest delay of a message, in milliseconds. */
   latencyMinMs: number
   latencyMaxMs: number
-  /** The bytes that each direction of a connection carries in a millisecond. */
+  /** A write is delayed by its size at this speed. Only on a link from `narrow` does it also wait for earlier writes to leave. */
   bytesPerMs: number
   /** The probability that a write arrives in pieces. */
   splitRate: number
@@ -60,6 +60,8 @@ const HELD_HANDSHAKE_MS = 15
 const RELEASE_SPREAD_MS = 3
 /** The time for which the server's end of a held connection stays open after its last bytes. */
 const LINGER_MS = 50
+/** A narrow link delivers a long write in segments, each of which takes this long. */
+const SEGMENT_MS = 20
 
 export class VirtualNetwork {
   readonly world: World
@@ -185,13 +187,18 @@ export class VirtualNetwork {
     else this.delays.delete(`${from}>${to}`)
   }
 
-  /** Limits the bytes that get from one address to the other in a millisecond. */
+  /** Limits the bytes that each connection carries from one address to the other in a millisecond. */
   narrow(from: string, to: string, bytesPerMs: number): void {
     this.narrows.set(`${from}>${to}`, bytesPerMs)
   }
 
-  bytesPerMs(from: string, to: string): number {
-    return (this.narrows.size > 0 ? this.narrows.get(`${from}>${to}`) : undefined) ?? this.weather.bytesPerMs
+  narrowAmong(addresses: readonly string[], bytesPerMs: number): void {
+    for (const from of addresses) for (const to of addresses) this.narrow(from, to, bytesPerMs)
+  }
+
+  /** Null unless the link is narrow. */
+  bytesPerMs(from: string, to: string): number | null {
+    return this.narrows.size > 0 ? (this.narrows.get(`${from}>${to}`) ?? null) : null
   }
 
   isCut(from: string, to: string): boolean {
@@ -400,6 +407,8 @@ class Stream implements NetworkConnection {
   private journey = 0
   /** The arrival time of the last parcel; the next one cannot overtake it. */
   private arrivesMs = 0
+  /** The time until which a narrow link is busy with the parcels that are on their way. */
+  private busyUntilMs = 0
   private stuckSinceMs = -1
   /** Received data that the process has not read, because it has paused the connection or not accepted it yet. */
   private readonly inbox: Parcel[] = []
@@ -443,6 +452,11 @@ class Stream implements NetworkConnection {
 
   private parcels(bytes: Uint8Array): Parcel[] {
     const { random, weather } = this.network
+    const size = SEGMENT_MS * (this.bytesPerMs() ?? Number.POSITIVE_INFINITY)
+    if (bytes.length > size)
+      return Array.from({ length: Math.ceil(bytes.length / size) }, (_, at) => ({
+        bytes: bytes.subarray(at * size, (at + 1) * size),
+      }))
     if (bytes.length < 2 || random.next() >= weather.splitRate) return [{ bytes }]
     const at = 1 + random.below(bytes.length - 1)
     return [{ bytes: bytes.subarray(0, at) }, { bytes: bytes.subarray(at) }]
@@ -529,7 +543,9 @@ class Stream implements NetworkConnection {
     const { world } = this.network
     const { journey } = this
     const size = parcel === 'end' ? 1 : parcel.bytes.length
-    const due = world.nowMs + this.latencyMs() + size / this.network.bytesPerMs(this.machine.address, this.remoteAddress)
+    const bytesPerMs = this.bytesPerMs()
+    if (bytesPerMs !== null) this.busyUntilMs = Math.max(this.busyUntilMs, world.nowMs) + size / bytesPerMs
+    const due = Math.max(this.busyUntilMs, world.nowMs) + this.latencyMs() + size / this.network.weather.bytesPerMs
     this.arrivesMs = Math.max(due, this.arrivesMs)
     world.after(this.arrivesMs - world.nowMs, () => {
       if (journey === this.journey) this.arrived(parcel, size)
@@ -552,6 +568,7 @@ class Stream implements NetworkConnection {
     // A cut has dropped this parcel, so it must be sent again with all later ones.
     if (this.isForgotten || this.network.isCut(this.machine.address, this.remoteAddress)) {
       this.journey++
+      this.busyUntilMs = 0
       this.movingCount = 0
       this.wait()
       return
@@ -570,6 +587,10 @@ class Stream implements NetworkConnection {
 
   private drained(): void {
     if (!this.isClosed) this.handler.onDrain()
+  }
+
+  private bytesPerMs(): number | null {
+    return this.network.bytesPerMs(this.machine.address, this.remoteAddress)
   }
 
   private latencyMs(): number {

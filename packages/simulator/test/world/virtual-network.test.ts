@@ -141,3 +141,14 @@ test('promises settle between events', async () => {
   await world.runUntil(2)
   expect(order).toEqual(['first', 'second', 'third', 'next event'])
 })
+
+test('a narrow link carries one write after the other, and delivers a long one in pieces', async () => {
+  const setting = twoMachines(1)
+  const { world, network, one, two } = setting
+  const recorder = new Recorder()
+  const connection = await connected(setting, recorder)
+  network.narrow(one.address, two.address, 10)
+  for (const letter of 'ab') connection.write(new TextEncoder().encode(letter.repeat(2000)), 2000)
+  await world.runUntil(world.nowMs + 310)
+  expect(recorder.text).toBe('a'.repeat(2000) + 'b'.repeat(1000))
+})
