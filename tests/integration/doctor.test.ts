@@ -126,3 +126,26 @@ test('--security lists the open items of the checklist until they are closed, an
   await admin.setAcl('/zookeeper/quota/app', CREATOR_ALL_ACL)
   expect(await openNodes()).toEqual([])
 })
+
+test('the log and the report name a list that is too long for the Java client, until it is shorter', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using client = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: 'admin:pw' }] })
+  const problems = async (): Promise<string[]> => {
+    const { report } = await examine('--admin', server.adminUrl)
+    return report.findings.filter(({ check }) => check === 'long lists').map(({ problem }) => problem)
+  }
+  const child = (index: number): string => `/wide/${String(index).padEnd(60_000, 'x')}`
+  await client.create('/wide', null)
+  await Promise.all(Array.from({ length: 17 }, (_, index) => client.create(child(index), null)))
+  await client.children('/wide')
+  expect(await problems()).toEqual([])
+  await client.create(child(17), null)
+  await client.children('/wide')
+  await client.children('/wide')
+  expect(server.logger.lines.filter((line) => line.includes('/wide'))).toEqual([expect.stringContaining('A list of 18 children')])
+  expect(await problems()).toEqual([expect.stringContaining('listed /wide, whose 18 children')])
+  await client.setAcl('/wide', CREATOR_ALL_ACL)
+  expect(await problems()).toEqual([expect.stringContaining('listed a closed node')])
+  await client.delete(child(0))
+  expect(await problems()).toEqual([])
+})

@@ -7,6 +7,7 @@ import { checkDiskSpeed } from './checks/disk-speed.ts'
 import { checkFiles } from './checks/files.ts'
 import { checkLeaders } from './checks/leaders.ts'
 import { checkLimits } from './checks/limits.ts'
+import { checkLongLists } from './checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
 import { checkPurging } from './checks/purging.ts'
@@ -37,6 +38,7 @@ export const CHECKS: readonly Check[] = [
   { name: 'memory and open files', needsDiagnosis: true, run: checkResources },
   { name: 'connections', needsDiagnosis: true, run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
+  { name: 'long lists', needsDiagnosis: true, run: checkLongLists },
   { name: 'limits', needsDiagnosis: true, run: checkLimits },
   { name: 'clocks', needsDiagnosis: true, run: checkClocks },
   { name: 'number of voters', needsDiagnosis: false, run: checkVoters },

@@ -91,6 +91,7 @@ export interface Diagnosis {
   readonly security?: Partial<SecurityChecklist>
   /** Counters that have used more than half of their range. Missing in earlier releases. */
   readonly sequence_counters?: readonly { readonly path: string; readonly counter: number }[]
+  readonly oversized_lists?: readonly { readonly path: string; readonly children: number; readonly bytes: number }[]
   readonly data_bytes: number
   readonly memory_used_bytes: number
   readonly memory_max_bytes: number

@@ -12,9 +12,9 @@ const COPIED_BYTES_MAX = 512 * 1024
 
 /**
  * A list that exceeds this size is built in slices, so that the memory guard can stop it. Even a few names can exceed it if they
- * are long.
+ * are long. The size is below the limit of Apache's Java client, because only sliced lists are checked against that.
  */
-export const SHORT_LIST_BYTES_MAX: number = 2 * 1024 * 1024
+export const SHORT_LIST_BYTES_MAX = 1_000_000
 
 export interface ChildrenCacheLimits {
   /** 0 or less turns the cache off. */

@@ -26,6 +26,7 @@ import {
   type ByteWriter,
   CONTAINER_QUESTION,
   ErrorCode,
+  FRAME_LENGTH_MAX_DEFAULT,
   Op,
   Perm,
   utf8Bytes,
@@ -36,10 +37,12 @@ import {
 import type { ServerConfig } from '../config/server-config.ts'
 import { ChildrenCache, SHORT_LIST_BYTES_MAX } from '../connections/children-cache.ts'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import { REPLY_HEADER_SIZE } from '../connections/listener/reply-frame.ts'
 import { LongList, PIECE_BYTES } from '../connections/long-list.ts'
 import type { LateList, LongReplies } from '../connections/long-replies.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { NamespaceTraffic } from '../telemetry/metrics/namespace-traffic.ts'
+import type { OversizedList } from '../telemetry/oversized-lists.ts'
 import { syncReplyOf } from '../writes/sync-reply.ts'
 import { type AnswerPart, LongMultiRead, type MultiReadBounds } from './long-multi-read.ts'
 import { countParts, MultiReadPart, PayloadLimit, partsPerSlice, STAT_BYTES, writeMultiHeader } from './multi-read-part.ts'
@@ -78,6 +81,7 @@ export class ReadAnswers {
   protected readonly traffic: NamespaceTraffic
   protected readonly part: MultiReadPart = new MultiReadPart()
   private readonly apacheDialect: MultiReadDialect
+  private readonly onOversized: (list: OversizedList) => void
 
   constructor(
     database: Database,
@@ -87,6 +91,7 @@ export class ReadAnswers {
     traffic: NamespaceTraffic,
     long: LongReplies,
     limits: ReadLimits,
+    onOversized: (list: OversizedList) => void,
   ) {
     this.database = database
     this.schemes = schemes
@@ -95,6 +100,7 @@ export class ReadAnswers {
     this.traffic = traffic
     this.long = long
     this.limits = limits
+    this.onOversized = onOversized
     this.multiReadBytesMax = Math.max(MULTI_READ_BYTES_MAX, limits.juteMaxBuffer)
     this.apacheDialect = {
       ops: [Op.getData, Op.getChildren],
@@ -219,15 +225,21 @@ export class ReadAnswers {
   ): LateList | null {
     const begin = out.position
     const list = this.childrenCache.writeOrDefer(this.database.tree, node, out)
-    if (list !== null) return this.childrenLater(node, list, length + otherBytes)
+    if (list !== null) return this.childrenLater(node, list, length, otherBytes)
     this.traffic.record(path, start, length, length + otherBytes + nameBytesOf(out, begin))
     return null
   }
 
-  private childrenLater(node: number, list: LongList, otherBytes: number): LateList {
-    const { bytes, view } = byteAreaOf(utf8Bytes(this.database.tree.path(node)))
-    const onComplete = (): void =>
-      this.traffic.record(view, 0, bytes.length, otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count))
+  private childrenLater(node: number, list: LongList, pathLength: number, otherBytes: number): LateList {
+    const path = this.database.tree.path(node)
+    const { bytes, view } = byteAreaOf(utf8Bytes(path))
+    const onComplete = (): void => {
+      this.traffic.record(view, 0, bytes.length, pathLength + otherBytes + list.byteCount - LENGTH_BYTES * (1 + list.count))
+      const replyBytes = REPLY_HEADER_SIZE - LENGTH_BYTES + list.byteCount + otherBytes
+      // Clients do not tell their limit. An operator who raises the servers' limit is expected to raise theirs, too.
+      const limitBytes = Math.max(FRAME_LENGTH_MAX_DEFAULT, this.limits.juteMaxBuffer)
+      if (replyBytes > limitBytes) this.onOversized({ path, childCount: list.count, replyBytes, limitBytes })
+    }
     return { list, onComplete }
   }
 

@@ -21,6 +21,7 @@ import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { LeaderReadings, MetricReadings, NamespaceQuota } from '../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import type { OversizedList } from '../telemetry/oversized-lists.ts'
 import type {
   AdminPlace,
   ConnectionView,
@@ -256,6 +257,10 @@ export class LiveView implements ServerView, MetricReadings {
 
   highSequenceCounters(): SequenceCounter[] {
     return this.parts.replica.database.tree.sequences.high()
+  }
+
+  oversizedLists(): OversizedList[] {
+    return this.parts.metrics.requests.oversizedLists.current(this.parts.replica.database)
   }
 
   *quotas(): Generator<NamespaceQuota> {

@@ -32,6 +32,7 @@ import type { Runtime } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import { type OversizedList, oversizedListWarning } from '../telemetry/oversized-lists.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
 import { CommitStage } from '../writes/commit-stage.ts'
 import type { SyncPath, WritePath } from '../writes/write-path.ts'
@@ -166,7 +167,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       lastZxid: () => database.lastZxid,
     })
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
-    const { readTraffic } = metrics.requests
+    const { readTraffic, oversizedLists } = metrics.requests
     const longReplies = new LongReplies(scheduler, logger)
     const readParts = [
       database,
@@ -176,6 +177,9 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       readTraffic,
       longReplies,
       config,
+      (list: OversizedList): void => {
+        if (oversizedLists.record(list, clock.monotonicMs())) logger.warn(oversizedListWarning(list))
+      },
     ] as const
     const isKeeperOffered = parts.hasKeeperLeader ?? (() => !parts.isReadOnly)
     this.service = new ClientService({

@@ -2,6 +2,7 @@
 
 import type { SequenceCounter } from '@tskeeper/core'
 import type { MemoryReading } from '../../runtime/process-memory.ts'
+import type { OversizedList } from '../oversized-lists.ts'
 
 /** Values that are read each time the metrics are requested. */
 export interface MetricReadings {
@@ -39,6 +40,8 @@ export interface MetricReadings {
   quotas(): Iterable<NamespaceQuota>
   /** The sequence counters that have used half of their range, the highest first. */
   highSequenceCounters(): readonly SequenceCounter[]
+  /** The lists of children that clients have read, and that are too long for Apache's Java client. */
+  oversizedLists(): readonly OversizedList[]
   /** The number of voters; null for a standalone server. */
   readonly quorumSize: number | null
   /** Null unless this server leads. */

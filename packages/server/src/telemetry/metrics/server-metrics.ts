@@ -6,6 +6,7 @@
 
 import { EventType } from '@tskeeper/protocol/server'
 import { SideJobs } from '../../runtime/side-jobs.ts'
+import { OversizedLists } from '../oversized-lists.ts'
 import type { ObservedRuntime, StateObserver } from '../state-observer.ts'
 import type { PathSampler } from '../top/path-sampler.ts'
 import type { SlowRequests } from '../tracing/slow-requests.ts'
@@ -118,6 +119,7 @@ export class RequestMetrics {
   readonly writeTraffic: NamespaceTraffic = new NamespaceTraffic()
   /** Writes that exceeded a soft or hard quota, by namespace. */
   readonly quotaExceeded: CounterSet = new CounterSet()
+  readonly oversizedLists: OversizedLists = new OversizedLists()
 }
 
 /** Written by the request throttle. */

@@ -27,6 +27,10 @@ export class FakeReadings implements MetricReadings {
     return this.freeDisks
   }
 
+  oversizedLists(): [] {
+    return []
+  }
+
   highSequenceCounters(): SequenceCounter[] {
     return []
   }

@@ -58,6 +58,11 @@ export const diagnosis: Command = defineCommand(
       .highSequenceCounters()
       .slice(0, SEQUENCE_COUNTERS_MAX)
       .map(({ path, counter }) => ({ path: access.maySee(path, '/') ? path : CLOSED_PATH, counter })),
+    oversized_lists: view.readings.oversizedLists().map(({ path, childCount, replyBytes }) => ({
+      path: access.maySee(path, '/') ? path : CLOSED_PATH,
+      children: childCount,
+      bytes: replyBytes,
+    })),
     ...usageOf(view),
   }),
   { isAlwaysReady: true },

@@ -1,0 +1,14 @@
+import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import type { Finding } from '../finding.ts'
+
+/** Reports lists of children that are too long for Apache's Java client. Each is reported once, even if several members sent it. */
+export function checkLongLists(facts: EnsembleFacts): readonly Finding[] {
+  const lists = diagnosed(facts).flatMap(({ diagnosis }) => diagnosis.oversized_lists ?? [])
+  return Array.from(new Map(lists.map((list) => [list.path, list])).values(), ({ path, children, bytes }) => ({
+    severity: 'warning',
+    problem: `A client has listed ${path}, whose ${children} children take about ${bytes} bytes.`,
+    meaning:
+      "Apache's Java client loses its connection each time that it asks for a list above its jute.maxbuffer, 1 MB by default.",
+    remedy: 'Delete children, or spread them over several parents. Or raise jute.maxbuffer on all clients and servers.',
+  }))
+}
