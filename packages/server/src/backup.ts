@@ -66,8 +66,8 @@ export interface Backup {
   /** Everybody has all permissions on `/`. */
   readonly isRootOpen: boolean
   readonly sizeBytes: number
-  /** The size without compression. */
-  readonly plainBytes: number
+  /** The size without compression. `openBackup` always sets it. */
+  readonly plainBytes?: number
   /** Streams the snapshot, for upload to a server. */
   read(): AsyncIterable<Uint8Array>
 }

@@ -83,7 +83,7 @@ async function restore(
   checkRestorable(forecast)
   const places = given.servers.map((admin) => ({ id: null, client: null, admin }))
   const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true })
-  for (const warning of checkRoom(members, backup.plainBytes, backup.sizeBytes)) environment.error(warning)
+  for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
     environment.out('Nothing was changed.\n')

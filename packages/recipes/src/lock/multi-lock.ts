@@ -10,8 +10,11 @@ const OF = { zk: checks.client, paths: rules.list('an array of paths', checks.pa
 
 /** The lease of a `MultiLock`. */
 export interface MultiLease extends Lease {
-  /** The lease of each lock, sorted by the locks' paths. Fence each resource with the token of its own lock. */
-  readonly leases: readonly Lease[]
+  /**
+   * The lease of each lock, sorted by the locks' paths. Fence each resource with the token of its own lock. `MultiLock` always
+   * sets it. It is optional because a subclass may return a plain `Lease`.
+   */
+  readonly leases?: readonly Lease[]
   /** The largest token of `leases`. Do not fence with it: the next holder of one of the locks can have a smaller one. */
   readonly fencingToken: bigint
 }
@@ -32,7 +35,7 @@ export interface MultiLease extends Lease {
  * ```ts
  * const lock = MultiLock.of(zk, ['/accounts/7', '/accounts/9'])
  * await using lease = await lock.acquire()
- * const [tokenOf7, tokenOf9] = lease.leases.map(({ fencingToken }) => fencingToken)
+ * const [tokenOf7, tokenOf9] = lease.leases?.map(({ fencingToken }) => fencingToken) ?? []
  * ```
  */
 export class MultiLock implements Acquirable {

@@ -274,3 +274,23 @@ test('tryAcquire succeeds for the owner of a re-entrant lock, and for as many pe
   await using one = await semaphores[1].tryAcquire()
   expect([one?.signal.aborted, await semaphores[0].permitsTaken()]).toEqual([false, 3])
 })
+
+test("a multi-lock's type has each lock's lease, and a subclass may still declare plain leases", async () => {
+  class Plain extends MultiLock {
+    override acquire(): Promise<Lease> {
+      return super.acquire()
+    }
+    override tryAcquire(): Promise<Lease | null> {
+      return super.tryAcquire()
+    }
+    override withLock<T>(task: (lease: Lease) => Promise<T> | T): Promise<T> {
+      return super.withLock<T>(task)
+    }
+  }
+  await using world = await World.start()
+  const zk = await world.client()
+  const lock: MultiLock = new Plain(zk, [new Lock(zk, '/a'), new Lock(zk, '/b')])
+  expect(await lock.withLock(({ leases }) => leases?.length)).toBe(2)
+  await using lease = await lock.acquire()
+  expect([lease.leases?.length, (await lock.tryAcquire())?.leases]).toEqual([2, undefined])
+})

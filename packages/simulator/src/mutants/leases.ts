@@ -62,7 +62,7 @@ export const LEASES: readonly Mutant[] = [
     (own) =>
       async function (this: object, ...call: Parameters<MultiLock['acquire']>): Promise<MultiLease> {
         const joint = (await own.apply(this, call)) as MultiLease
-        for (const lease of joint.leases) Object.defineProperty(lease, 'fencingToken', { value: joint.fencingToken })
+        for (const lease of joint.leases ?? []) Object.defineProperty(lease, 'fencingToken', { value: joint.fencingToken })
         return joint
       },
   ),
