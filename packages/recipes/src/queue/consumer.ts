@@ -8,7 +8,7 @@ import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { AMPLE_ROOM, roomBelow } from './room.ts'
+import { mayLackNodes } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** One attempt at a job. */
@@ -206,7 +206,7 @@ export class Consumer<T> {
       })
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
       // Near a count quota, other jobs need the room of the claim.
-      const isCrowded = isOutOfRoom(error) && ((await roomBelow(this.#zk, this.#source.path)) ?? 0) < AMPLE_ROOM
+      const isCrowded = isOutOfRoom(error) && (await mayLackNodes(this.#zk, this.#source.path))
       if (isCrowded) await this.#source.passOver(entry, pauseMs)
       else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }

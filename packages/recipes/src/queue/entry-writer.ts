@@ -27,7 +27,7 @@ import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { keyMarkOf } from './entry-name.ts'
-import { AMPLE_ROOM, refusalOfPut, roomBelow } from './room.ts'
+import { refusalOfPut, roomBelow, spareNodes } from './room.ts'
 
 /** A new entry. */
 export interface NewEntry {
@@ -145,8 +145,9 @@ export class EntryWriter {
       const countMax = Math.min(this.#pending.length, BATCH_ENTRIES_MAX)
       const reading = roomBelow(this.#zk, this.#path)
       const room = (this.#room ?? 0) < NEAR_QUOTA ? await reading : this.#room
-      const refusal = room !== null && room < AMPLE_ROOM ? await this.#refusal(room) : null
-      const share = Math.max(1, Math.floor(((room ?? 0) - AMPLE_ROOM) / PRODUCERS_MAX))
+      const spare = spareNodes(room)
+      const refusal = room !== null && spare < 0 ? await this.#refusal(room) : null
+      const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
       const batch = this.#takeBatch(refusal === null ? Math.min(countMax, share) : countMax)
       try {
         const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))

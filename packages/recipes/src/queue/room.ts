@@ -15,7 +15,7 @@ import { isOutOfRoom, persevereAcrossSessions } from '../session/persevere.ts'
 /** The nodes that producers leave free: for the directory of the claims, a claim, and the copy that moves an entry. */
 const RESERVE = 3
 /** With this much room, a new entry or a reason leaves the reserve free, even if it needs new directories. */
-export const AMPLE_ROOM: number = RESERVE + 5
+const AMPLE_ROOM = RESERVE + 5
 /** Enough to stay above a nearly full quota while consumers delete entries. */
 const PROBE_NODES = 32
 /** The most queues beside its own in which a consumer looks for claims. */
@@ -35,6 +35,22 @@ export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | n
 export async function isNearlyFull(zk: ZooKeeper, path: string): Promise<boolean> {
   const room = await roomBelow(zk, path)
   return room !== null && room > 0 && room < AMPLE_ROOM
+}
+
+/** Whether a count quota may explain a refusal. Otherwise bytes or memory are short, and free nodes would not help. */
+export async function mayLackNodes(zk: ZooKeeper, path: string): Promise<boolean> {
+  return spareNodes(await roomBelow(zk, path)) < 0
+}
+
+/** Reasons must not use up the reserve. Beyond the quota the servers decide, because they may not enforce it. */
+export async function hasRoomForReason(zk: ZooKeeper, path: string): Promise<boolean> {
+  const room = await roomBelow(zk, path)
+  return room === null || room < 0 || room >= AMPLE_ROOM
+}
+
+/** How many nodes can be added without a closer look at the reserve. Negative near the quota, or if the room is unknown. */
+export function spareNodes(room: number | null): number {
+  return (room ?? 0) - AMPLE_ROOM
 }
 
 /** Adds the remedy to a refusal for lack of room. Returns other errors unchanged. */

@@ -10,7 +10,7 @@ import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
 import { type EntryName, entryKind, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
-import { AMPLE_ROOM, makeRoom, roomBelow, withRemedy } from './room.ts'
+import { hasRoomForReason, makeRoom, mayLackNodes, withRemedy } from './room.ts'
 
 /** The queue of an entry. */
 interface Origin {
@@ -241,7 +241,8 @@ export class TakenEntry implements AsyncDisposable {
   /** Deletes the claim and the entry, and creates the entry's successor, all in one transaction. */
   async #replace(successor: Successor | null, changes: Changes): Promise<void> {
     let hasReasons =
-      (successor?.reason !== undefined && (await this.#hasRoomForReason())) || typeof this.failure?.reason === 'string'
+      (successor?.reason !== undefined && (await hasRoomForReason(this.#zk, this.#queue.path))) ||
+      typeof this.failure?.reason === 'string'
     /** A node of the transaction whose directory is missing. */
     let homeless: string | undefined
     const claim = new SameNode(this.#zk, { path: this.#claim.path, sessionId: this.#claim.sessionId, czxid: this.fencingToken })
@@ -268,15 +269,9 @@ export class TakenEntry implements AsyncDisposable {
     await this.#claim.release()
   }
 
-  /** Reasons must not use up the room for claims. Beyond the quota the servers decide, because they may not enforce it. */
-  async #hasRoomForReason(): Promise<boolean> {
-    const room = await roomBelow(this.#zk, this.#queue.path)
-    return room === null || room < 0 || room >= AMPLE_ROOM
-  }
-
   async #makeRoom(refusal: unknown): Promise<boolean> {
     if (!isZooKeeperError(refusal, 'QUOTA_EXCEEDED')) return false
-    return ((await roomBelow(this.#zk, this.#queue.path)) ?? 0) < AMPLE_ROOM && (await makeRoom(this.#zk, this.#queue.path, 1))
+    return (await mayLackNodes(this.#zk, this.#queue.path)) && (await makeRoom(this.#zk, this.#queue.path, 1))
   }
 
   async #commit(claim: SameNode, successor: Successor | null, hasReasons: boolean, changes: Changes): Promise<void> {

@@ -33,7 +33,7 @@ export function logEnd(zk: ZooKeeper, what: string, error: unknown): void {
   if (zk.state !== 'closed' && !isZooKeeperError(error, 'CLOSED')) loggerOf(zk).error(`${what} has stopped`, { error })
 }
 
-/** Waits for `delayMs`, or until the signal is aborted or the session ends, so that no timer outlives the client. Never rejects. */
+/** Unlike `pause`, never rejects, and also ends with the client's last session, so that no long timer outlives the client. */
 export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const look = (): void => {

@@ -119,15 +119,9 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
   return {
     encode(value) {
       const data = encodeJson(value)
-      const refusal = (message: string): Error => new ZooKeeperError('BAD_ARGUMENTS', message)
       const readBack = read(data, refusal)
-      const probe = refuseMisreadNulls(value, readBack, refusal)
+      refuseMisreadNulls(value, readBack, (json) => read(json, refusal))
       const once = encodeJson(readBack)
-      if (probe !== null && nullCount(once) < nullCount(data)) {
-        const isStripped = checks.inspected(() => decodeText(encodeJson(read(probe, refusal))) === decodeText(once), false)
-        if (!isStripped)
-          throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
-      }
       if (decodeText(encodeJson(read(once, refusal))) !== decodeText(once))
         throw refusal(
           'the schema changes its own output, so each update would change the value again: transform it after reading',
@@ -138,14 +132,15 @@ export function schemaCodec<T>(schema: StandardSchema<T>): Codec<T> {
   }
 }
 
+function refusal(message: string): Error {
+  return new ZooKeeperError('BAD_ARGUMENTS', message)
+}
+
 /** Stands for a property that the schema strips or renames. */
 const STRIPPED = Symbol('stripped')
 
-/**
- * Walks `value` as JSON does, and compares each date or number that becomes `null` with the same place in `readBack`. If
- * some have no such place, returns the JSON with 1 instead of them. Only a schema that strips them reads the same from that.
- */
-function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message: string) => Error): Uint8Array | null {
+/** Walks `value` as JSON does, and compares each date or number that becomes `null` with the same place in `readBack`. */
+function refuseMisreadNulls(value: unknown, readBack: unknown, parse: (json: Uint8Array) => unknown): void {
   let unplacedCount = 0
   const parents = new Map<unknown, { readonly path: readonly string[]; readonly read: unknown }>()
   const probe = JSON.stringify(value, function (this: object, key, json: unknown) {
@@ -161,12 +156,15 @@ function refuseMisreadNulls(value: unknown, readBack: unknown, refusal: (message
     unplacedCount += 1
     return 1
   })
-  return unplacedCount === 0 ? null : encodeText(probe)
+  if (unplacedCount === 0 || nullCount(readBack) >= nullCount(value)) return
+  // The schema has stripped these values, or has renamed and converted them. Only stripping gives the same result for a 1.
+  if (!checks.inspected(() => JSON.stringify(parse(encodeText(probe))) === JSON.stringify(readBack), false))
+    throw refusal('JSON stores an invalid Date, NaN or Infinity as null, which the schema reads as another value')
 }
 
-function nullCount(json: Uint8Array): number {
+function nullCount(whole: unknown): number {
   let count = 0
-  JSON.parse(decodeText(json), (_, value: unknown) => {
+  JSON.parse(decodeText(encodeJson(whole)), (_, value: unknown) => {
     if (value === null) count += 1
   })
   return count
