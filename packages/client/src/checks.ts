@@ -8,7 +8,7 @@ import { type Warned, warn } from './warning-logger.ts'
 
 export { asError, inspected, messageOf, report } from './callbacks.ts'
 export { printedCopy, withJson } from './json-form.ts'
-export { hooksOf } from './recipe-hooks.ts'
+export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'
 export { loggerOf } from './warning-logger.ts'
 export { rules, type Warned, warn }
 

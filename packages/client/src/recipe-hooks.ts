@@ -1,10 +1,29 @@
 // Calls that only the recipes need. They are not methods of the client, where they could collide with those of a subclass.
 
+import type { ZooKeeperError } from './errors.ts'
+import type { OperationOptions } from './options.ts'
+import type { Stat } from './stat.ts'
 import type { WatchFn } from './watch/watch-event.ts'
+
+/** Null if the node is missing. A node that the client may not read is `own` if it is an ephemeral node of this session. */
+export type FoundNode = Stat | null | 'own' | 'unreadable'
+
+/** Judges a node each time that a write is about to be sent: see `WriteGuards`. */
+export interface WriteGuard {
+  readonly path: string
+  /** Whether the write needs no check as long as the current connection lasts. */
+  readonly isTrusted: boolean
+  /** Returns the error that fails the write, or null to send it. Must not throw. */
+  refusal(found: FoundNode): ZooKeeperError | null
+}
 
 export interface RecipeHooks {
   /** Runs `call` before the session's next request or `close`, or when a suspension ends. Returns a function that withdraws it. */
   defer(call: () => void): () => void
+  /** Returns the options that put a call's writes under a guard. */
+  guard(guard: WriteGuard): OperationOptions
+  /** The node's Stat if the client's newest request has read it, or else null. */
+  justRead(path: string): Stat | null
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
   forgetWatch(path: string, watch: WatchFn): void
   /** How many more nodes the hard count quota allows below a path. Quotas are stored outside the client's chroot. */

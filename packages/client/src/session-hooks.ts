@@ -13,6 +13,15 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
     defer: (call) => session.deferred.add(call),
+    guard: (guard) => {
+      const { signal } = new AbortController()
+      session.guardsBySignal.set(signal, { ...guard, serverPath: chroot.toServer(guard.path) })
+      return { signal }
+    },
+    justRead: (path) => {
+      const read = session.connection?.lastRead
+      return read?.serverPath === chroot.toServer(path) ? read.stat : null
+    },
     forgetWatch: (path, watch) => {
       const serverPath = chroot.toServer(path)
       session.watches.table.removeOneShot(mapPaths(watch), serverPath)

@@ -12,6 +12,7 @@ export const getData: Operation<undefined, ReadableValue> = {
   resultIfMissing: undefined,
   encode: writePathAndWatch,
   decode: readNodeValue,
+  statOf: ({ stat }) => stat,
 }
 
 /** The result is null if the node does not exist. The watch is set in that case, too. */
@@ -23,6 +24,7 @@ export const exists: Operation<undefined, Stat | null> = {
   resultIfMissing: null,
   encode: writePathAndWatch,
   decode: readStat,
+  statOf: (stat) => stat,
 }
 
 export const getChildren: Operation<undefined, string[]> = {

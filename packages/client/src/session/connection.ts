@@ -16,6 +16,7 @@ import { formatHost, type HostPort } from '../connect-string.ts'
 import { errorFromWire, isZooKeeperError, ZooKeeperError } from '../errors.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
+import type { Stat } from '../stat.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
 import { FrameSplitter } from './frame-splitter.ts'
 import { readSessionGrant, type SessionGrant, type SessionRequest, writeSessionRequest } from './handshake.ts'
@@ -128,6 +129,8 @@ export class Connection implements TransportHandler {
   #pingZxid = 0
   /** The zxid of the last successful repeatable write. Unanswered writes can only have higher ones. */
   lastWriteZxid = 0
+  /** The node that the newest request has read. A guarded write that follows it needs no read of its own. */
+  lastRead: { readonly serverPath: string; readonly stat: Stat | null } | null = null
 
   constructor(context: ConnectionContext, owner: ConnectionOwner, server: HostPort, sessionRequest: SessionRequest) {
     this.#context = context
@@ -243,6 +246,7 @@ export class Connection implements TransportHandler {
     } else request.encoded = null
     request.xid = xid
     request.status = RequestStatus.written
+    this.lastRead = null
     this.#pending.push(request)
     this.#writtenCount += 1
     this.#scheduleFlush()
@@ -403,6 +407,8 @@ export class Connection implements TransportHandler {
       throw error
     }
     if (request.watch !== null) this.#owner.onWatchSet(request, false)
+    if (this.#pending.size === 0 && request.operation.statOf !== undefined)
+      this.lastRead = { serverPath: request.serverPath, stat: request.operation.statOf(result) }
     request.succeed(result)
   }
 

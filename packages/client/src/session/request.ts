@@ -3,7 +3,9 @@ import { whenAborted } from '../abort-listeners.ts'
 import { messageOf } from '../callbacks.ts'
 import { ZooKeeperError } from '../errors.ts'
 import type { OperationOptions } from '../options.ts'
+import type { WriteGuard } from '../recipe-hooks.ts'
 import { afterDeadline, type DeadlineRuntime } from '../runtime/deadline.ts'
+import type { Stat } from '../stat.ts'
 import type { PersistentWatchMode, WatchFn } from '../watch/watch-event.ts'
 
 /** The kind of watch that an operation can set. */
@@ -33,6 +35,8 @@ export interface Operation<Body, Result> {
   encode(out: ByteWriter, request: RequestContent<Body>): void
   /** Reads the body of the reply. A decode error ends the connection; any other error fails only the request. */
   decode(input: ByteReader, request: RequestContent<Body>): Result
+  /** The node's Stat in a result, for `Connection.lastRead`. */
+  statOf?(result: Result): Stat | null
   /** Emulates this operation with those of ZooKeeper 3.4, for servers that do not support it. */
   substitute?(session: RequestMaker, request: RequestContent<Body>): Promise<Result>
 }
@@ -40,6 +44,11 @@ export interface Operation<Body, Result> {
 /** The part of a session that makes requests. */
 export interface RequestMaker {
   request<Body, Result>(operation: Operation<Body, Result>, path: string | null, serverPath: string, body: Body): Promise<Result>
+}
+
+/** A guard, with its path including the chroot. */
+export interface RequestGuard extends WriteGuard {
+  readonly serverPath: string
 }
 
 /** The stages of a request. */
@@ -66,6 +75,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   xid = 0
   /** Whether it is a read that needs a fence before it: see `ReadFence`. */
   isLinearizable = false
+  /** For a write whose node is checked before it is sent: see `WriteGuards`. */
+  guard: RequestGuard | null = null
   status: RequestStatus = RequestStatus.waiting
   /** Whether the request continues on the next connection if this one is lost: see `LostRequests`. */
   isRepeatable = false

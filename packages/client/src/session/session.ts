@@ -32,7 +32,15 @@ import { LastZxid } from './last-zxid.ts'
 import { LostRequests } from './lost-requests.ts'
 import { PathWrites } from './path-writes.ts'
 import { ReadFence } from './read-fence.ts'
-import { type AnyRequest, limitRequest, type Operation, ownRequest, Request, RequestStatus } from './request.ts'
+import {
+  type AnyRequest,
+  limitRequest,
+  type Operation,
+  ownRequest,
+  Request,
+  type RequestGuard,
+  RequestStatus,
+} from './request.ts'
 import { RollbackProbe } from './rollback-probe.ts'
 import { SaslLogin } from './sasl-login.ts'
 import { ServerSearch, type Servers, type ServerUser } from './server-search.ts'
@@ -41,6 +49,7 @@ import type { SessionSettings } from './session-settings.ts'
 import { StateFeed } from './state-feed.ts'
 import { WaitingRequests } from './waiting-requests.ts'
 import { WatchRenewal } from './watch-renewal.ts'
+import { WriteGuards } from './write-guards.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
@@ -58,8 +67,10 @@ export class Session implements ConnectionOwner, ServerUser {
   readonly pathWrites: PathWrites = new PathWrites()
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
-  readonly #runtime: ClientRuntime
   readonly deferred: DeferredCalls = new DeferredCalls()
+  /** A signal identifies a guarded call, because it reaches each request of the call and needs no new public option. */
+  readonly guardsBySignal: WeakMap<AbortSignal, RequestGuard> = new WeakMap()
+  readonly #runtime: ClientRuntime
   readonly #logger: Logger
   readonly #search: ServerSearch
   readonly #auth: AuthList
@@ -86,6 +97,7 @@ export class Session implements ConnectionOwner, ServerUser {
   #hasSucceeded = false
   /** The fences of the ready connection. */
   #fence: ReadFence | null = null
+  #guards: WriteGuards | null = null
   #rollbackProbe: RollbackProbe | null = null
   #renewal: WatchRenewal | null = null
   #isStarted = false
@@ -204,6 +216,8 @@ export class Session implements ConnectionOwner, ServerUser {
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
+      if (operation.isWrite && options.signal !== undefined) request.guard = this.guardsBySignal.get(options.signal) ?? null
+      if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
       const deadlineMs = deadlineOf(options.deadlineMs ?? this.settings.requestTimeoutMs)
@@ -216,9 +230,10 @@ export class Session implements ConnectionOwner, ServerUser {
     })
   }
 
-  /** Returns false if the request must wait: for a connection, for the outcomes of writes, or behind a linearizable read. */
+  /** Returns false if the request must wait: for a connection, for the outcomes of writes, or behind a fence or a guard. */
   #trySend(request: AnyRequest): boolean {
     if (this.#ready === null || !this.#lost.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
+    if (this.#guards?.admit(request) !== true) return false
     this.#ready.send(request)
     return true
   }
@@ -292,6 +307,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#hasSucceeded = false
     this.#ready = null
     this.#fence = null
+    this.#guards = null
     this.#login?.stop()
     if (wasEstablished) this.#search.lost(hadSucceeded)
     if (hadSucceeded) this.#startedMs = this.#runtime.clock.monotonicMs()
@@ -398,6 +414,7 @@ export class Session implements ConnectionOwner, ServerUser {
     this.#connectErrors.end()
     this.#ready = connection
     this.#fence = new ReadFence(connection, () => this.#sendWaiting())
+    this.#guards = new WriteGuards(connection, () => this.#sendWaiting())
     let isQueueSent = false
     let isAccepted = false
     const proceed = (): void => {

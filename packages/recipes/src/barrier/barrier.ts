@@ -17,9 +17,8 @@ import { watchNode } from '../session/shared-watch.ts'
  *
  * **Failure modes.** `wait` continues after a lost connection, and in the next session if there is one. Another client may close
  * the gate again before a waiter has returned. The gate stays closed until a client opens it, so use a deadline.
- * After a lost reply, `open` leaves a gate alone that was shut again meanwhile, provided that the client may read the gate or has
- * `retryWrites`. Without that option, `shut` may close a gate again that another client has opened since the lost reply.
- * If `open` cannot tell whether a readable gate is a new one, it rejects with `CONNECTION_LOSS` and `mayHaveBeenApplied`.
+ * After a lost reply, `open` leaves a gate alone that was shut again meanwhile, provided that the client may read the gate.
+ * Without `retryWrites`, `shut` may close a gate again that another client has opened since the lost reply.
  *
  * **Layout**, that of Curator's DistributedBarrier: the gate is closed while the persistent node `<path>` exists. If `<path>`
  * is a container, `shut` adds the persistent child `_tskeeper_pin`, because servers would delete it with its last child.

@@ -3,6 +3,7 @@ import {
   isZooKeeperError,
   type NodeValue,
   type Observation,
+  type OperationOptions,
   type Stat,
   type ZooKeeper,
   ZooKeeperError,
@@ -147,14 +148,13 @@ export class Configuration<T> {
     // Pin first, so that a crash cannot leave the value unpinned. A versioned write pins afterwards, because a wrong version must
     // change nothing.
     if (version === -1) await pinner.pin(signal)
+    const seen = checks.hooksOf(zk)?.justRead(this.path)
+    const czxid = seen?.version === version ? seen.czxid : undefined
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
-    const write = (): Promise<Stat> => changes.track(zk.set(this.path, data, { version }))
-    // Versions restart with each node, so a repeated write could match a successor by chance. A client that has read the
-    // version has seen the node's zxid, so only a new client waits for a read.
+    const write = (options?: OperationOptions): Promise<Stat> => changes.track(zk.set(this.path, data, { ...options, version }))
+    // Versions restart with each node, so a repeated write could match a successor by chance.
     const writing =
-      version === -1
-        ? persevereAcrossSessions(zk, signal, write)
-        : writeToCurrent(zk, this.path, signal, write, { isPipelined: zk.lastZxid > 0n })
+      version === -1 ? persevereAcrossSessions(zk, signal, write) : writeToCurrent(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return

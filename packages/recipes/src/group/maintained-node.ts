@@ -12,7 +12,7 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
-import { isPresent, SameNode } from '../line/same-node.ts'
+import { SameNode } from '../line/same-node.ts'
 import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
@@ -307,10 +307,18 @@ export class MaintainedNode implements AsyncDisposable {
   async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
-    const node = { path: this.path, sessionId }
-    const isOwn = await persevere(this.#zk, null, () => isPresent(this.#zk, node, this.#zk.exists(this.path)))
     const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.path) ?? this) !== this
-    if (isOwn) await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
+    if (await persevere(this.#zk, null, () => this.#belongsTo(sessionId)))
+      await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
+  }
+
+  async #belongsTo(sessionId: bigint): Promise<boolean> {
+    try {
+      return (await this.#zk.exists(this.path))?.ephemeralOwner === sessionId
+    } catch (error) {
+      if (!isZooKeeperError(error, 'NO_AUTH')) throw error
+      return (await this.#zk.getEphemerals(this.path)).includes(this.path)
+    }
   }
 }
 

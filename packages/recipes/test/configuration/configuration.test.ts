@@ -117,3 +117,19 @@ test('a new client repeats a lost request to publish with a version', async () =
   void world.proxy.loseRequest(Opcode.setData)
   expect(await new Configuration(zk, '/untouched', textCodec).publish('new', { version: 0 })).toBe(1)
 })
+
+test.each([false, true])('the read before a publish identifies its node (retryWrites: %s)', async (retryWrites) => {
+  await using world = await World.start()
+  const [zk, other] = [await world.proxied({ retryWrites }), await world.client()]
+  const configuration = new Configuration(zk, '/read', textCodec)
+  await configuration.publish('old')
+  await configuration.read()
+  await other.transaction().delete('/read').create('/read', 'theirs').commit()
+  void world.proxy.loseRequest(Opcode.setData)
+  await expect(configuration.publish('mine', { version: 0 })).rejects.toMatchObject({ code: 'BAD_VERSION' })
+  expect(await configuration.read()).toEqual({ value: 'theirs', version: 0 })
+  // The client's own write outdates its read.
+  await zk.transaction().delete('/read').create('/read').commit()
+  void world.proxy.loseRequest(Opcode.setData)
+  expect(await configuration.publish('mine', { version: 0 })).toBe(1)
+})

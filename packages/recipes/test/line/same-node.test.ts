@@ -1,6 +1,6 @@
-import { type ClientOptions, OPEN_ACL, Perm, retries, silentLogger } from '@tskeeper/client'
+import { type ClientOptions, OPEN_ACL, Perm, retries, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { describe, expect, test, vi } from 'vitest'
-import { AtomicCounter, Barrier, FifoQueue, NameRegistry } from '../../src/index.ts'
+import { AtomicCounter, Barrier, Configuration, FifoQueue, NameRegistry, textCodec } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const CLIENTS: [string, ClientOptions][] = [
@@ -8,6 +8,11 @@ const CLIENTS: [string, ClientOptions][] = [
   ['retryWrites', { retryWrites: true }],
   ['a policy that repeats writes', { retry: retries.bounded({ repeatsAmbiguousWrites: true }) }],
 ]
+
+const open = (zk: ZooKeeper) => new Barrier(zk, '/node').open()
+const publish = (zk: ZooKeeper) => new Configuration(zk, '/node', textCodec).publish('mine', { version: 0 })
+const codeOf = ({ code }: { code: string }) => code
+const textOf = (zk: ZooKeeper) => zk.get('/node').then((node) => node.text(), codeOf)
 
 /** Runs `meanwhile` between the loss and the reconnect, and waits for the call. */
 async function interrupt<T>(world: World, loss: Promise<void>, call: Promise<unknown>, meanwhile: () => Promise<T>): Promise<T> {
@@ -63,6 +68,31 @@ describe.each(CLIENTS)('with %s', (_, options) => {
     expect(await zk.exists('/gate')).not.toBeNull()
     await Promise.all([world.proxy.loseRequest(Opcode.delete), barrier.open()])
     expect(await zk.exists('/gate')).toBeNull()
+  })
+
+  describe.each([
+    ['open', Opcode.delete, open, 'NO_NODE', undefined],
+    ['publish', Opcode.setData, publish, 'mine', 'BAD_VERSION'],
+  ])('%s of a busy client', (_name, opcode, call, written, refusal) => {
+    test('survives the loss of its read and of its write', async () => {
+      await using world = await World.start()
+      const zk = await world.proxied(options)
+      await zk.children('/')
+      await (await world.client()).create('/node')
+      const losses = [world.proxy.loseRequest(Opcode.exists), world.proxy.loseRequest(opcode)]
+      await Promise.all([call(zk), zk.children('/').catch(codeOf), ...losses])
+      expect(await textOf(zk)).toBe(written)
+    })
+
+    test("does not send a lost request again to a successor's node", async () => {
+      await using world = await World.start()
+      const [zk, other] = [await world.proxied(options), await world.client()]
+      await zk.create('/node')
+      const loss = world.proxy.loseRequest(opcode)
+      const calls = Promise.all([call(zk).catch(codeOf), zk.children('/').catch(codeOf)])
+      await interrupt(world, loss, calls, () => other.transaction().delete('/node').create('/node', 'theirs').commit())
+      expect([(await calls)[0], await textOf(zk)]).toEqual([refusal, 'theirs'])
+    })
   })
 })
 
@@ -123,15 +153,13 @@ test('a repeated open deletes a gate that has become unreadable', async () => {
   expect(await zk.children('/')).not.toContain('gate')
 })
 
-test('an open that loses its read and its write repeats the write only on a gate that it knows to be older', async () => {
-  await using world = await World.start()
-  const zk = await world.proxied()
-  await (await world.client()).create('/gate')
-  const open = () =>
-    Promise.all([world.proxy.loseRequest(Opcode.exists), new Barrier(zk, '/gate').open(), zk.children('/').catch(() => [])])
-  await expect(open()).rejects.toMatchObject({ code: 'CONNECTION_LOSS', mayHaveBeenApplied: true })
-  await open()
-  expect(await zk.exists('/gate')).toBeNull()
+test('with retryWrites, later requests do not overtake a repeated open', async () => {
+  // The settings select our server, because the client sends no write again to Apache's.
+  await using world = await World.start({})
+  const zk = await world.proxied({ retryWrites: true })
+  await zk.create('/gate')
+  await Promise.all([world.proxy.loseRequest(Opcode.delete), new Barrier(zk, '/gate').open(), zk.create('/gate', 'next')])
+  expect((await zk.get('/gate')).text()).toBe('next')
 })
 
 test('during an outage, calls that time out queue no request, and the others keep their order', async () => {

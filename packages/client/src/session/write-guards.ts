@@ -1,0 +1,74 @@
+// Keeps a recipe's write from a successor: another node at the same path. The protocol has no write that depends on a node's owner
+// or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
+// wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
+
+import type { ZooKeeperError } from '../errors.ts'
+import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
+import type { FoundNode } from '../recipe-hooks.ts'
+import type { Connection } from './connection.ts'
+import { type AnyRequest, type Operation, Request, type RequestGuard, RequestStatus } from './request.ts'
+
+/** The checks of guarded writes on one connection. */
+export class WriteGuards {
+  readonly #connection: Connection
+  readonly #onChecked: () => void
+  readonly #passed = new WeakSet<AnyRequest>()
+  #pendingCount = 0
+  /** The paths that are being read. Null once no further check may join them. */
+  #batch: Set<string> | null = null
+
+  /** `onChecked` is called when the requests that `admit` has held back can be sent. */
+  constructor(connection: Connection, onChecked: () => void) {
+    this.#connection = connection
+    this.#onChecked = onChecked
+  }
+
+  /** Lets a write use this connection without a check. */
+  pass(request: AnyRequest): void {
+    this.#passed.add(request)
+  }
+
+  /** Returns whether the request may be sent now, and starts its check if it needs one. */
+  admit(request: AnyRequest): boolean {
+    const { guard } = request
+    const isDue = guard !== null && !this.#passed.has(request)
+    if (this.#pendingCount === 0) {
+      if (!isDue) return true
+      this.#batch = new Set()
+    }
+    // Checks share a round trip, but none overtakes a write that may create or delete its node.
+    if (isDue && this.#batch?.has(guard.serverPath) === false) {
+      this.#batch.add(guard.serverPath)
+      this.#check(request, guard)
+    } else if (request.operation.isWrite) this.#batch = null
+    return false
+  }
+
+  #check(request: AnyRequest, guard: RequestGuard): void {
+    const { path, serverPath } = guard
+    const connection = this.#connection
+    const read = <T>(operation: Operation<undefined, T>, done: (result: T) => void, failed: typeof refuse): void =>
+      connection.send(new Request(operation, path, serverPath, undefined, null, done, failed) as unknown as AnyRequest)
+    // After a lost connection the write still waits, and the next connection checks it.
+    const refuse = (error: ZooKeeperError): void => {
+      if (connection.isOpen && request.status !== RequestStatus.settled) request.fail(error)
+    }
+    const finish = (error: ZooKeeperError | null): void => {
+      if (error === null) this.pass(request)
+      else refuse(error)
+      // A batch that kept growing would hold back its first write forever.
+      this.#batch = null
+      this.#pendingCount -= 1
+      if (this.#pendingCount === 0 && connection.isOpen) this.#onChecked()
+    }
+    const judge = (found: FoundNode): void => finish(request.status === RequestStatus.settled ? null : guard.refusal(found))
+    this.#pendingCount += 1
+    // The client's server may lag.
+    read(sync, () => undefined, refuse)
+    read(exists, judge, (error) => {
+      if (error.code !== 'NO_AUTH') return finish(error)
+      // A session needs no permission to list its own nodes.
+      read(getEphemerals, (paths) => judge(paths.includes(serverPath) ? 'own' : 'unreadable'), finish)
+    })
+  }
+}
