@@ -254,7 +254,7 @@ export const RECIPE_TABLE: Readonly<Record<string, Row>> = {
     roles: {
       holder: holder(
         ({ zk, wait }) => recipes.MultiLock.of(zk, [CHILD, `${PATH}/b`]).acquire(wait),
-        ({ leases }) => leases.map(({ path }) => path),
+        ({ leases = [] }) => leases.map(({ path }) => path),
       ),
     },
   },
