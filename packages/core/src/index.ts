@@ -117,6 +117,7 @@ export {
   type Joining,
   type LearnerLineage,
   mayDifferInRoot,
+  type OwnLineageView,
   type OwnTransaction,
   reportedZxidOf,
   SNAPSHOT_REQUEST_ZXID,

@@ -10,7 +10,8 @@ import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
  * - Packets to one link leave in the order of the calls, and after all packets that the shell queued for that link before.
  * - After `closeLink` the leader ignores the link, and after `resign` it ignores all inputs.
  */
-export interface LeaderEffects<Link extends object> extends OwnLineageView {
+export interface LeaderEffects<Link extends object> {
+  readonly lineage: OwnLineageView
   /** The new epoch is decided. Durable on return. */
   persistAcceptedEpoch(epoch: number): void
   /** A quorum has promised to follow. Durable on return. */

@@ -197,12 +197,7 @@ export class Leader<Link extends object> {
 
   /** The role has ended. No effect follows, not even of the current input, except that links are still closed and counted. */
   stop(): void {
-    this.effects = noEffects({
-      askOracle: () => false,
-      adoptedEpochOf: () => -1,
-      historyId: () => 0,
-      transactionAt: () => 'unknown',
-    })
+    this.effects = noEffects({ askOracle: () => false, adoptedEpochOf: () => -1, lineage: this.effects.lineage })
     this.broadcast?.redirect(this.effects)
   }
 
@@ -462,7 +457,7 @@ export class Leader<Link extends object> {
 
   private promised(link: Link, learner: LearnerState, data: ByteReader, reportedZxid: number): void {
     const currentEpoch = data.readInt()
-    const lineage = readLearnerLineage(reportedZxid, data, this.effects)
+    const lineage = readLearnerLineage(reportedZxid, data, this.effects.lineage)
     const lastZxid = lineage.zxid
     learner.lineage = this.isBeyondEpoch(lastZxid) ? { ...lineage, relation: 'other' } : lineage
     if (this.state !== 'leading' && lineage.relation === 'other') {

@@ -20,7 +20,7 @@ export type OwnTransaction = number | 'absent' | 'unknown'
 /** Access to this server's own history, for comparing it with another server's. */
 export interface OwnLineageView {
   /** See `HistoryFacts`. */
-  historyId(): number
+  readonly id: number
   /** The transaction with this zxid, see `fingerprintOf`. */
   transactionAt(zxid: number): OwnTransaction
 }
@@ -97,7 +97,7 @@ export function compareLineages(
     isShared = true
   }
   if (isShared) return 'same'
-  const ownId = own.historyId()
+  const ownId = own.id
   return historyId !== 0 && ownId !== 0 && historyId !== ownId ? 'other' : 'unknown'
 }
 
@@ -119,7 +119,7 @@ export function readLearnerLineage(reportedZxid: number, data: ByteReader, own: 
   const relation = compareLineages(facts, own)
   const hasTransactions = zxid > 0 || zxid === REPLACEMENT_REQUEST_ZXID
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
-  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && own.historyId() !== 0
+  const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && own.id !== 0
   return {
     zxid,
     relation,

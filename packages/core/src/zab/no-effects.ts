@@ -1,11 +1,6 @@
+type ResultOf<Member> = Member extends (...call: never[]) => infer Result ? Result : Member
 /** The members of `Effects` from which a state machine expects a result. */
-type Answers<Effects> = {
-  [Name in keyof Effects as Effects[Name] extends (...call: never[]) => infer Result
-    ? undefined extends Result
-      ? never
-      : Name
-    : Name]: Effects[Name]
-}
+type Answers<Effects> = { [Name in keyof Effects as undefined extends ResultOf<Effects[Name]> ? never : Name]: Effects[Name] }
 
 /**
  * The effects of a stopped state machine, which do nothing. A failed disk write ends a role in the middle of an input. The state

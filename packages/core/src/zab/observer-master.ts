@@ -8,7 +8,8 @@ import { type LearnerLineage, type OwnLineageView, readLearnerLineage } from './
 import { readerOf } from './packet-data.ts'
 
 /** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
-export interface ObserverMasterEffects<Link extends object> extends OwnLineageView {
+export interface ObserverMasterEffects<Link extends object> {
+  readonly lineage: OwnLineageView
   sendLeaderInfo(link: Link, zxid: number): void
   /** As for a leader: the shell uses `LearnerSync` with this server's own window. An observer gets only committed transactions. */
   synchronise(link: Link, learner: LearnerLineage): void
@@ -147,7 +148,7 @@ export class ObserverMaster<Link extends object> {
       observer.phase = 'syncing'
       const data = readerOf(bytes, start, end)
       data.readInt()
-      observer.lineage = readLearnerLineage(zxid, data, this.effects)
+      observer.lineage = readLearnerLineage(zxid, data, this.effects.lineage)
       this.effects.synchronise(link, observer.lineage)
     } else if (observer.phase === 'newLeader' && type === QuorumPacketType.ack) this.acknowledged(link, observer, zxid)
     else this.close(link, `it sent an unexpected ${quorumPacketName(type)} in the phase ${observer.phase}`)

@@ -29,8 +29,7 @@ export function leaderEffectsOf(node: LinkedNode): LeaderEffects<EnsembleLink> {
     },
     sendLeaderInfo: (link, zxid) => send(link, packetOf(QuorumPacketType.leaderInfo, zxid)),
     synchronise: (link, learner) => synchronise(node, link, learner),
-    historyId: () => 0,
-    transactionAt: (zxid) => node.transactionAt(zxid),
+    lineage: { id: 0, transactionAt: (zxid) => node.transactionAt(zxid) },
     adoptedEpochOf: () => -1,
     reportOutsider() {},
     outvoted: (sids) =>

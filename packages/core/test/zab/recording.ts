@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
 import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
-import { type LearnerLineage, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
+import { type LearnerLineage, type OwnLineageView, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
 export interface NamedLink {
@@ -139,6 +139,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   /** The leader's own history, and the epochs in the votes of other servers. */
   readonly fingerprints: Map<number, number> = new Map()
   readonly adoptedEpochs: Map<number, number> = new Map()
+  readonly lineage: OwnLineageView = this
   ownHistoryId = 0
   /** Each reported change in the number of running synchronisations. */
   readonly syncCounts: string[] = []
@@ -190,7 +191,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   sendNewLeader(link: NamedLink, zxid: number, config: QuorumVerifier): void {
     this.lines.push(`${link.name} newLeader ${zxidText(zxid)} version ${zxidText(config.version)}`)
   }
-  historyId(): number {
+  get id(): number {
     return this.ownHistoryId
   }
   sendUpToDate(link: NamedLink): void {

@@ -64,22 +64,7 @@ export function localSessionsOf({ config, runtime, logger, metrics }: MemberPart
 /** Returns the dependencies of a `ServingStack` that are the same in read-only mode. */
 export function stackPartsOf(
   parts: MemberParts,
-): Pick<
-  ServingStackParts<WritePath>,
-  | 'config'
-  | 'runtime'
-  | 'logger'
-  | 'metrics'
-  | 'authentication'
-  | 'auditLog'
-  | 'journal'
-  | 'database'
-  | 'serverId'
-  | 'words'
-  | 'threads'
-  | 'onEnding'
-  | 'onClosed'
-> {
+): Omit<ServingStackParts<WritePath>, 'outstandingLimit' | 'local' | 'isReadOnly' | 'syncsOf' | 'makeWrites'> {
   const { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId } = parts
   const { authentication, listener } = endpoints
   return {

@@ -330,7 +330,7 @@ export class PeerParts {
       {
         // The next three callbacks are deferred, because a role may end at once and re-enter the election.
         decided: (state, vote) => runtime.timers.soon(() => host.begin(state, vote)),
-        voterLooking: (serverId) => runtime.timers.soon(() => host.role?.voterLooks(serverId)),
+        voterLooking: (serverId) => runtime.timers.soon(() => host.role?.leadership?.voterLooks(serverId)),
         leaderReplaced: (serverId) => {
           runtime.timers.soon(() => host.role?.end(`server ${serverId} leads in a later epoch`))
         },

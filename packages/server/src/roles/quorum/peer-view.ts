@@ -36,7 +36,7 @@ export function peerViewOf(facts: PeerFacts): RoleView {
       return membership.committed.voters.size
     },
     get leader(): RoleView['leader'] {
-      return role?.leaderReadings ?? null
+      return role?.leadership?.leaderReadings ?? null
     },
     isLearner: state !== PeerState.leading,
     ensemble: ensembleViewOf(facts),

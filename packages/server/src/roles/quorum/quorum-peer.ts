@@ -137,7 +137,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
-    return this.role?.expireSession(sessionId, done) ?? false
+    return this.role?.leadership?.expireSession(sessionId, done) ?? false
   }
 
   readonly moveLeader: MoveLeader = (targetId) => this.parts.moves.move(targetId)

@@ -89,10 +89,16 @@ export interface RoleParts extends MemberParts {
 /** The reason for the end of a role when its server stops. */
 export const SERVER_STOPS = 'the server stops'
 
-/** The part of a leader's role that a restore uses. */
+/** The part of a role that only a leader has. */
 export interface Leadership {
   /** Whether this server leads, and has just heard from a quorum. */
   readonly isAnswered: boolean
+  /** Metrics; null unless the leader serves. */
+  readonly leaderReadings: LeaderReadings | null
+  /** Tells a leader that another voter is looking for a leader. */
+  voterLooks(serverId: number): void
+  /** See `RunningServer.expireSession`. */
+  expireSession(sessionId: bigint, done: () => void): boolean
   /**
    * Ends the role of a serving leader, and calls `act` once no write is in progress. The links stay open until `act` returns, so
    * the learners start no election before that.
@@ -113,17 +119,11 @@ export interface Role {
   readonly syncKind: SyncKind | null
   /** The id of the server that feeds this observer; null for other roles. */
   readonly observerMasterId: string | null
-  /** Metrics of a leader; null for other roles, and before the leader serves. */
-  readonly leaderReadings: LeaderReadings | null
   /** The observers that this server feeds. */
   readonly observerLinks: readonly ObserverLink[]
   start(): void
-  /** Tells a leader that another voter is looking for a leader. */
-  voterLooks(serverId: number): void
   /** Reports that another voter has lost the leader of `epoch`. `epoch` is null if that voter has no leader at all. */
   leaderMissed(serverId: number, epoch: number | null): void
-  /** See `RunningServer.expireSession`. */
-  expireSession(sessionId: bigint, done: () => void): boolean
   /** Asks the leader to hand over to `targetId`, or to any follower if that is null. The role then ends, or calls `refuse`. */
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void
   /** Ends the role in an orderly way, because the server stops. That takes as long as the other members need to answer. */

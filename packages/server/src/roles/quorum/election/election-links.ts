@@ -18,7 +18,7 @@ import {
   type ElectionHandshake,
   writeElectionHandshake,
 } from '@tskeeper/protocol/server'
-import type { ConnectionAttempt, ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
+import { type ConnectionAttempt, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PeerAuthentication, PeerOutcome } from '../../../security/sasl/peer-authentication.ts'
 import { ElectionHandshakeReader } from './election-handshake-reader.ts'
@@ -232,7 +232,8 @@ export class ElectionLinks {
     const timeoutMs = others.length === 0 ? connectTimeoutMs : Math.min(reachabilityTimeoutMs, connectTimeoutMs)
     const options = { host: address.host, port: address.port, timeoutMs, noDelay: true, keepAlive }
     const { link } = peer
-    peer.attempt = this.runtime.network.connect(options, ignoringHandler, (error, connection) => {
+    // The remote side sends nothing before it has read the handshake.
+    peer.attempt = this.runtime.network.connect(options, idleHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {
         this.dialled(peer, connection, address.host)
@@ -400,12 +401,4 @@ function stopWaiting(peer: Peer): void {
 
 function handOn(rest: Uint8Array, link: ElectionLink): void {
   if (rest.length > 0) link.onData(rest, new DataView(rest.buffer, rest.byteOffset, rest.length), rest.length)
-}
-
-/** The handler until a link exists. The remote side sends nothing before it has read the handshake. */
-const ignoringHandler: ConnectionHandler = {
-  onData(): void {},
-  onDrain(): void {},
-  onEnd(): void {},
-  onClose(): void {},
 }

@@ -5,7 +5,7 @@ import {
   type LearnerLineage,
   ObserverMaster,
   type ObserverMasterEffects,
-  type OwnTransaction,
+  type OwnLineageView,
   type QuorumVerifier,
   type Revalidation,
   type SyncKind,
@@ -67,6 +67,7 @@ export interface ObserverUpstream {
 }
 
 export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLink> {
+  readonly lineage: OwnLineageView
   private readonly parts: RoleParts
   private readonly upstream: ObserverUpstream
   private readonly master: ObserverMaster<QuorumLink>
@@ -77,6 +78,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   constructor(parts: RoleParts, upstream: ObserverUpstream, epoch: number, port: number) {
     this.parts = parts
+    this.lineage = parts.lineage
     this.upstream = upstream
     const { config, membership, runtime, logger, serverId } = parts
     this.master = new ObserverMaster<QuorumLink>(
@@ -265,14 +267,6 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   synchronise(link: QuorumLink, learner: LearnerLineage): void {
     beginSynchronisation(this.parts, this.master, link, learner, false)
-  }
-
-  historyId(): number {
-    return this.parts.lineage.id
-  }
-
-  transactionAt(zxid: number): OwnTransaction {
-    return this.parts.lineage.transactionAt(zxid)
   }
 
   synchronising(kind: SyncKind, count: number): void {

@@ -1,7 +1,7 @@
 // The leader's end of a connection over which another member sends a backup. The connection is paused while the leader loads the
 // received pieces, so only a few are in memory.
 
-import { ByteReader, DecodeError, type QuorumPacketSpan } from '@tskeeper/protocol/server'
+import { DecodeError, type QuorumPacketSpan } from '@tskeeper/protocol/server'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { LiveDataControl } from '../../../serving/live-data-control.ts'
 import {
@@ -11,6 +11,7 @@ import {
   writeBackupRefused,
   writeBackupSign,
 } from '../link/backup-packets.ts'
+import { dataOf } from '../link/handover-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
 export class BackupReceiver {
@@ -22,11 +23,9 @@ export class BackupReceiver {
   private wake: () => void = () => {}
 
   /** `packet` describes the `begin` packet in `bytes`. */
-  constructor(link: QuorumLink, data: LiveDataControl, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView) {
+  constructor(link: QuorumLink, data: LiveDataControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
     this.link = link
-    const reader = new ByteReader(new Uint8Array(0))
-    reader.reset(bytes, view, packet.dataStart, packet.dataStart + Math.max(packet.dataLength, 0))
-    const { serverId, isAnew } = readBackupBegin(reader)
+    const { serverId, isAnew } = readBackupBegin(dataOf(packet, bytes))
     writeBackupSign(link.out, BackupPacketType.ready)
     link.flushLater()
     const onPlaced: Parameters<LiveDataControl['restoreHere']>[1]['onPlaced'] = (placed) => {

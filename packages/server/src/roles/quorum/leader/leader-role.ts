@@ -12,7 +12,7 @@ import {
   type LeaderTerm,
   type LearnerLineage,
   type LifeSigns,
-  type OwnTransaction,
+  type OwnLineageView,
   type QuorumVerifier,
   type SyncKind,
 } from '@tskeeper/core'
@@ -44,6 +44,7 @@ type Phase =
   | { readonly name: 'over'; readonly serving: LeaderServing | null }
 
 export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
+  readonly lineage: OwnLineageView
   private readonly parts: RoleParts
   private readonly leader: Leader<QuorumLink>
   private readonly links: LearnerConnections
@@ -62,6 +63,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   constructor(parts: RoleParts) {
     this.parts = parts
+    this.lineage = parts.lineage
     const { config, membership, epochs, replica } = parts
     this.unloggedEpoch = parts.clients.kept.unloggedEpochAfter(epochs.current)
     this.leader = new Leader<QuorumLink>(
@@ -296,14 +298,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const isPeer = learner.relation === 'same' || (learner.relation === 'unknown' && learner.zxid === this.parts.replica.lastZxid)
     if (isPeer) this.learnersHistoryId ||= learner.historyId ?? 0
     beginSynchronisation(this.parts, this.leader, link, learner, !this.links.isObserver(link))
-  }
-
-  historyId(): number {
-    return this.parts.lineage.id
-  }
-
-  transactionAt(zxid: number): OwnTransaction {
-    return this.parts.lineage.transactionAt(zxid)
   }
 
   adoptedEpochOf(sid: number): number {

@@ -189,7 +189,7 @@ export class LearnerConnections implements LinkHost {
     if (type === BackupPacketType.begin) {
       this.links.delete(link)
       this.leader.linkClosed(link)
-      this.backups.set(link, new BackupReceiver(link, this.parts.endpoints.data, packet, bytes, view))
+      this.backups.set(link, new BackupReceiver(link, this.parts.endpoints.data, packet, bytes))
       return
     }
     this.deliverAck(link, facts)

@@ -1,7 +1,7 @@
 // Sends a learner's writes, syncs and session revalidations to its leader, on behalf of its own clients and of its observers.
 
-import type { Identity, LeaderTerm, Revalidation, Session, Silence } from '@tskeeper/core'
-import { ByteReader, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
+import type { LeaderTerm, Revalidation, Session, Silence } from '@tskeeper/core'
+import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
@@ -104,25 +104,21 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   // --- RequestSender ---------------------------------------------------------------------------
 
   submit(_connection: ClientConnection, { sessionId, xid, op, record, identities }: RequestCursor): void {
-    this.sendRequest(sessionId, xid, op, record, identities)
+    const out = this.beginRequest()
+    if (out !== null) writeRequest(out, sessionId, xid, op, record, identities)
   }
 
   submitCloseSession(connection: ClientConnection | null, sessionId: bigint, xid: number): void {
-    this.sendRequest(sessionId, xid, Op.closeSession, null, connection?.identities ?? null)
+    const out = this.beginRequest()
+    if (out !== null) writeRequest(out, sessionId, xid, Op.closeSession, null, connection?.identities ?? null)
   }
 
-  private sendRequest(
-    sessionId: bigint,
-    xid: number,
-    op: number,
-    input: ByteReader | null,
-    identities: readonly Identity[] | null,
-  ): void {
+  /** Returns the buffer for one request, which is sent at the end of the turn. Returns null if the link is closed. */
+  private beginRequest(): ByteWriter | null {
     const link = this.openLink()
-    if (link === null) return
-    writeRequest(link.out, sessionId, xid, op, input, identities)
-    link.queue?.add(1)
-    link.flushLater()
+    link?.queue?.add(1)
+    link?.flushLater()
+    return link?.out ?? null
   }
 
   tooLong(sessionId: bigint, op: number, bytes: number): void {
@@ -130,19 +126,13 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   }
 
   submitCreateSession(_connection: ClientConnection | null, { id, createdTimeoutMs }: SessionFacts): void {
-    const link = this.openLink()
-    if (link === null) return
-    writeIntRequest(link.out, id, Op.createSession, createdTimeoutMs)
-    link.queue?.add(1)
-    link.flushLater()
+    const out = this.beginRequest()
+    if (out !== null) writeIntRequest(out, id, Op.createSession, createdTimeoutMs)
   }
 
   sendSync(sessionId: bigint): void {
-    const link = this.openLink()
-    if (link === null) return
-    writeSyncRequest(link.out, sessionId)
-    link.queue?.add(1)
-    link.flushLater()
+    const out = this.beginRequest()
+    if (out !== null) writeSyncRequest(out, sessionId)
   }
 
   // --- SessionAuthority ------------------------------------------------------------------------
@@ -208,11 +198,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   // --- ObserverUpstream ------------------------------------------------------------------------
 
   forward(packet: Uint8Array): void {
-    const link = this.openLink()
-    if (link === null) return
-    link.out.writeBytes(packet)
-    link.queue?.add(1)
-    link.flushLater()
+    this.beginRequest()?.writeBytes(packet)
   }
 
   awaitSync(released: () => void): void {

@@ -128,7 +128,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   // --- Role ------------------------------------------------------------------------------------
 
-  readonly leaderReadings = null
   readonly leadership = null
   readonly obstacle = null
 
@@ -152,8 +151,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return stage === 'discovery' || stage === 'operation' ? 'discovery' : 'synchronization'
   }
 
-  voterLooks(): void {}
-
   leaderMissed(serverId: number, epoch: number | null): void {
     if (!this.hasJoined || epoch === null || epoch === this.learner.leaderEpoch) this.liveness.reported(serverId)
   }
@@ -165,10 +162,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (this.hasJoined)
       this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)
     else this.end(`server ${leaderId} was elected, but a quorum has not heard from it for ${joinLimitMs} ms`)
-  }
-
-  expireSession(): boolean {
-    return false
   }
 
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {

@@ -90,9 +90,8 @@ export class MasterSearch {
     const { config, runtime, logger } = this.parts
     logger.info(`${this.name}: connecting to server ${target.id}`)
     const limitMs = config.tickTimeMs * (config.quorum.connectToLearnerMasterLimit || config.initLimit)
-    const handler = { onData(): void {}, onDrain(): void {}, onEnd(): void {}, onClose(): void {} }
     const pauses = { longestMs: config.quorum.leaderConnectDelayMs, count: pauseCount }
-    this.connecting = new LeaderConnection(runtime, addresses, limitMs, pauses, handler, (error, connection) => {
+    this.connecting = new LeaderConnection(runtime, addresses, limitMs, pauses, (error, connection) => {
       this.connecting = null
       if (connection === null) failed(error?.message ?? 'no connection')
       else {

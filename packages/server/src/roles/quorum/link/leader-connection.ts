@@ -3,7 +3,7 @@
 // ensemble cannot serve meanwhile. The first connection wins.
 
 import type { MemberAddress } from '@tskeeper/core'
-import type { ConnectionAttempt, ConnectionHandler, NetworkConnection } from '../../../runtime/network.ts'
+import { type ConnectionAttempt, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 
 /** The pauses between the attempts on one address. */
@@ -24,26 +24,23 @@ export class LeaderConnection {
   private readonly runtime: Runtime
   private readonly deadlineMs: number
   private readonly pauses: AttemptPauses
-  private readonly handler: ConnectionHandler
   private readonly done: (error: Error | null, connection: NetworkConnection | null) => void
   private readonly attempts = new Set<ConnectionAttempt>()
   private readonly waiting = new Set<TimerHandle>()
   private addressesLeft: number
   private isOver = false
 
-  /** Stops after `limitMs`. Calls `done` once: with the connection, whose handler is `handler`, or with the last error. */
+  /** Stops after `limitMs`. Calls `done` once: with the connection, which still needs a handler, or with the last error. */
   constructor(
     runtime: Runtime,
     addresses: readonly MemberAddress[],
     limitMs: number,
     pauses: AttemptPauses,
-    handler: ConnectionHandler,
     done: (error: Error | null, connection: NetworkConnection | null) => void,
   ) {
     this.runtime = runtime
     this.deadlineMs = runtime.clock.monotonicMs() + limitMs
     this.pauses = pauses
-    this.handler = handler
     this.done = done
     this.addressesLeft = addresses.length
     for (const address of addresses) this.attempt(address, 1)
@@ -64,7 +61,7 @@ export class LeaderConnection {
 
   private connect({ host, quorumPort }: MemberAddress, timeoutMs: number, failed: (error: Error) => void): void {
     const options = { host, port: quorumPort, timeoutMs, noDelay: true, keepAlive: false }
-    const attempt = this.runtime.network.connect(options, this.handler, (error, connection) => {
+    const attempt = this.runtime.network.connect(options, idleHandler, (error, connection) => {
       this.attempts.delete(attempt)
       if (connection !== null) this.take(connection)
       else failed(error ?? new Error('no connection'))

@@ -4,7 +4,7 @@
 import type { MemberAddress } from '@tskeeper/core'
 import { ByteReader, ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
-import { type ConnectionHandler, idleHandler, type NetworkConnection } from '../../../runtime/network.ts'
+import { type ConnectionHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PlacedBackup } from '../../../serving/live-data-control.ts'
 import {
@@ -81,20 +81,14 @@ function watchLeader({ runtime, isFollowed }: BackupSending, gone: () => void): 
   return { cancel: () => timer.cancel() }
 }
 
-async function connect({ runtime, addresses, leaderId }: BackupSending): Promise<NetworkConnection> {
-  const attempts: LeaderConnection[] = []
-  const connected = new Promise<NetworkConnection>((resolve, reject) => {
+function connect({ runtime, addresses, leaderId }: BackupSending): Promise<NetworkConnection> {
+  return new Promise((resolve, reject) => {
     const done = (error: Error | null, connection: NetworkConnection | null): void => {
       if (connection !== null) resolve(connection)
       else reject(new RestoreRefusedError(503, `the leader, server ${leaderId}, cannot be reached: ${error?.message}`))
     }
-    attempts.push(new LeaderConnection(runtime, addresses, CONNECT_LIMIT_MS, CONNECT_PAUSES, idleHandler, done))
+    void new LeaderConnection(runtime, addresses, CONNECT_LIMIT_MS, CONNECT_PAUSES, done)
   })
-  try {
-    return await connected
-  } finally {
-    for (const attempt of attempts) attempt.cancel()
-  }
 }
 
 function otherLeader(leaderId: number): RestoreRefusedError {
