@@ -4,6 +4,8 @@
 import { silentLogger } from '@tskeeper/server'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { describe, expect, test } from 'vitest'
+import { simulate } from '../src/run/simulation.ts'
+import { burstScenario } from '../src/scenario/burst-plan.ts'
 import { SteadySession } from '../src/workload/burst-work.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
@@ -96,4 +98,11 @@ describe.each([3, 5])('with %i members, clients stay connected and no election b
     expect(ensemble.log.filter((line) => line.includes('Sending server'))).toEqual([expect.stringContaining(sent)])
     expect(ensemble.elections()).toEqual([expect.stringContaining(`${late.id}: `)])
   })
+})
+
+test('a burst of large writes stalls no reader, and keeps the leader', async () => {
+  const { failure, epochCount, committedCount } = await simulate(burstScenario(16))
+  expect(failure).toBeNull()
+  expect(epochCount).toBe(1)
+  expect(committedCount).toBeGreaterThan(40)
 })

@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
+import { burstScenario, hasBurst } from '../scenario/burst-plan.ts'
 import { EXTRAS, extrasOf, withExtras } from '../scenario/extras-plan.ts'
 import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
 import { hasLeases, leaseScenario } from '../scenario/lease-plan.ts'
@@ -97,6 +98,7 @@ async function run(): Promise<number> {
 }
 
 function scenarioOf(seed: number): Scenario {
+  if (hasBurst(seed) && scenarioWords().length === 0) return burstScenario(seed)
   if (hasStalls(seed) && scenarioWords().length === 0) return stallingScenario(seed)
   if (options.leases || (hasLeases(seed) && scenarioWords().length === 0)) return leaseScenario(seed)
   const plain = plainScenario(seed)

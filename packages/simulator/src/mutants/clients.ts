@@ -3,8 +3,9 @@
 import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
 import { Database, type DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode, Op } from '@tskeeper/protocol/server'
-import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions } from '@tskeeper/server/internals'
+import { ChildrenCache, ClientConnection, ForwardedRequests, TouchedSessions, WriteBudget } from '@tskeeper/server/internals'
 import { insteadOf, type Original } from '../probe/instead-of.ts'
+import { burstScenario } from '../scenario/burst-plan.ts'
 import { isolationScenario } from '../scenario/make-scenario.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -98,6 +99,16 @@ export const CLIENTS: readonly Mutant[] = [
         return nodes.getNumber(node, NodeField.CZXID) === list.czxid && nodes.getInt(node, NodeField.CVERSION) === list.cversion
       },
   ),
+  {
+    ...mutant(
+      'budget-ignores-bytes',
+      'a large write takes as little of the budget as a small one',
+      WriteBudget,
+      'costOf',
+      () => () => 256,
+    ),
+    scenarioOf: burstScenario,
+  },
 ]
 
 /** Delays events until the next flush of their connection, so that they are sent after its replies. */

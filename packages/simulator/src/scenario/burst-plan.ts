@@ -6,7 +6,7 @@ import { PLAIN_TRAITS } from './traits.ts'
 
 const BURST_STREAM = 0x0b0a5700
 /** One run in this many is such a scenario. Each moves megabytes, so they are rare. */
-const SEEDS_PER_RUN = 499
+const SEEDS_PER_RUN = 997
 /** 8 Mbit/s. */
 const LINK_BYTES_PER_MS = 1000
 const BURST_BYTES = 8_000_000
