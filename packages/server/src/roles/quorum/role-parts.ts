@@ -150,7 +150,7 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
 
 /** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
 export function store(parts: Pick<RoleParts, 'onFailure'>, write: () => void): boolean {
-  return orFail(parts, () => void write(), null) !== null
+  return orFail(parts, write, null) !== null
 }
 
 /** Creates the queue metrics for the link to the learner `sid`. */
