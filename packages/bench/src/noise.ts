@@ -116,8 +116,9 @@ async function measure(quietAddress: string, noiseAddress: string, load: string)
   }
   const reads = sample((session) => session.exists(QUIET_PATH))
   const writes = sample((session) => session.set(QUIET_PATH, QUIET_DATA))
-  const samples = await Promise.all([reads, writes]).finally(() => noise)
-  const report = await noise
+  // Even after a failure, the noise must be over before the next measurement begins.
+  await Promise.allSettled([noise, reads, writes])
+  const [report, ...samples] = await Promise.all([noise, reads, writes])
   if ('failed' in report) throw new Error(`the noise failed: ${report.failed}`)
   const { beginMs, endMs } = report.outcome.interval
   const latenciesMs = samples.flatMap((spans) => {
