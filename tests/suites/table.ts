@@ -118,7 +118,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     setUp: 'tests/applications/install-chdb.sh',
     command: 'npm run --silent test:applications -- chdb',
   },
-  { stage: 3, lane: 4, name: 'limits', node: 'threads', packages: DISKS, command: `${QUICK_FAULTS} --only ${LIMITS},non-reader` },
+  { stage: 3, lane: 4, name: 'limits', node: 'threads', packages: DISKS, command: `${QUICK_FAULTS} --only ${LIMITS}` },
   {
     stage: 3,
     lane: 4,
@@ -135,6 +135,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
+  { stage: 4, lane: 1, name: 'unread replies', node: 'threads', command: `${QUICK_FAULTS} --only non-reader` },
   {
     stage: 4,
     lane: 1,
