@@ -105,8 +105,8 @@ export class ClientService implements ConnectionService {
     this.reader.continue(connection)
   }
 
-  writeAnswered(connection: ClientConnection): void {
-    this.reader.writeAnswered(connection)
+  writeAnswered(connection: ClientConnection, isFailed: boolean): void {
+    this.reader.writeAnswered(connection, isFailed)
   }
 
   blocked(connection: ClientConnection): void {

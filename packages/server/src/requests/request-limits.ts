@@ -54,6 +54,8 @@ export class RequestLimits {
   /** The connection that is taking its turn, and the cost that it may still add. */
   private turnHolder: ClientConnection | null = null
   private turnRoom = 0
+  /** Connections that waited for something else at their turn, such as blocked output. They may exceed the budget by one write. */
+  private readonly missedTurn = new Set<ClientConnection>()
   private overdueTimer: TimerHandle | null = null
   /** The connections that `globalOutstandingLimit` has paused, in the order in which they resume. */
   private readonly unread = new Set<ClientConnection>()
@@ -115,8 +117,8 @@ export class RequestLimits {
   }
 
   /** Call after answering a write and the reads behind it. */
-  writeAnswered(connection: ClientConnection, cost: number): void {
-    this.budget.answered(cost)
+  writeAnswered(connection: ClientConnection, cost: number, isFailed: boolean): void {
+    if (cost > 0) this.budget.answered(cost, isFailed)
     // The other connections may keep the load high for any time.
     if (connection.queue.writeCount === 0 && connection.pause.has(PauseReason.OUTSTANDING_LIMIT)) this.readAgain(connection)
   }
@@ -130,8 +132,14 @@ export class RequestLimits {
 
   /** Whether the connection's next write must wait. If so, the connection is paused until its turn. */
   holdsWrite(connection: ClientConnection, frameLength: number, nowMs: number): boolean {
-    if (connection.pause.has(PauseReason.WRITE_BUDGET)) return true
-    if (connection === this.turnHolder ? this.turnRoom > 0 : this.held.size === 0 && this.budget.room > 0) return false
+    const hasRoom = connection === this.turnHolder ? this.turnRoom > 0 : this.held.size === 0 && this.budget.room > 0
+    return !hasRoom && this.hold(connection, frameLength, nowMs)
+  }
+
+  /** Returns false if the write may pass above the budget. */
+  private hold(connection: ClientConnection, frameLength: number, nowMs: number): boolean {
+    if (this.held.has(connection)) return true
+    if (this.missedTurn.delete(connection)) return false
     if (connection.session === null || connection.queue.writeCost + this.budget.costOf(frameLength) <= QUIET_COST_MAX)
       return false
     connection.pause.add(PauseReason.WRITE_BUDGET)
@@ -146,7 +154,7 @@ export class RequestLimits {
   admitWrite(frameLength: number, nowMs: number): number {
     const cost = this.budget.costOf(frameLength)
     this.budget.admitted(cost, nowMs)
-    this.turnRoom -= cost
+    if (this.turnHolder !== null) this.turnRoom -= cost
     return cost
   }
 
@@ -154,11 +162,13 @@ export class RequestLimits {
   private giveTurns(nowMs: number, isNewRound: boolean): void {
     const { budget, held } = this
     let isOwed = isNewRound
+    let promised = 0
     // A connection with more to write joins the end of the line, where this loop meets it again.
     for (const connection of held) {
-      if (budget.room <= 0 && !isOwed) return
+      if (budget.room <= promised && !isOwed) return
       isOwed = false
       this.giveTurn(connection, Math.max(TURN_COST_MIN, Math.floor(budget.room / held.size)), nowMs)
+      if (this.missedTurn.has(connection)) promised += connection.input.size
     }
   }
 
@@ -170,13 +180,15 @@ export class RequestLimits {
     this.turnRoom = room
     this.resume(connection, PauseReason.WRITE_BUDGET)
     this.turnHolder = null
+    if (this.turnRoom === room && connection.isOpen && connection.input.size > 0) this.missedTurn.add(connection)
   }
 
   private watchOverdue(): void {
     this.overdueTimer ??= this.parts.timers.after(OVERDUE_CHECK_MS, () => {
       this.overdueTimer = null
       const nowMs = this.parts.clock.monotonicMs()
-      // Connections that have closed leave room without a commit.
+      // A change of leader drops abandoned writes without a commit, and without telling the budget.
+      this.budget.settle(this.parts.writes)
       this.giveTurns(nowMs, false)
       for (const connection of [...this.held]) if (isOverdue(connection, nowMs)) this.giveTurn(connection, 1, nowMs)
       if (this.held.size > 0) this.watchOverdue()
@@ -203,7 +215,11 @@ export class RequestLimits {
     const { queue, isBlocked } = connection
     this.held.delete(connection)
     this.unread.delete(connection)
-    if (queue.writeCost > 0) this.budget.abandoned(queue.writeCost)
+    this.missedTurn.delete(connection)
+    if (queue.writeCost > 0) {
+      this.budget.abandoned(queue.writeCost)
+      this.budget.settle(this.parts.writes)
+    }
     this.deferredReads -= isBlocked ? queue.readsBeforeWrite : queue.frameCount
     queue.clear()
   }
@@ -228,5 +244,6 @@ export class RequestLimits {
 
 /** A connection with a write in flight is never overdue: a further write would not be answered any sooner. */
 function isOverdue({ queue, session, statistics }: ClientConnection, nowMs: number): boolean {
-  return queue.writeCount === 0 && nowMs - statistics.heldSinceMs >= (session?.timeoutMs ?? 0) * HELD_TIMEOUT_SHARE
+  const silentMs = nowMs - Math.max(statistics.heldSinceMs, statistics.lastResponseMs)
+  return queue.writeCount === 0 && silentMs >= (session?.timeoutMs ?? 0) * HELD_TIMEOUT_SHARE
 }

@@ -311,12 +311,12 @@ export class RequestReader {
   // --- reads behind writes ---------------------------------------------------------------------
 
   /** Call after answering a write. Answers the reads that waited behind it. */
-  writeAnswered(connection: ClientConnection): void {
+  writeAnswered(connection: ClientConnection, isFailed: boolean): void {
     const { queue, pause } = connection
     assert(!queue.isFrameNext(), 'reads that precede a write must be answered before that write')
     const cost = queue.popMark()
     if (queue.isFrameNext()) this.answerDeferred(connection)
-    this.limits.writeAnswered(connection, cost)
+    this.limits.writeAnswered(connection, cost, isFailed)
     if (pause.has(PauseReason.WRITE_WAITS) && !holdsWrites(queue)) this.continue(connection)
   }
 

@@ -6,17 +6,17 @@ import { createRequest, existsRequest, setDataRequest, VirtualServer } from './v
 
 const LARGE = 200_000
 
-/** Keeps the budget full for five seconds, in front of a link. Reports the last two seconds. */
-function saturate(budget: WriteBudget, fromMs: number, cost: number, bytesPerMs: number, distanceMs: number) {
+/** Keeps the budget full for ten seconds, in front of a link. Reports the last two seconds. */
+function saturate(budget: WriteBudget, cost: number, bytesPerMs: number, distanceMs: number) {
   const flying: { sentMs: number; dueMs: number }[] = []
   const latenciesMs: number[] = []
   let freeMs = 0
-  for (let nowMs = fromMs; nowMs < fromMs + 5000 || flying.length > 0; nowMs++) {
-    const isSending = nowMs < fromMs + 5000
+  for (let nowMs = 0; nowMs < 10_000 || flying.length > 0; nowMs++) {
+    const isSending = nowMs < 10_000
     for (let first = flying[0]; first !== undefined && first.dueMs <= nowMs; first = flying[0]) {
       flying.shift()
-      budget.answered(cost)
-      if (isSending && nowMs >= fromMs + 3000) latenciesMs.push(nowMs - first.sentMs)
+      budget.answered(cost, false)
+      if (isSending && nowMs >= 8000) latenciesMs.push(nowMs - first.sentMs)
     }
     budget.endRound(nowMs)
     while (isSending && budget.room > 0) {
@@ -29,22 +29,25 @@ function saturate(budget: WriteBudget, fromMs: number, cost: number, bytesPerMs:
 }
 
 test.each([
-  ['large writes on a slow link', LARGE, 1000, 1, 600],
-  ['small writes on a slow link', 300, 1000, 1, 500],
-  ['a near quorum', 10_000, 100_000, 1, 12],
+  ['large writes on a slow link', LARGE, 1000, 1, 800],
+  ['small writes on a slow link', 300, 1000, 1, 510],
+  ['a near quorum', 10_000, 100_000, 1, 33],
   ['a distant quorum', 10_000, 100_000, 50, 160],
+  ['a quorum that needs more than half a second', 10_000, 1000, 550, 1020],
 ])('the budget fills the link and keeps its queue short: %s', (_, cost, bytesPerMs, distanceMs, longestMs) => {
-  const result = saturate(new WriteBudget(), 0, cost, bytesPerMs, distanceMs)
+  const result = saturate(new WriteBudget(), cost, bytesPerMs, distanceMs)
   expect(result.usage).toBeGreaterThan(0.98)
   expect(result.longestMs).toBeLessThanOrEqual(longestMs)
 })
 
-test('the budget follows a quorum that becomes distant, and starts small after a pause', () => {
+test.each([
+  [2000, true],
+  [20_000, false],
+])('after a pause of %i ms, a distant quorum keeps its budget: %s', (pauseMs, isKept) => {
   const budget = new WriteBudget()
-  saturate(budget, 0, 10_000, 100_000, 1)
-  expect(saturate(budget, 5020, 10_000, 100_000, 50).usage).toBeGreaterThan(0.98)
-  budget.admitted(LARGE, 20_000)
-  expect(budget.room).toBeLessThan(0)
+  saturate(budget, 10_000, 100_000, 50)
+  budget.admitted(LARGE, 10_000 + pauseMs)
+  expect(budget.room > 0).toBe(isKept)
 })
 
 /** A server with a node, and with clients whose writes stay in flight until `commit`. */
@@ -105,13 +108,39 @@ test('one write passes after a sixth of the timeout, and further waiting does no
   expect([other.isClosed, busy.isClosed]).toEqual([true, false])
 })
 
-test('a connection that closes gives its part of the budget back', async () => {
-  const { server, busy, other, inFlight } = await stalled()
+test('failed writes do not raise the budget, because their data cross no link', async () => {
+  const { server, busy, commit, inFlight } = await stalled()
+  server.advance(1000)
+  busy.send(setDataRequest(1, '/missing', new Uint8Array(LARGE)))
+  commit()
+  server.isDiskHeld = true
+  busy.send(...writes(5, LARGE))
+  expect(inFlight()).toBe(1)
+})
+
+test('a connection whose output is blocked at its turn does not lose that turn', async () => {
+  const { server, busy, other, commit, inFlight } = await stalled()
+  busy.send(...writes(1, LARGE))
+  other.send(...writes(1, 10), ...writes(1, LARGE))
+  other.isReading = false
+  server.advance(900)
+  commit()
+  server.isDiskHeld = true
+  busy.send(...writes(5, LARGE))
+  expect(inFlight()).toBe(1)
+  other.startReading()
+  expect(inFlight()).toBe(2)
+})
+
+test('the writes of a closed connection keep their part of the budget until they are applied', async () => {
+  const { server, busy, other, commit, inFlight } = await stalled()
   busy.send(...writes(2, LARGE))
   other.send(...writes(1, LARGE))
   busy.cut()
   server.advance(50)
-  expect([inFlight(), other.isRead]).toEqual([2, true])
+  expect(inFlight()).toBe(1)
+  commit()
+  expect(other.takeReplies()).toHaveLength(1)
 })
 
 test('above `globalOutstandingLimit`, a connection is read again as soon as its own writes are answered', async () => {

@@ -21,7 +21,7 @@ export function burstScenario(seed: number): Scenario {
   const voterCount = random.pick([3, 3, 5])
   const observerCount = random.pick([0, 0, 1])
   const memberCount = voterCount + observerCount
-  const servers = Array.from({ length: random.pick([1, 1, 2, 5]) }, () => 1 + random.below(memberCount))
+  const servers = Array.from({ length: random.pick([1, 1, 2, 5, 8]) }, () => 1 + random.below(memberCount))
   const writeBytes = random.pick([50_000, 200_000])
   const writeCount = BURST_BYTES / writeBytes / servers.length
   const waitMs = 100 + random.below(1000)
