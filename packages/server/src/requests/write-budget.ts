@@ -98,7 +98,7 @@ export class WriteBudget {
     if (this.abandonedCost === this.settledCost) this.leastLatencyMs = Math.min(this.leastLatencyMs, latencyMs)
     const limit = this.measuredLimit(nowMs)
     const hasQueued = latencyMs > Math.min(UNQUEUED_LATENCIES * this.leastLatencyMs, this.leastLatencyMs + QUEUE_MS_MAX)
-    if (limit >= this.limit || hasQueued || nowMs > this.validUntilMs) {
+    if (limit >= this.limit / 2 || hasQueued || nowMs > this.validUntilMs) {
       this.limit = limit
       this.validUntilMs = nowMs + VALID_LATENCIES * this.leastLatencyMs
     }
