@@ -2,6 +2,7 @@ import type { Chroot } from './chroot.ts'
 import { nodesUntilQuota } from './operations/quota-room.ts'
 import { removeWatches } from './operations/watch-operations.ts'
 import { HOOKS, type RecipeHooks } from './recipe-hooks.ts'
+import { GUARD, type RequestOptions } from './session/request.ts'
 import type { Session } from './session/session.ts'
 import type { EventPathMapper } from './watch/event-paths.ts'
 import type { WatchKind } from './watch/watch-event.ts'
@@ -13,11 +14,7 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
     defer: (call) => session.deferred.add(call),
-    guard: (guard) => {
-      const { signal } = new AbortController()
-      session.guardsBySignal.set(signal, { ...guard, serverPath: chroot.toServer(guard.path) })
-      return { signal }
-    },
+    guard: (guard): RequestOptions => ({ [GUARD]: { ...guard, serverPath: chroot.toServer(guard.path) } }),
     justRead: (path) => {
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null

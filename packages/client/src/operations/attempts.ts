@@ -1,8 +1,9 @@
 import { whenAborted } from '../abort-listeners.ts'
 import { afterChange, isZooKeeperError, ZooKeeperError } from '../errors.ts'
-import type { OperationOptions, ReadOptions, RetryPolicy } from '../options.ts'
+import type { OperationOptions, RetryPolicy } from '../options.ts'
 import { retries } from '../retry.ts'
 import type { ClientRuntime } from '../runtime/runtime.ts'
+import { GUARD, type RequestGuard, type RequestOptions } from '../session/request.ts'
 import { deadlineOf } from './arguments.ts'
 
 /** The client settings that retries need. */
@@ -55,17 +56,19 @@ export async function withRetries<T>(
   }
 }
 
-/** The deadline, signal and consistency of a call that makes several requests. */
+/** The deadline, signal, guard and consistency of a call that makes several requests. */
 export class Limits {
   readonly #runtime: ClientRuntime
   readonly #signal: AbortSignal | undefined
+  readonly #guard: RequestGuard | undefined
   readonly #deadlineAtMs: number
   readonly #linearizable: boolean | undefined
 
-  constructor(context: AttemptContext, options: ReadOptions | undefined) {
+  constructor(context: AttemptContext, options: RequestOptions | undefined) {
     this.#linearizable = options?.linearizable
     this.#runtime = context.runtime
     this.#signal = options?.signal
+    this.#guard = options?.[GUARD]
     const deadlineMs = deadlineOf(options?.deadlineMs ?? context.requestTimeoutMs) ?? Number.POSITIVE_INFINITY
     this.#deadlineAtMs = context.runtime.clock.monotonicMs() + deadlineMs
   }
@@ -76,11 +79,12 @@ export class Limits {
   }
 
   /** Returns the options for one request of the call: no retries, and the remaining time as deadline. */
-  remaining(): ReadOptions {
+  remaining(): RequestOptions {
     return {
       retry: retries.none,
       ...(this.#signal === undefined ? {} : { signal: this.#signal }),
       ...(this.#linearizable === undefined ? {} : { linearizable: this.#linearizable }),
+      ...(this.#guard === undefined ? {} : { [GUARD]: this.#guard }),
       deadlineMs: Math.max(0, this.remainingMs),
     }
   }

@@ -18,6 +18,17 @@ export const closeSession: Operation<undefined, true> = {
   decode: () => true,
 }
 
+/** Keeps the place of an `addAuth` among waiting requests. It succeeds in its turn, and `AuthList` then writes the packet. */
+export const authTurn: Operation<undefined, undefined> = {
+  op: Op.auth,
+  name: 'addAuth',
+  isWrite: false,
+  watchPlace: null,
+  resultIfMissing: undefined,
+  encode: () => undefined,
+  decode: () => undefined,
+}
+
 /** A sync whose result says whether a quorum has confirmed it. */
 export const fenceSync: Operation<undefined, boolean> = {
   op: Op.sync,

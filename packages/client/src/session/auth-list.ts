@@ -33,13 +33,13 @@ export class AuthList {
     this.#tellIfAccepted()
   }
 
-  /** Adds a credential and sends it now, or on the next connection. Settles with the server's reply. */
-  add(credentials: AuthCredentials, connection: Connection | null): Promise<void> {
+  /** Adds a credential and sends it when `inTurn` calls back, or on the next connection. Settles with the server's reply. */
+  add(credentials: AuthCredentials, inTurn: (send: (connection: Connection) => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const entry = entryOf(credentials)
       entry.waiters.push({ resolve, reject })
       this.#entries.push(entry)
-      if (connection !== null) this.#send(connection, entry)
+      inTurn((connection) => this.#send(connection, entry))
     })
   }
 

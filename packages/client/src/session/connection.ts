@@ -254,8 +254,7 @@ export class Connection implements TransportHandler {
 
   isSettingWatch(serverPath: string): boolean {
     for (let index = 0; index < this.#pending.size; index++) {
-      const request = this.#pending.at(index)
-      if (request?.serverPath === serverPath && request.watch !== null) return true
+      if (this.#pending.at(index).isSettingWatch(serverPath)) return true
     }
     return false
   }

@@ -58,6 +58,10 @@ export class LostRequests {
     return this.#isAsking
   }
 
+  isSettingWatch(serverPath: string): boolean {
+    return this.#lost.some(({ request }) => request.status !== RequestStatus.settled && request.isSettingWatch(serverPath))
+  }
+
   /**
    * Returns whether the request may be sent now, and asks the question if it is due. An idle connection does not ask, because a
    * server that requires authentication would close it before the program has called `addAuth`.

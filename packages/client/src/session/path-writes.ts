@@ -5,6 +5,16 @@ interface Count {
   users: number
 }
 
+interface Part {
+  readonly op: number
+  readonly serverPath: string
+}
+
+/** The operations of a multi, or else the write itself. */
+export function partsOf(op: number, serverPath: string, body: unknown): readonly Part[] {
+  return op === Op.multi ? (body as readonly Part[]) : [{ op, serverPath }]
+}
+
 /** Tells a call that takes several requests whether the session has meanwhile submitted another write to one of its nodes. */
 export class PathWrites {
   /** Has only the server paths that are being tracked. */
@@ -13,7 +23,7 @@ export class PathWrites {
   /** Call for each write that the session submits. */
   submitted(op: number, serverPath: string, body: unknown): void {
     if (this.#counts.size === 0) return
-    for (const part of op === Op.multi ? (body as readonly { readonly serverPath: string }[]) : [{ serverPath }]) {
+    for (const part of partsOf(op, serverPath, body)) {
       const count = this.#counts.get(part.serverPath)
       if (count !== undefined) count.writes++
     }

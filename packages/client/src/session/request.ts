@@ -2,7 +2,7 @@ import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
 import { whenAborted } from '../abort-listeners.ts'
 import { messageOf } from '../callbacks.ts'
 import { ZooKeeperError } from '../errors.ts'
-import type { OperationOptions } from '../options.ts'
+import type { OperationOptions, ReadOptions } from '../options.ts'
 import type { WriteGuard } from '../recipe-hooks.ts'
 import { afterDeadline, type DeadlineRuntime } from '../runtime/deadline.ts'
 import type { Stat } from '../stat.ts'
@@ -49,6 +49,13 @@ export interface RequestMaker {
 /** A guard, with its path including the chroot. */
 export interface RequestGuard extends WriteGuard {
   readonly serverPath: string
+}
+
+/** The option that carries a guard. A symbol is not public, and survives when a subclass spreads the options. */
+export const GUARD: unique symbol = Symbol.for('tskeeper.client.guard')
+
+export interface RequestOptions extends ReadOptions {
+  readonly [GUARD]?: RequestGuard
 }
 
 /** The stages of a request. */
@@ -110,6 +117,10 @@ export class Request<Body, Result> implements RequestContent<Body> {
   /** The operation and its path, for messages. */
   get subject(): string {
     return this.path === null ? this.operation.name : `${this.operation.name} ${this.path}`
+  }
+
+  isSettingWatch(serverPath: string): boolean {
+    return this.watch !== null && this.serverPath === serverPath
   }
 
   succeed(result: Result): void {

@@ -15,8 +15,8 @@ import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
 import { ZooKeeperError } from '../errors.ts'
 import { deadlineOf } from '../operations/arguments.ts'
-import { closeSession } from '../operations/session-operations.ts'
-import type { AuthCredentials, OperationOptions, ReadOptions } from '../options.ts'
+import { authTurn, closeSession } from '../operations/session-operations.ts'
+import type { AuthCredentials, OperationOptions } from '../options.ts'
 import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle, TracedRequest } from '../runtime/runtime.ts'
 import { type ClientState, isConnectedState, isFinalState } from '../state.ts'
@@ -34,11 +34,12 @@ import { PathWrites } from './path-writes.ts'
 import { ReadFence } from './read-fence.ts'
 import {
   type AnyRequest,
+  GUARD,
   limitRequest,
   type Operation,
   ownRequest,
   Request,
-  type RequestGuard,
+  type RequestOptions,
   RequestStatus,
 } from './request.ts'
 import { RollbackProbe } from './rollback-probe.ts'
@@ -68,8 +69,6 @@ export class Session implements ConnectionOwner, ServerUser {
   /** Event paths are relative to this chroot. */
   readonly chroot: Chroot
   readonly deferred: DeferredCalls = new DeferredCalls()
-  /** A signal identifies a guarded call, because it reaches each request of the call and needs no new public option. */
-  readonly guardsBySignal: WeakMap<AbortSignal, RequestGuard> = new WeakMap()
   readonly #runtime: ClientRuntime
   readonly #logger: Logger
   readonly #search: ServerSearch
@@ -208,7 +207,7 @@ export class Session implements ConnectionOwner, ServerUser {
     serverPath: string,
     body: Body,
     watch: WatchFn | null = null,
-    options: ReadOptions = NO_LIMITS,
+    options: RequestOptions = NO_LIMITS,
   ): Promise<Result> {
     this.deferred.drain()
     return new Promise((resolve, reject) => {
@@ -216,7 +215,7 @@ export class Session implements ConnectionOwner, ServerUser {
       if (operation.isWrite) this.pathWrites.submitted(operation.op, serverPath, body)
       if (options.linearizable === true) request.isLinearizable = !operation.isWrite
       if (this.settings.retryWrites) request.isRepeatable = operation.op !== Op.reconfig
-      if (operation.isWrite && options.signal !== undefined) request.guard = this.guardsBySignal.get(options.signal) ?? null
+      if (operation.isWrite) request.guard = options[GUARD] ?? null
       if (request.guard?.isTrusted === true) this.#guards?.pass(request)
       const tracing = this.#runtime.tracing
       if (tracing?.isEnabled === true) this.#trace(request)
@@ -234,7 +233,8 @@ export class Session implements ConnectionOwner, ServerUser {
   #trySend(request: AnyRequest): boolean {
     if (this.#ready === null || !this.#lost.admit(this.#ready, request) || this.#fence?.admit(request) !== true) return false
     if (this.#guards?.admit(request) !== true) return false
-    this.#ready.send(request)
+    if (request.operation.op === Op.auth) request.succeed(undefined)
+    else this.#ready.send(request)
     return true
   }
 
@@ -244,15 +244,24 @@ export class Session implements ConnectionOwner, ServerUser {
 
   /** Whether the server's watches on a path can be removed now, without removing one that a callback needs or a request sets. */
   canRemoveWatches(serverPath: string): boolean {
-    if (this.#hasOldServers || this.#lost.isAsking || !this.#waiting.isEmpty || this.watches.table.has(serverPath)) return false
-    return this.#ready?.isSettingWatch(serverPath) === false
+    if (this.#hasOldServers || this.#ready === null || this.watches.table.has(serverPath)) return false
+    return ![this.#ready, this.#lost, this.#waiting].some((requests) => requests.isSettingWatch(serverPath))
   }
 
-  /** Adds an identity. */
+  /** Adds an identity. It must not overtake the requests behind a guard, because it would change their rights and ACLs. */
   addAuth(credentials: AuthCredentials): Promise<void> {
     if (this.#isOver || this.#closing !== null) return Promise.reject(this.#overError('addAuth'))
     this.start()
-    return this.#auth.add(credentials, this.#ready)
+    const connection = this.#ready
+    return this.#auth.add(credentials, (send) => {
+      // A later connection begins with all credentials.
+      const proceed = (): void => {
+        if (connection?.isOpen === true) send(connection)
+      }
+      const turn = ownRequest(authTurn, undefined, proceed, () => undefined)
+      if (this.#guards?.admit(turn) === false) this.#waiting.add(turn)
+      else proceed()
+    })
   }
 
   /** Replaces the server list, and moves to another server if load balancing requires it. */

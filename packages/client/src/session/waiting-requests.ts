@@ -5,7 +5,7 @@ import { type AbandonCode, type AnyRequest, RequestStatus, requestTooLarge, requ
 const HEADER_SIZE = 8
 const SWEEP_LENGTH_MIN = 32
 
-/** Requests that wait for a connection, in call order. */
+/** Requests that wait for a connection, or that the session holds back while it is connected, in call order. */
 export class WaitingRequests {
   readonly #lengthMax: number
   #requests: AnyRequest[] = []
@@ -16,8 +16,8 @@ export class WaitingRequests {
     this.#lengthMax = lengthMax
   }
 
-  get isEmpty(): boolean {
-    return this.#requests.length === 0
+  isSettingWatch(serverPath: string): boolean {
+    return this.#requests.some((request) => request.status !== RequestStatus.settled && request.isSettingWatch(serverPath))
   }
 
   /** Queues a request. It is encoded now, because the caller may modify its data later. */

@@ -1,11 +1,16 @@
 // Keeps a recipe's write from a successor: another node at the same path. The protocol has no write that depends on a node's owner
 // or czxid, so the session reads the node just before it sends the write, also when `retryWrites` sends it again. Later requests
 // wait meanwhile, which keeps the order of calls. One race remains: the node is replaced between that read and the write.
+//
+// The first sending waits, too. If a pipelined read lost its reply together with the write, a node that is newer than all that the
+// client has seen could be either the one that the write never reached or its successor.
 
+import { Op } from '@tskeeper/protocol'
 import type { ZooKeeperError } from '../errors.ts'
 import { exists, getEphemerals, sync } from '../operations/read-operations.ts'
 import type { FoundNode } from '../recipe-hooks.ts'
 import type { Connection } from './connection.ts'
+import { partsOf } from './path-writes.ts'
 import { type AnyRequest, type Operation, Request, type RequestGuard, RequestStatus } from './request.ts'
 
 /** The checks of guarded writes on one connection. */
@@ -14,8 +19,8 @@ export class WriteGuards {
   readonly #onChecked: () => void
   readonly #passed = new WeakSet<AnyRequest>()
   #pendingCount = 0
-  /** The paths that are being read. Null once no further check may join them. */
-  #batch: Set<string> | null = null
+  /** The nodes that the held writes create, delete or give an ACL. Null once no further check may join the pending ones. */
+  #changing: Set<string> | null = null
 
   /** `onChecked` is called when the requests that `admit` has held back can be sent. */
   constructor(connection: Connection, onChecked: () => void) {
@@ -23,7 +28,7 @@ export class WriteGuards {
     this.#onChecked = onChecked
   }
 
-  /** Lets a write use this connection without a check. */
+  /** Lets a write use this connection without a further check. */
   pass(request: AnyRequest): void {
     this.#passed.add(request)
   }
@@ -34,14 +39,21 @@ export class WriteGuards {
     const isDue = guard !== null && !this.#passed.has(request)
     if (this.#pendingCount === 0) {
       if (!isDue) return true
-      this.#batch = new Set()
+      this.#changing = new Set()
     }
-    // Checks share a round trip, but none overtakes a write that may create or delete its node.
-    if (isDue && this.#batch?.has(guard.serverPath) === false) {
-      this.#batch.add(guard.serverPath)
-      this.#check(request, guard)
-    } else if (request.operation.isWrite) this.#batch = null
+    // Checks share a round trip, but none overtakes a request that may change its result.
+    const { operation } = request
+    if (operation.op === Op.auth || (isDue && this.#mayChange(guard.serverPath))) this.#changing = null
+    if (this.#changing === null || !operation.isWrite) return false
+    for (const { op, serverPath } of partsOf(operation.op, request.serverPath, request.body))
+      if (op !== Op.setData && op !== Op.check) this.#changing.add(serverPath)
+    if (isDue) this.#check(request, guard)
     return false
+  }
+
+  #mayChange(serverPath: string): boolean {
+    // A sequential create names its node without the number.
+    return [serverPath, serverPath.replace(/\d{10}$/, '')].some((path) => this.#changing?.has(path) === true)
   }
 
   #check(request: AnyRequest, guard: RequestGuard): void {
@@ -54,15 +66,15 @@ export class WriteGuards {
       if (connection.isOpen && request.status !== RequestStatus.settled) request.fail(error)
     }
     const finish = (error: ZooKeeperError | null): void => {
-      if (error === null) this.pass(request)
-      else refuse(error)
+      if (error !== null) refuse(error)
       // A batch that kept growing would hold back its first write forever.
-      this.#batch = null
+      this.#changing = null
       this.#pendingCount -= 1
       if (this.#pendingCount === 0 && connection.isOpen) this.#onChecked()
     }
     const judge = (found: FoundNode): void => finish(request.status === RequestStatus.settled ? null : guard.refusal(found))
     this.#pendingCount += 1
+    this.pass(request)
     // The client's server may lag.
     read(sync, () => undefined, refuse)
     read(exists, judge, (error) => {

@@ -25,13 +25,49 @@ async function stage() {
 
 test('checks share a round trip, but do not overtake a write that may change their node', async () => {
   const { zk, set, roundTrip } = await stage()
-  for (const path of ['/a', '/b', '/a']) set(path)
+  set('/a')
   outcomeOf(zk.delete('/c'))
-  set('/c')
-  expect(await roundTrip()).toEqual([...CHECK, ...CHECK])
-  expect(await roundTrip()).toEqual([Op.setData, Op.setData, ...CHECK])
-  expect(await roundTrip()).toEqual([Op.setData, Op.delete, ...CHECK])
+  for (const path of ['/b', '/a', '/c']) set(path)
+  expect(await roundTrip()).toEqual([...CHECK, ...CHECK, ...CHECK])
+  expect(await roundTrip()).toEqual([Op.setData, Op.delete, Op.setData, Op.setData, ...CHECK])
   expect(await roundTrip()).toEqual([Op.setData])
+})
+
+test('a check waits for a transaction that may create its node with a sequence number', async () => {
+  const { zk, set, roundTrip } = await stage()
+  set('/a')
+  outcomeOf(zk.transaction().create('/n-', '', { mode: 'persistent-sequential' }).commit())
+  set('/n-0000000000')
+  expect(await roundTrip()).toEqual(CHECK)
+  expect(await roundTrip()).toEqual([Op.setData, Op.multi, ...CHECK])
+})
+
+test('addAuth keeps its place among held requests and checks', async () => {
+  const { zk, set, roundTrip } = await stage()
+  set('/a')
+  outcomeOf(zk.addAuth('digest', 'a:a'))
+  set('/b')
+  expect(await roundTrip()).toEqual(CHECK)
+  expect(await roundTrip()).toEqual([Op.setData, Op.auth, ...CHECK])
+})
+
+test('a forgotten watch is removed behind held requests, unless one of them sets it again', async () => {
+  const { zk, set, roundTrip } = await stage()
+  set('/a')
+  outcomeOf(zk.exists('/needed', { watch: () => {} }))
+  hooksOf(zk)?.forgetWatch('/needed', () => {})
+  outcomeOf(zk.get('/unused'))
+  hooksOf(zk)?.forgetWatch('/unused', () => {})
+  expect(await roundTrip()).toEqual(CHECK)
+  expect(await roundTrip()).toEqual([Op.setData, Op.exists, Op.getData, Op.removeWatches])
+})
+
+test('a guard survives a wrapper that sets a signal and options of its own', async () => {
+  const { zk, roundTrip } = await stage()
+  const options = hooksOf(zk)?.guard({ path: '/a', isTrusted: false, refusal: () => null })
+  const wrapped = { ...options, signal: new AbortController().signal, traceId: 7 }
+  outcomeOf(zk.delete('/a', wrapped))
+  expect(await roundTrip()).toEqual(CHECK)
 })
 
 test('a trusted write costs no check', async () => {

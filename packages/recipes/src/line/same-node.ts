@@ -80,7 +80,8 @@ export function writeToCurrent<T>(
   return persevereAcrossSessions(zk, signal, () => {
     const options = guarded(zk, { path, isTrusted, refusal })
     isTrusted = false
-    return write(options)
+    // The signal withdraws a write that still waits for its check.
+    return write({ ...options, signal })
   })
 }
 

@@ -107,6 +107,20 @@ test('open needs no permission to read, and a later shut does not overtake it', 
   expect(await zk.children('/')).not.toContain('gate')
 })
 
+test('a call that is aborted during its check sends no write', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/node', 'old')
+  const controller = new AbortController()
+  const { signal } = controller
+  const calls = [
+    new Configuration(zk, '/node', textCodec).publish('mine', { version: 0, signal }).catch(codeOf),
+    new Barrier(zk, '/node').open({ signal }).catch(codeOf),
+  ]
+  controller.abort()
+  expect([...(await Promise.all(calls)), await textOf(zk)]).toEqual(['ABORTED', 'ABORTED', 'old'])
+})
+
 test('a refused release is repeated in the background', async () => {
   await using world = await World.start()
   const zk = await world.client({ logger: silentLogger })

@@ -346,10 +346,11 @@ export function options<T>(table: Table<T>, advice: Advice = {}): Rule {
   }
 }
 
-/** A plain copy that includes inherited fields. Class getters are not enumerable, so they are read by `names`. */
+/** A plain copy that includes symbols and inherited fields. Class getters are not enumerable, so they are read by `names`. */
 function flattened(value: Fields, names: Iterable<string>): Record<string, unknown> {
   const copy: Record<string, unknown> = {}
   for (const key in value) if (key !== '__proto__') copy[key] = value[key]
+  for (const key of Object.getOwnPropertySymbols(value)) Reflect.set(copy, key, Reflect.get(value, key))
   for (const name of names) if (name in value) copy[name] = value[name]
   return copy
 }
