@@ -106,6 +106,11 @@ export class CommitStage {
     return true
   }
 
+  /** Begins the change ahead of `apply`. Requests that are answered in between need `nowMs` for their latency. */
+  begin(nowMs: number): void {
+    this.parts.frame.before(nowMs)
+  }
+
   /** Sends the replies and events so far, and resumes the connections that waited for them. */
   sendReplies(): void {
     this.parts.frame.after()
@@ -113,7 +118,7 @@ export class CommitStage {
 
   /** Runs `change`, which may change the tree without a transaction. */
   changing(change: () => void): void {
-    this.parts.frame.before(this.parts.clock.monotonicMs())
+    this.begin(this.parts.clock.monotonicMs())
     change()
     this.sendReplies()
   }

@@ -246,6 +246,8 @@ export class LearnerPipeline {
     const { view } = batch.entries
     const start = batch.starts[index] as number
     const load = loadOf(txnType(view, start), changeCountOf(database.tree, view, start))
+    // `takeAnswered` may answer syncs, and the reads behind them.
+    commits.begin(nowMs)
     const request = requests.takeAnswered(view, start)
     this.answered = request
     const transaction = batch.describe(index, request, this.transaction)
@@ -403,6 +405,8 @@ export function applyEndOfLog(
   onFailure: (error: Error) => void,
 ): void {
   const transaction = new CommittedTransaction()
+  // `takeAnswered` may answer syncs, and the reads behind them.
+  commits.begin(nowMs)
   for (const [index, zxid] of batch.zxids.entries()) {
     const request = requests?.takeAnswered(batch.entries.view, batch.starts[index] as number) ?? null
     try {

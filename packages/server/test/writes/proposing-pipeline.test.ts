@@ -1,6 +1,16 @@
 import { AclSchemes, Database, Preparer, SessionTracker } from '@tskeeper/core'
 import { bareHexText } from '@tskeeper/protocol/basics'
-import { ByteReader, ByteWriter, ErrorCode, type MultiPart, Op, writeMultiRequest } from '@tskeeper/protocol/server'
+import {
+  ByteReader,
+  ByteWriter,
+  ErrorCode,
+  type MultiPart,
+  Op,
+  TXN_HEADER_SIZE,
+  TXN_TYPE_AT,
+  TXN_ZXID_AT,
+  writeMultiRequest,
+} from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { expect, test, vi } from 'vitest'
@@ -13,7 +23,9 @@ import { DEFAULT_LIMITS, Scheduler } from '../../src/runtime/scheduler.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
 import { CommitStage } from '../../src/writes/commit-stage.ts'
 import { ForwardedRequests } from '../../src/writes/forwarded-requests.ts'
+import { applyEndOfLog, LearnerPipeline, type LearnerPipelineParts } from '../../src/writes/learner-pipeline.ts'
 import { ProposingPipeline } from '../../src/writes/proposing-pipeline.ts'
+import { ReceivedBatch } from '../../src/writes/received-batch.ts'
 import { aloneReplication, type Replication } from '../../src/writes/replication.ts'
 
 const EPOCH_START = 2 ** 32
@@ -39,6 +51,7 @@ class Workbench {
   readonly commits: CommitStage
   readonly pipeline: ProposingPipeline
   readonly requests: LearnerRequests
+  changeBeganMs = 0
   /** Called while a batch is being proposed. */
   onProposed: () => void = () => {}
 
@@ -77,7 +90,12 @@ class Workbench {
       database: this.database,
       metrics,
       audit: null,
-      frame: { before: () => {}, after: () => {} },
+      frame: {
+        before: (nowMs) => {
+          this.changeBeganMs = nowMs
+        },
+        after: () => {},
+      },
       onSessionCreated: () => {},
       onSessionResumed: () => {},
       onSessionClosed: () => {},
@@ -265,6 +283,34 @@ test('a sync is not answered between the last change of a long multi and its rep
   bench.turn()
   syncs.unanswered.answerReleased()
   expect(answer).toHaveBeenCalledOnce()
+})
+
+test.each(['leader', 'learner'])('a new %s sets the time before it answers a sync that the lost leader has left', (role) => {
+  const bench = new Workbench()
+  const { clock, commits, database, metrics } = bench
+  const answeredMs: number[] = []
+  vi.spyOn(commits, 'answer').mockImplementation(() => void answeredMs.push(bench.changeBeganMs))
+  vi.spyOn(commits, 'finish').mockImplementation(() => {})
+  const requests = new ForwardedRequests(commits, clock)
+  requests.submitSync({} as ClientConnection, new RequestCursor())
+  requests.submit({} as ClientConnection, Object.assign(new RequestCursor(), { op: Op.create }))
+  requests.detach()
+  const refusal = Buffer.alloc(TXN_HEADER_SIZE + 4)
+  refusal.writeBigInt64BE(BigInt(EPOCH_START + 1), TXN_ZXID_AT)
+  refusal.writeInt32BE(Op.error, TXN_TYPE_AT)
+  refusal.writeInt32BE(ErrorCode.NODE_EXISTS, TXN_HEADER_SIZE)
+  const unapplied = new ReceivedBatch()
+  unapplied.add(EPOCH_START + 1, refusal, 0, refusal.length)
+
+  if (role === 'leader') applyEndOfLog(unapplied, commits, requests, 1500, () => {})
+  else {
+    const idle = { window: { commit() {} }, times: { applied() {} }, flow: { mayPause: false } }
+    const parts = { ...idle, database, commits, metrics, requests, unapplied } as unknown as LearnerPipelineParts
+    new LearnerPipeline(parts).apply(EPOCH_START + 1, 1500)
+  }
+
+  expect(answeredMs).toEqual([1500])
+  expect(database.lastZxid).toBe(EPOCH_START + 1)
 })
 
 test('a standalone server commits a batch when its own sync ends, and collects the next batch meanwhile', () => {
