@@ -7,6 +7,12 @@ export const LIFE_SIGN_INTERVAL_MS = 100
 const REPORT_INTERVALS = 3
 
 /**
+ * Each sign of life from the leader says whether the leader hears this server. This many consecutive negative ones are tolerated,
+ * because this server's reply may still be in flight. After more, the leader counts as unreachable.
+ */
+const UNHEARD_SIGNS_MAX = 2
+
+/**
  * Detects early that a leader has stopped or is cut off. A follower that gets no keepalives reports this to the other voters.
  * When a quorum reports it, each of them abandons the leader.
  *
@@ -14,20 +20,38 @@ const REPORT_INTERVALS = 3
  */
 export class LeaderLiveness {
   private readonly serverId: number
-  private readonly limitIntervals: number
+  private limitMs: number
   private intervals = 0
   private silentIntervals = 0
+  /** The number of consecutive signs of life in which the leader reported that it does not hear this server. */
+  private unheardCount = 0
+  private intervalsSinceSign = 0
   /** The voters that report the leader as silent, each with the local interval number at which its last report arrived. */
   private readonly reports = new Map<number, number>()
 
   constructor(serverId: number, limitMs: number) {
     this.serverId = serverId
-    this.limitIntervals = Math.ceil(limitMs / LIFE_SIGN_INTERVAL_MS)
+    this.limitMs = limitMs
+  }
+
+  /** Forgets the silence and the reports so far, and sets a new limit. */
+  restart(limitMs: number): void {
+    this.limitMs = limitMs
+    this.silentIntervals = 0
+    this.reports.clear()
   }
 
   /** The leader has sent something. */
   heard(): void {
-    this.silentIntervals = 0
+    // Data from the leader counts as contact, unless the leader keeps reporting that it does not hear this server. An old report
+    // is ignored, because on a slow link newer signs of life may be queued behind large proposals.
+    if (this.unheardCount <= UNHEARD_SIGNS_MAX || this.intervalsSinceSign > UNHEARD_SIGNS_MAX) this.silentIntervals = 0
+  }
+
+  /** A sign of life has arrived. `isUnheard` is true if it says that the leader does not hear this server. */
+  signed(isUnheard: boolean): void {
+    this.intervalsSinceSign = 0
+    this.unheardCount = isUnheard ? this.unheardCount + 1 : 0
   }
 
   /** Another voter reports the leader missing. */
@@ -41,12 +65,13 @@ export class LeaderLiveness {
    */
   intervalPassed(): void {
     this.intervals++
+    this.intervalsSinceSign++
     this.silentIntervals++
   }
 
   /** Whether the leader has been silent for too long. This server must then report that in each interval. */
   get isMissed(): boolean {
-    return this.silentIntervals >= this.limitIntervals
+    return this.silentIntervals * LIFE_SIGN_INTERVAL_MS >= this.limitMs
   }
 
   /** Whether a quorum reports the leader as silent. */

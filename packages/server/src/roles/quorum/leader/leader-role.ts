@@ -2,7 +2,8 @@
 // (leader-serving.ts).
 //
 // The state machine in the core makes the decisions. This class carries out its effects; `LeaderEffects` lists the few inputs that
-// are allowed during one. The end of the role stops the state machine, so no effect follows it.
+// are allowed during one. The end of the role stops the state machine, so no effect follows it, with one exception: an ended
+// leader still closes links (`closeLink`) and counts their synchronisations (`synchronising`).
 
 import {
   closeFirstRoot,

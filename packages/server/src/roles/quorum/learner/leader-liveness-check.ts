@@ -1,12 +1,6 @@
 import { LeaderLiveness, LIFE_SIGN_INTERVAL_MS, type QuorumVerifier } from '@tskeeper/core'
 import type { TimerHandle, Timers } from '../../../runtime/runtime.ts'
 
-/**
- * Each sign of life from the leader says whether the leader hears this server. This many consecutive negative ones are tolerated,
- * because this server's reply may still be in flight. After more, the leader counts as unreachable.
- */
-const UNHEARD_SIGNS_MAX = 2
-
 export interface LeaderLivenessParts {
   readonly timers: Timers
   readonly serverId: number
@@ -27,10 +21,7 @@ export interface LeaderLivenessParts {
  */
 export class LeaderLivenessCheck {
   private readonly parts: LeaderLivenessParts
-  private liveness: LeaderLiveness
-  /** The number of consecutive signs of life in which the leader reported that it does not hear this server. */
-  private unheardCount = 0
-  private intervalsSinceSign = 0
+  private readonly liveness: LeaderLiveness
   private timer: TimerHandle | null = null
 
   constructor(parts: LeaderLivenessParts) {
@@ -44,14 +35,11 @@ export class LeaderLivenessCheck {
   }
 
   heard(): void {
-    // Data from the leader counts as contact, unless the leader keeps reporting that it does not hear this server. An old report
-    // is ignored, because on a slow link newer signs of life may be queued behind large proposals.
-    if (this.unheardCount <= UNHEARD_SIGNS_MAX || this.intervalsSinceSign > UNHEARD_SIGNS_MAX) this.liveness.heard()
+    this.liveness.heard()
   }
 
   signed(isFailoverAllowed: boolean, isUnheard: boolean): void {
-    this.intervalsSinceSign = 0
-    this.unheardCount = isUnheard ? this.unheardCount + 1 : 0
+    this.liveness.signed(isUnheard)
     if (!isFailoverAllowed) this.stop()
     else if (this.timer === null && this.parts.limitMs > 0) this.start(this.parts.limitMs)
   }
@@ -69,7 +57,7 @@ export class LeaderLivenessCheck {
   }
 
   private start(limitMs: number): void {
-    this.liveness = new LeaderLiveness(this.parts.serverId, limitMs)
+    this.liveness.restart(limitMs)
     this.schedule()
   }
 
@@ -77,7 +65,6 @@ export class LeaderLivenessCheck {
     this.timer = this.parts.timers.after(LIFE_SIGN_INTERVAL_MS, () => {
       this.schedule()
       if (!this.parts.isListening()) return
-      this.intervalsSinceSign++
       this.liveness.intervalPassed()
       if (!this.liveness.isMissed) return
       this.parts.report()
