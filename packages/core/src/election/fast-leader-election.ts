@@ -80,10 +80,7 @@ function isPeerState(code: number): code is PeerState {
 export class FastLeaderElection {
   private readonly serverId: number
   private readonly effects: ElectionEffects
-  private readonly minIntervalMs: number
-  private readonly maxIntervalMs: number
-  private readonly isMultiAddressEnabled: boolean
-  private readonly hasOracle: boolean
+  private readonly options: ElectionOptions
   private readonly partnerAbsence = new PartnerAbsence()
   private readonly passedOver = new PassedOver()
   private electorate: Electorate
@@ -132,11 +129,8 @@ export class FastLeaderElection {
     assert(options.minIntervalMs > 0, 'the minimum interval between notifications must be positive')
     this.serverId = options.serverId
     this.effects = effects
-    this.minIntervalMs = options.minIntervalMs
+    this.options = options
     this.stalemates = new StalemateDetector(options.minIntervalMs)
-    this.maxIntervalMs = options.maxIntervalMs
-    this.isMultiAddressEnabled = options.isMultiAddressEnabled
-    this.hasOracle = options.hasOracle
     this.outcome = { leader: options.serverId, zxid: options.lastZxid, peerEpoch: options.currentEpoch, round: -1 }
     this.initialVote = this.outcome
     this.proposal = this.outcome
@@ -211,7 +205,7 @@ export class FastLeaderElection {
 
   /** Sets other roles and configurations without a new election object. They apply to everything that arrives from now on. */
   configure(configuration: ElectionConfiguration): void {
-    this.electorate = new Electorate(configuration, this.isMultiAddressEnabled)
+    this.electorate = new Electorate(configuration, this.options.isMultiAddressEnabled)
   }
 
   /** This server has lost its leader or its leadership. It looks for a leader as soon as it knows its own last zxid. */
@@ -243,7 +237,7 @@ export class FastLeaderElection {
     this.passedOver.searchBegun(nowMs)
     this.partnerAbsence.reset()
     this.phase = 'gathering'
-    this.intervalMs = this.minIntervalMs
+    this.intervalMs = this.options.minIntervalMs
     this.stalemates.reset()
     this.beginBallot(nowMs)
     this.sendProposal(nowMs)
@@ -401,7 +395,7 @@ export class FastLeaderElection {
       this.reconsider(nowMs)
     if (hasDelivered) this.sendProposal(nowMs)
     else this.openLinks(nowMs)
-    this.intervalMs = Math.min(this.intervalMs * 2, this.maxIntervalMs)
+    this.intervalMs = Math.min(this.intervalMs * 2, this.options.maxIntervalMs)
     this.takeInbox(nowMs)
   }
 
@@ -422,7 +416,7 @@ export class FastLeaderElection {
 
   /** The other voter in an ensemble of two with an oracle; otherwise null. */
   private partner(): number | null {
-    return this.hasOracle ? partnerOf(this.serverId, [this.electorate.committed]) : null
+    return this.options.hasOracle ? partnerOf(this.serverId, [this.electorate.committed]) : null
   }
 
   private ownVote(lastZxid: number, currentEpoch: number): Vote {
@@ -524,7 +518,7 @@ export class FastLeaderElection {
   private joinRound(round: number, proposal: Vote, nowMs: number): void {
     this.roundNumber = round
     // A new round starts again with the shortest interval between notifications.
-    this.intervalMs = this.minIntervalMs
+    this.intervalMs = this.options.minIntervalMs
     this.beginBallot(nowMs)
     this.propose(proposal, nowMs)
   }

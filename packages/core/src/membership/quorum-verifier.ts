@@ -1,13 +1,12 @@
 // Decides whether a set of servers is a quorum of a configuration. Any two quorums of one configuration intersect; all guarantees
 // of an ensemble depend on that.
 
-import { assert } from '@tskeeper/protocol/basics'
 import type { Hierarchy, Membership } from './membership.ts'
 import { isSameMembership } from './same-member.ts'
 import type { Member } from './server-line.ts'
 
 /** A configuration with its version and its quorum rule. */
-export interface QuorumVerifier {
+export abstract class QuorumVerifier {
   readonly membership: Membership
   /** See `Membership.version`. */
   readonly version: number
@@ -15,14 +14,29 @@ export interface QuorumVerifier {
   readonly voters: ReadonlySet<number>
   /** Ids of the observers, ascending. */
   readonly observers: ReadonlySet<number>
+
+  constructor(membership: Membership) {
+    this.membership = membership
+    this.version = membership.version
+    this.voters = idsOf(membership, 'participant')
+    this.observers = idsOf(membership, 'observer')
+  }
+
   /** The voter or observer with this id, or null. */
-  member(id: number): Member | null
+  member(id: number): Member | null {
+    return this.membership.members.get(id) ?? null
+  }
+
   /** Whether the voters among `ids` are a quorum. Other ids are ignored. */
-  containsQuorum(ids: ReadonlySet<number>): boolean
+  abstract containsQuorum(ids: ReadonlySet<number>): boolean
+
   /** The weight of a server's vote. A server with weight 0 votes, but is never elected. */
-  weightOf(id: number): number
+  abstract weightOf(id: number): number
+
   /** See `isSameMembership`. */
-  equals(other: QuorumVerifier): boolean
+  equals(other: QuorumVerifier): boolean {
+    return isSameMembership(this.membership, other.membership)
+  }
 }
 
 /** Returns a hierarchical verifier if the configuration has groups or weights, else a majority verifier. */
@@ -33,24 +47,7 @@ export function makeQuorumVerifier(membership: Membership): QuorumVerifier {
 }
 
 /** A quorum is more than half of the voters. */
-class MajorityVerifier implements QuorumVerifier {
-  readonly membership: Membership
-  readonly version: number
-  readonly voters: ReadonlySet<number>
-  readonly observers: ReadonlySet<number>
-
-  constructor(membership: Membership) {
-    assert(membership.hierarchy === null, 'a majority verifier must not have groups')
-    this.membership = membership
-    this.version = membership.version
-    this.voters = idsOf(membership, 'participant')
-    this.observers = idsOf(membership, 'observer')
-  }
-
-  member(id: number): Member | null {
-    return this.membership.members.get(id) ?? null
-  }
-
+class MajorityVerifier extends QuorumVerifier {
   containsQuorum(ids: ReadonlySet<number>): boolean {
     let count = 0
     for (const id of ids) if (this.voters.has(id)) count++
@@ -60,35 +57,20 @@ class MajorityVerifier implements QuorumVerifier {
   weightOf(): number {
     return 1
   }
-
-  equals(other: QuorumVerifier): boolean {
-    return isSameMembership(this.membership, other.membership)
-  }
 }
 
 /** A quorum has more than half of the weight in more than half of the groups. Groups with weight 0 are ignored. */
-class HierarchicalVerifier implements QuorumVerifier {
-  readonly membership: Membership
-  readonly version: number
-  readonly voters: ReadonlySet<number>
-  readonly observers: ReadonlySet<number>
+class HierarchicalVerifier extends QuorumVerifier {
   private readonly weights: ReadonlyMap<number, number>
   /** The groups whose weight is above 0. */
   private readonly groups: readonly { readonly ids: readonly number[]; readonly weight: number }[]
 
   constructor(membership: Membership, hierarchy: Hierarchy) {
-    this.membership = membership
-    this.version = membership.version
-    this.voters = idsOf(membership, 'participant')
-    this.observers = idsOf(membership, 'observer')
+    super(membership)
     this.weights = hierarchy.weights
     this.groups = [...hierarchy.groups.values()]
       .map((ids) => ({ ids, weight: ids.reduce((sum, id) => sum + this.weightOf(id), 0) }))
       .filter((group) => group.weight > 0)
-  }
-
-  member(id: number): Member | null {
-    return this.membership.members.get(id) ?? null
   }
 
   containsQuorum(ids: ReadonlySet<number>): boolean {
@@ -103,10 +85,6 @@ class HierarchicalVerifier implements QuorumVerifier {
 
   weightOf(id: number): number {
     return this.weights.get(id) ?? 0
-  }
-
-  equals(other: QuorumVerifier): boolean {
-    return isSameMembership(this.membership, other.membership)
   }
 }
 

@@ -127,12 +127,6 @@ export class SessionTracker<Attachment extends object = object> {
     return SessionCheck.OK
   }
 
-  /** Like `check`, for callers that have only the session id. */
-  checkId(id: bigint, owner: SessionOwner): SessionCheck {
-    const session = this.byId.get(id)
-    return session === null ? SessionCheck.UNKNOWN : this.check(session, owner)
-  }
-
   /** A closing session cannot be touched, resumed or expired. It stays tracked until `remove`. */
   markClosing(session: Session<Attachment>): void {
     if (session.isClosing) return

@@ -73,7 +73,7 @@ export class Leader<Link extends object> {
     this.options = options
     this.effects = effects
     this.configs = { committed: options.committed, lastSeen: options.lastSeen }
-    this.learners = new LearnerLinks(options.snapshotSyncsMax, options.diffSyncsMax, effects)
+    this.learners = new LearnerLinks(options, effects)
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
     // Rule copied-disk-is-new.
@@ -251,9 +251,9 @@ export class Leader<Link extends object> {
     if (this.state === 'newLeader' && this.learners.get(link)?.isObserver === false) this.phaseBeats = 0
   }
 
-  /** The synchronisation has failed. */
-  syncFailed(link: Link, reason: string): void {
-    this.close(link, reason)
+  /** Closes the link. The shell calls this when a synchronisation has failed. */
+  close(link: Link, reason: string): void {
+    this.learners.close(link, reason)
   }
 
   /**
@@ -737,10 +737,6 @@ export class Leader<Link extends object> {
   }
 
   // Closing links and resigning.
-
-  private close(link: Link, reason: string): void {
-    this.learners.close(link, reason)
-  }
 
   private resign(reason: string): void {
     if (this.state === 'over') return

@@ -1,24 +1,23 @@
 import { assert } from '@tskeeper/protocol/basics'
+import type { LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
 
 /** The effects about links, which `LeaderEffects` and `ObserverMasterEffects` have in common. */
-export interface LearnerLinksEffects<Link extends object> {
-  synchronising(kind: SyncKind, count: number): void
-  closeLink(link: Link, reason: string): void
-}
+type LearnerLinksEffects<Link extends object> = Pick<LeaderEffects<Link>, 'synchronising' | 'closeLink'>
+type SlotLimits = Pick<LeaderOptions, 'snapshotSyncsMax' | 'diffSyncsMax'>
 
 /** The learners of a leader or an observer master: the state of each, which ones are being synchronised, and which ones get live packets. */
 export class LearnerLinks<Link extends object> {
   private readonly effects: LearnerLinksEffects<Link>
   private readonly learners = new Map<Link, LearnerState>()
-  private readonly slots: SyncSlots
+  private readonly limits: SlotLimits
   private forwardingLinks: Link[] = []
   private observingLinks: Link[] = []
 
-  constructor(snapshotSyncsMax: number, diffSyncsMax: number, effects: LearnerLinksEffects<Link>) {
+  constructor(limits: SlotLimits, effects: LearnerLinksEffects<Link>) {
     this.effects = effects
-    this.slots = new SyncSlots(snapshotSyncsMax, diffSyncsMax, (kind, count) => effects.synchronising(kind, count))
+    this.limits = limits
   }
 
   /** Voters and other followers, which get PROPOSAL and COMMIT. */
@@ -49,20 +48,27 @@ export class LearnerLinks<Link extends object> {
     if (learner === undefined) return false
     assert(learner.phase === 'syncing', 'a learner must be in the phase "syncing" to take a slot')
     this.releaseSlot(learner)
-    if (!this.slots.take(kind, !learner.isObserver)) return false
+    if (learner.isObserver && this.slotsTaken(kind) >= this.slotLimit(kind)) return false
     learner.slot = kind
+    this.effects.synchronising(kind, this.slotsTaken(kind))
     return true
   }
 
-  /** The maximum number of concurrent synchronisations of this kind. */
+  /** The maximum number of concurrent synchronisations of this kind, because sending snapshots and diffs loads the leader. */
   slotLimit(kind: SyncKind): number {
-    return this.slots.limit(kind)
+    return kind === 'snap' ? this.limits.snapshotSyncsMax : this.limits.diffSyncsMax
+  }
+
+  /** All kinds without a snapshot share their slots. */
+  private slotsTaken(kind: SyncKind): number {
+    return [...this.learners.values()].filter(({ slot }) => slot !== null && (slot === 'snap') === (kind === 'snap')).length
   }
 
   /** The synchronisation has ended, with or without success. */
   releaseSlot(learner: LearnerState): void {
-    if (learner.slot !== null) this.slots.release(learner.slot)
+    const { slot } = learner
     learner.slot = null
+    if (slot !== null) this.effects.synchronising(slot, this.slotsTaken(slot))
   }
 
   /** A part of a synchronisation was sent, so the learner does not count as silent. */
@@ -105,49 +111,5 @@ export class LearnerLinks<Link extends object> {
     this.learners.clear()
     this.forwardingLinks = []
     this.observingLinks = []
-  }
-}
-
-/**
- * Limits how many learners are synchronised at the same time, because sending snapshots and diffs loads the leader. Voters are
- * never refused.
- */
-class SyncSlots {
-  private readonly snapshotsMax: number
-  private readonly diffsMax: number
-  private readonly changed: (kind: SyncKind, count: number) => void
-  private snapshots = 0
-  private diffs = 0
-
-  /** Calls `changed` with the number of used slots after each change. */
-  constructor(snapshotsMax: number, diffsMax: number, changed: (kind: SyncKind, count: number) => void) {
-    this.snapshotsMax = snapshotsMax
-    this.diffsMax = diffsMax
-    this.changed = changed
-  }
-
-  /** Takes a slot. Returns false if there is none left, unless the learner `isExempt` from the limit. */
-  take(kind: SyncKind, isExempt: boolean): boolean {
-    if (!isExempt && this.taken(kind) >= this.limit(kind)) return false
-    if (kind === 'snap') this.snapshots++
-    else this.diffs++
-    this.changed(kind, this.taken(kind))
-    return true
-  }
-
-  release(kind: SyncKind): void {
-    assert(this.taken(kind) > 0, 'a synchronisation slot must not be released twice')
-    if (kind === 'snap') this.snapshots--
-    else this.diffs--
-    this.changed(kind, this.taken(kind))
-  }
-
-  /** The number of slots. */
-  limit(kind: SyncKind): number {
-    return kind === 'snap' ? this.snapshotsMax : this.diffsMax
-  }
-
-  private taken(kind: SyncKind): number {
-    return kind === 'snap' ? this.snapshots : this.diffs
   }
 }

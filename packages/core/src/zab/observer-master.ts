@@ -1,36 +1,30 @@
 import { bareHexText, epochStart, isEpochStart } from '@tskeeper/protocol/basics'
 import { DecodeError, QuorumPacketType, quorumPacketName, readLearnerInfoData } from '@tskeeper/protocol/server'
-import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
+import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { type LearnerLineage, type OwnLineageView, readLearnerLineage } from './lineage-marks.ts'
+import { type LearnerLineage, readLearnerLineage } from './lineage-marks.ts'
 import { readerOf } from './packet-data.ts'
 
 /** What an observer master asks of its shell, in order. The methods are those of `LeaderEffects` with the same names. */
-export interface ObserverMasterEffects<Link extends object> {
-  readonly lineage: OwnLineageView
-  sendLeaderInfo(link: Link, zxid: number): void
+export interface ObserverMasterEffects<Link extends object>
+  extends Pick<
+    LeaderEffects<Link>,
+    'lineage' | 'sendLeaderInfo' | 'synchronising' | 'sendNewLeader' | 'sendUpToDate' | 'closeLink'
+  > {
   /** As for a leader: the shell uses `LearnerSync` with this server's own window. An observer gets only committed transactions. */
   synchronise(link: Link, learner: LearnerLineage): void
-  synchronising(kind: SyncKind, count: number): void
-  sendNewLeader(link: Link, zxid: number, config: QuorumVerifier): void
-  sendUpToDate(link: Link, learner: LearnerLineage): void
   sendPing(link: Link, zxid: number): void
-  closeLink(link: Link, reason: string): void
 }
 
 /** The facts that an observer master needs. */
-export interface ObserverMasterOptions {
+export interface ObserverMasterOptions
+  extends Pick<LeaderOptions, 'tickTimeMs' | 'initLimitTicks' | 'syncLimitTicks' | 'snapshotSyncsMax' | 'diffSyncsMax'> {
   /** The epoch of the follower's leader. */
   readonly epoch: number
   /** The follower's present configurations. */
-  readonly configs: { readonly committed: QuorumVerifier; readonly lastSeen: QuorumVerifier }
-  readonly tickTimeMs: number
-  readonly initLimitTicks: number
-  readonly syncLimitTicks: number
-  readonly snapshotSyncsMax: number
-  readonly diffSyncsMax: number
+  readonly configs: Readonly<LeaderConfigs>
 }
 
 /**
@@ -48,7 +42,7 @@ export class ObserverMaster<Link extends object> {
   constructor(options: ObserverMasterOptions, effects: ObserverMasterEffects<Link>) {
     this.options = options
     this.effects = effects
-    this.observers = new LearnerLinks(options.snapshotSyncsMax, options.diffSyncsMax, effects)
+    this.observers = new LearnerLinks(options, effects)
   }
 
   /** Observers, which get INFORM or INFORMANDACTIVATE for each commit of the follower. */
@@ -102,9 +96,9 @@ export class ObserverMaster<Link extends object> {
     this.observers.progressed(link)
   }
 
-  /** The synchronisation has failed. */
-  syncFailed(link: Link, reason: string): void {
-    this.close(link, reason)
+  /** Closes the link. The shell calls this when a synchronisation has failed. */
+  close(link: Link, reason: string): void {
+    this.observers.close(link, reason)
   }
 
   /** All missing transactions are queued. NEWLEADER follows, and INFORM packets from now on. */
@@ -127,11 +121,6 @@ export class ObserverMaster<Link extends object> {
         this.close(link, `it has been silent for ${(observer.silentBeats * this.options.tickTimeMs) / 2} ms`)
       } else if (observer.isPinged) this.effects.sendPing(link, this.lastForwarded)
     }
-  }
-
-  /** The follower's role ends, so every observer has to look for another master. */
-  stop(reason: string): void {
-    for (const [link] of [...this.observers]) this.close(link, reason)
   }
 
   private handshakePacket(
@@ -192,9 +181,5 @@ export class ObserverMaster<Link extends object> {
       return false
     }
     return type === QuorumPacketType.request || type === QuorumPacketType.revalidate || type === QuorumPacketType.ping
-  }
-
-  private close(link: Link, reason: string): void {
-    this.observers.close(link, reason)
   }
 }

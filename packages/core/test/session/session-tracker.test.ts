@@ -108,9 +108,11 @@ test('checking a removed session returns UNKNOWN', () => {
 test('check rejects unknown and closing sessions, adopts the first owner, and rejects other owners', () => {
   const tracker = new SessionTracker(TICK_MS)
   const learner = {}
-  expect(tracker.checkId(1n, localOwner)).toBe(SessionCheck.UNKNOWN)
+  const removed = tracker.add(2n, 2000, 0)
+  tracker.remove(removed)
+  expect(tracker.check(removed, localOwner)).toBe(SessionCheck.UNKNOWN)
   const session = tracker.add(1n, 2000, 0)
-  expect(tracker.checkId(1n, learner)).toBe(SessionCheck.OK)
+  expect(tracker.check(session, learner)).toBe(SessionCheck.OK)
   expect(tracker.check(session, learner)).toBe(SessionCheck.OK)
   expect(tracker.check(session, localOwner)).toBe(SessionCheck.MOVED)
   expect(tracker.resume(session, 2000, localOwner, 0)).toBe(true)

@@ -250,7 +250,7 @@ test('a learner whose synchronisation fails is disconnected, and its slot is fre
   bench.leader.beginSync(four, 'snap')
   bench.take()
 
-  bench.leader.syncFailed(four, 'the log is gone')
+  bench.leader.close(four, 'the log is gone')
 
   expect(bench.take()).toEqual(['s4 closed: the log is gone'])
   expect(bench.leader.beginSync(five, 'snap')).toBe(true)

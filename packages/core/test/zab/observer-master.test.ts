@@ -130,17 +130,6 @@ test('observers beyond the limit of concurrent synchronisations are refused, and
   expect(bench.master.beginSync(again, 'snap')).toBe(true)
 })
 
-test('when the follower ends all observers are closed', () => {
-  const bench = new Bench()
-  bench.join(4)
-  bench.open(5)
-  bench.effects.take()
-
-  bench.master.stop('its master is not synchronised any more')
-
-  expect(bench.effects.take()).toEqual([4, 5].map((sid) => `s${sid} closed: its master is not synchronised any more`))
-})
-
 test('only synchronised observers that answer count as heard', () => {
   const bench = new Bench()
   const answering = bench.join(4)

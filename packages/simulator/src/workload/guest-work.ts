@@ -3,33 +3,17 @@
 
 import { type CreateOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import type { Lease } from '@tskeeper/recipes'
-import type { ClientPromises, SessionView } from '../invariants/client-promises.ts'
-import type { LockWatch } from '../invariants/lock-watch.ts'
-import type { NodeHistory } from '../invariants/node-history.ts'
-import { QUEUE_PATH, type QueueWatch } from '../invariants/queue-watch.ts'
-import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import type { SessionView } from '../invariants/client-promises.ts'
+import { QUEUE_PATH } from '../invariants/queue-watch.ts'
 import type { Operation } from '../scenario/scenario.ts'
-import type { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
-import type { VirtualNetwork } from '../world/virtual-network.ts'
+import type { ClientParts } from './client-parts.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 
 const LEADER_PATH = '/leader'
 const BOARD_PATH = '/board'
 /** The time after which a reader that finds no server gives up. */
 const READER_DEADLINE_MS = 3000
-
-export interface GuestParts {
-  readonly machine: Machine
-  readonly network: VirtualNetwork
-  readonly connectString: string
-  readonly sessionTimeoutMs: number
-  readonly promises: ClientPromises
-  readonly locks: LockWatch
-  readonly queue: QueueWatch
-  readonly history: ReplicatedHistory
-  readonly nodes: NodeHistory
-}
 
 /** The checked operations that the client provides to `GuestWork`. */
 export interface GuestHost {
@@ -49,7 +33,7 @@ export interface GuestSession {
 }
 
 export class GuestWork {
-  private readonly parts: GuestParts
+  private readonly parts: ClientParts
   private readonly host: GuestHost
   private readonly recipes = new RecipeShelf()
   private nodeCount = 0
@@ -57,7 +41,7 @@ export class GuestWork {
   private readonly reaped: string[] = []
   private readonly children: string[] = []
 
-  constructor(parts: GuestParts, host: GuestHost) {
+  constructor(parts: ClientParts, host: GuestHost) {
     this.parts = parts
     this.host = host
   }

@@ -1,7 +1,6 @@
 import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { Replica } from '../../serving/replica.ts'
-import type { RoleMembership } from './member-parts.ts'
 
 /** Stores dynamic configurations on disk. Each change is durable when the method returns. */
 export interface ConfigurationFiles {
@@ -32,8 +31,11 @@ export interface EnsembleMembershipParts {
   readonly files: ConfigurationFiles | null
 }
 
-/** The configurations that a member knows: the one in force and the last proposed one. They determine the member's own role. */
-export class EnsembleMembership implements RoleMembership {
+/**
+ * The configurations that a member knows: the one in force and the last proposed one. They determine the member's own role.
+ * Changes are durable when a method returns.
+ */
+export class EnsembleMembership {
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   role: MemberRole
@@ -46,6 +48,7 @@ export class EnsembleMembership implements RoleMembership {
     this.parts = parts
   }
 
+  /** Stores the last proposed configuration. */
   keepProposed(config: QuorumVerifier): void {
     if (!this.parts.isReconfigEnabled || config.version <= this.lastSeen.version) return
     this.parts.files?.proposed(config)
@@ -53,6 +56,7 @@ export class EnsembleMembership implements RoleMembership {
     this.parts.onProposed()
   }
 
+  /** Drops the proposed configuration if it is newer than both the committed one and `known`, the leader's configuration. */
   dropProposed(known: QuorumVerifier): void {
     const { isReconfigEnabled, files, onProposed } = this.parts
     const newest = known.version > this.committed.version ? known : this.committed
@@ -63,6 +67,10 @@ export class EnsembleMembership implements RoleMembership {
     onProposed()
   }
 
+  /**
+   * Commits the configuration and applies its effects, except for ending the role. Returns true if the role must end, because the
+   * configuration changes the role or the leader.
+   */
   activate(config: QuorumVerifier, suggestedLeader: number | null, zxid: number): boolean {
     return this.change(config, suggestedLeader, zxid, true).isMajor
   }
@@ -100,6 +108,7 @@ export class EnsembleMembership implements RoleMembership {
     return outcome
   }
 
+  /** Writes the committed configuration to /zookeeper/config. */
   writeConfigNode(): void {
     const { replica, clock, changeTree } = this.parts
     changeTree(() => {

@@ -115,11 +115,11 @@ export class JoinState {
     if (!this.isTrusted && permission.isGranted()) {
       this.isTrusted = true
       this.parts.onTrusted()
-    } else if (election.awaitedVoters !== null) {
+    } else if (election.machine.awaitedVoters !== null) {
       if (permission.isGranted()) election.approveNewDisk()
       else if (!this.hasToldWaiting) {
         this.hasToldWaiting = true
-        logger.warn(`No leader yet: this server waits for ${this.newDiskText(election.awaitedVoters)}`)
+        logger.warn(`No leader yet: this server waits for ${this.newDiskText(election.machine.awaitedVoters)}`)
       }
     }
     this.watch()
@@ -139,13 +139,13 @@ export class JoinState {
     }
     const { port } = this.parts
     const election = this.parts.election()
-    if (election.awaitedVoters !== null) return this.newDiskText(election.awaitedVoters)
-    const silent = election.silentVoters
+    if (election.machine.awaitedVoters !== null) return this.newDiskText(election.machine.awaitedVoters)
+    const silent = election.machine.silentVoters
     const own = port.problem === null ? '' : `. This server does not stand for election: ${port.problem}`
     if (silent.length === 0) return `the end of an election${own}`
-    const isOthersDiskNew = election.newDiskIds.length > 0
+    const isOthersDiskNew = election.machine.newDiskIds.length > 0
     const others = isOthersDiskNew
-      ? `. The new disk of ${serverNames(election.newDiskIds)} does not count towards a quorum, because it may have lost writes`
+      ? `. The new disk of ${serverNames(election.machine.newDiskIds)} does not count towards a quorum, because it may have lost writes`
       : ''
     return `${serverNames(silent)}, from which no message has arrived${others}${own}`
   }

@@ -8,10 +8,9 @@ import {
   writeEpochFile,
 } from '@tskeeper/storage/directory/epoch-files'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import type { RoleEpochs } from './role-parts.ts'
 
-/** The accepted and current epoch of a member. Each change is written to its file first. */
-export class KeptEpochs implements RoleEpochs {
+/** The accepted and current epoch of a member. Each change is durable when the method returns. */
+export class KeptEpochs {
   accepted: number
   current: number
   private readonly disk: Disk
@@ -42,6 +41,10 @@ export class KeptEpochs implements RoleEpochs {
     this.accepted = epoch
   }
 
+  /**
+   * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
+   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change.
+   */
   tryWrite(): string | null {
     try {
       this.accept(this.accepted)

@@ -1,4 +1,3 @@
-import type { QuorumVerifier } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -10,23 +9,7 @@ import type { ServingStackParts } from '../../serving/serving-stack.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { AuditLog } from '../../writes/audit/audit-log.ts'
 import type { WritePath } from '../../writes/write-path.ts'
-
-/** A role's access to the member's configurations. Changes are durable when a method returns. */
-export interface RoleMembership {
-  readonly committed: QuorumVerifier
-  readonly lastSeen: QuorumVerifier
-  /** Stores the last proposed configuration. */
-  keepProposed(config: QuorumVerifier): void
-  /** Drops the proposed configuration if it is newer than both the committed one and `known`, the leader's configuration. */
-  dropProposed(known: QuorumVerifier): void
-  /**
-   * Commits the configuration and applies its effects, except for ending the role. Returns true if the role must end, because the
-   * configuration changes the role or the leader.
-   */
-  activate(config: QuorumVerifier, suggestedLeader: number | null, zxid: number): boolean
-  /** Writes the committed configuration to /zookeeper/config. */
-  writeConfigNode(): void
-}
+import type { EnsembleMembership } from './ensemble-membership.ts'
 
 /** The dependencies that a member's client side shares with its roles. */
 export interface MemberParts {
@@ -39,7 +22,7 @@ export interface MemberParts {
   readonly auditLog: AuditLog | null
   readonly journal: Journal | null
   readonly serverId: number
-  readonly membership: RoleMembership
+  readonly membership: EnsembleMembership
   /** Called on a fatal error. The server must stop. */
   readonly onFailure: (error: Error) => void
 }

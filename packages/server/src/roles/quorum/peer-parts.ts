@@ -35,7 +35,7 @@ import type { MemberParts } from './member-parts.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
-import type { ForeignData, Role, RoleParts } from './role-parts.ts'
+import type { Role, RoleEvents, RoleParts } from './role-parts.ts'
 
 /** The last zxid that a server votes with if it may have lost acknowledged data. */
 const UNTRUSTED_ZXID = -1
@@ -57,7 +57,7 @@ export interface PeerStart {
 }
 
 /** The interface through which the components call the member. */
-export interface PeerHost {
+export interface PeerHost extends RoleEvents {
   readonly role: Role | null
   /** The leader of the last election, or the leader that a reconfiguration named. */
   readonly leaderId: number | null
@@ -70,13 +70,8 @@ export interface PeerHost {
   /** Called when another member has sent a newer configuration. Returns true if this server adopts it. */
   adoptConfiguration(membership: Membership): boolean
   configurationChanged(outcome: ReconfigOutcome): void
-  /** The events of a role: see `RoleParts`. */
-  foreignData(data: ForeignData): void
-  leaderGivenUp(): void
-  joinFailed(): void
-  successorNamed(serverId: number): void
+  /** See `RoleParts`. */
   readonly joinLimitMs: number
-  synchronised(epoch: number, hasSnapshot: boolean): void
   ended(): void
   fail(error: Error): void
 }
@@ -193,6 +188,7 @@ export class PeerParts {
     const { snapshotDirectory } = this.start.replica.directories
     return {
       ...this.makeMemberParts(),
+      member: host,
       clients: this.clients,
       oracle: this.oracle,
       limits: this.limits,
@@ -200,18 +196,13 @@ export class PeerParts {
       lineage: this.lineage,
       hasServedAlone: hasServedAlone(runtime.disk, snapshotDirectory),
       isDiskFromElsewhere: isFromElsewhere(runtime.disk, snapshotDirectory, serverId),
-      hasHeardAllVoters: election.silentVoters.length === 0,
-      isDiskCounted: joinState.isTrusted && election.isDiskCounted,
+      hasHeardAllVoters: election.machine.silentVoters.length === 0,
+      isDiskCounted: joinState.isTrusted && election.machine.isDiskCounted,
       newDiskPermission: this.newDiskPermission,
       joinLimitMs: host.joinLimitMs,
-      adoptedEpochOf: (id) => election.adoptedEpochOf(id),
+      adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
       onPortProblem: (problem) => this.leadingPort.failed(problem),
-      onForeignData: (data) => host.foreignData(data),
       reportLeaderMissed: () => election.reportLeaderMissed(),
-      onJoinFailed: () => host.joinFailed(),
-      onLeaderGivenUp: () => host.leaderGivenUp(),
-      onSuccessor: (id) => host.successorNamed(id),
-      onSynchronised: (epoch, hasSnapshot) => host.synchronised(epoch, hasSnapshot),
       onEnding: () => election.beginLooking(),
       onEnded: () => host.ended(),
     }

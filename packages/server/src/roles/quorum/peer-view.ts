@@ -4,13 +4,13 @@ import type { Membership } from '@tskeeper/core'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { RoleView } from '../../serving/live-view.ts'
 import type { Contact, EnsemblePhase, EnsembleView } from '../../telemetry/server-view.ts'
+import type { EnsembleMembership } from './ensemble-membership.ts'
 import { observerViewOf } from './feeding/observer-link.ts'
-import type { RoleMembership } from './member-parts.ts'
 import type { Role } from './role-parts.ts'
 
 export interface PeerFacts {
   readonly serverId: number
-  readonly membership: RoleMembership
+  readonly membership: EnsembleMembership
   readonly state: PeerState
   /** Null while the member looks for a leader. */
   readonly role: Role | null

@@ -169,7 +169,8 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
     this.endpoints.view.role = this.roleView()
     election.lookForLeader(votedZxid, epochs.current, joinState.electionPart)
-    if (this.givenUpLeaderId !== null) election.assumeGone(this.givenUpLeaderId)
+    // The election must not wait for the vote of a leader that has been silent for so long.
+    if (this.givenUpLeaderId !== null) election.machine.unreachable(this.givenUpLeaderId)
     this.givenUpLeaderId = null
     joinState.watch()
     if (this.config.isReadOnlyModeEnabled && joinState.isTrusted && !joinState.isEmptied) this.awaitReadOnly()
@@ -279,7 +280,12 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { election, epochs, votedZxid } = this.parts
     this.leaderId = serverId
     this.skipsElection = true
-    election.designate({ leader: serverId, zxid: votedZxid, round: election.currentVote.round, peerEpoch: epochs.current })
+    election.machine.designate({
+      leader: serverId,
+      zxid: votedZxid,
+      round: election.machine.currentVote.round,
+      peerEpoch: epochs.current,
+    })
   }
 
   get joinLimitMs(): number {
@@ -299,7 +305,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
     if ((this.isSnapshotDue && !hasSnapshot) || this.replica.snapshots.isOverdue) this.replica.snapshots.begin()
     this.isSnapshotDue = false
-    election.synchronised(epoch)
+    election.machine.synchronised(epoch)
     if (this.roleState === PeerState.leading) election.announceLeadership(this.formerLeaderIds)
     for (const id of this.formerLeaderIds) if (id !== this.leaderId) this.formerLeaderIds.delete(id)
     replacement.synchronised(epoch)
@@ -333,7 +339,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   /** Starts the next election, or the role that is already assigned. */
   private goOn(wasObserving: boolean): void {
     this.restartElection()
-    if (this.skipsElection && !this.parts.election.isOutcomeOvertaken) {
+    if (this.skipsElection && !this.parts.election.machine.isOutcomeOvertaken) {
       this.assume()
       return
     }
@@ -349,7 +355,7 @@ class QuorumPeer implements RunningServer, PeerHost {
       this.searchPause.hasFailed(leaderId)
     ) {
       this.options.logger.warn(`This server could not follow server ${leaderId}, and now prefers any other leader`)
-      election.passOver(leaderId)
+      election.machine.passOver(leaderId)
     }
     const diskPauseMs = this.metrics.sideJobs.failures.has("leader's snapshot") ? this.searchPause.snapshotPauseMs : 0
     const delayMs = Math.max(this.searchPause.after(wasObserving), joinState.pauseMs, diskPauseMs)
@@ -366,9 +372,9 @@ class QuorumPeer implements RunningServer, PeerHost {
   /** Takes the role that a reconfiguration or a handover has assigned, without an election. */
   private assume(): void {
     const { election } = this.parts
-    const { currentVote } = election
+    const { currentVote } = election.machine
     const state = this.assumedState(currentVote.leader)
-    election.assume(state)
+    election.machine.assume(state)
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
     this.options.runtime.timers.soon(() => this.begin(state, currentVote))
   }
@@ -386,7 +392,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     if (outcome.vote !== null) {
       const { leader, zxid, electionEpoch, peerEpoch } = outcome.vote
       this.leaderId = leader
-      election.designate({ leader, zxid, round: electionEpoch, peerEpoch })
+      election.machine.designate({ leader, zxid, round: electionEpoch, peerEpoch })
     }
     if (outcome.skipsElection !== null) this.skipsElection = outcome.skipsElection
     const { client = null, secureClient = null } = outcome.committed.member(serverId) ?? {}

@@ -7,23 +7,11 @@ import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
+import type { KeptEpochs } from './kept-epochs.ts'
 import { LinkQueue } from './link/link-metrics.ts'
 import type { MemberParts } from './member-parts.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { OwnLineage } from './own-lineage.ts'
-
-/** The two epochs of a member. Changes are durable on return. */
-export interface RoleEpochs {
-  readonly accepted: number
-  readonly current: number
-  accept(epoch: number): void
-  adopt(epoch: number): void
-  /**
-   * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
-   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change.
-   */
-  tryWrite(): string | null
-}
 
 /** The ways in which this server's data can conflict with its ensemble. */
 export type ForeignData =
@@ -44,14 +32,29 @@ export type ForeignData =
    */
   | { readonly kind: 'replaced'; readonly reason: string }
 
+/** The events that a role reports to its member while it runs. */
+export interface RoleEvents {
+  /** Called when this server's data conflicts with the ensemble's. The role ends next. */
+  foreignData(data: ForeignData): void
+  /** Called when the leader could not be reached, or closed the link before this server served. The role ends next. */
+  joinFailed(): void
+  /** Called when a quorum has lost the leader. The role ends next. */
+  leaderGivenUp(): void
+  /** Called when the leader has named its successor. The role ends next, and the next one needs no election. */
+  successorNamed(serverId: number): void
+  /** Called when the role begins to serve in this epoch. `hasSnapshot` is true if it has just written a snapshot. */
+  synchronised(epoch: number, hasSnapshot: boolean): void
+}
+
 /** The dependencies of a role. */
 export interface RoleParts extends MemberParts {
+  readonly member: RoleEvents
   readonly clients: ClientSide
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: Oracle | null
   /** The packet size limits of the other members. */
   readonly limits: MemberLimits
-  readonly epochs: RoleEpochs
+  readonly epochs: KeptEpochs
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage
   /** False if this server's disk is new or untrusted. It counts towards a quorum only after a leader has synchronised it. */
@@ -68,18 +71,8 @@ export interface RoleParts extends MemberParts {
   readonly adoptedEpochOf: (serverId: number) => number
   /** Called when this server was elected but cannot listen for learners. */
   readonly onPortProblem: (problem: string) => void
-  /** Called when this server's data conflicts with the ensemble's. The role ends next. */
-  readonly onForeignData: (data: ForeignData) => void
   /** Tells the other voters that this server has lost its leader. */
   readonly reportLeaderMissed: () => void
-  /** Called when the leader could not be reached, or closed the link before this server served. The role ends next. */
-  readonly onJoinFailed: () => void
-  /** Called when a quorum has lost the leader. The role ends next. */
-  readonly onLeaderGivenUp: () => void
-  /** Called when the leader has named its successor. The role ends next, and the next one needs no election. */
-  readonly onSuccessor: (serverId: number) => void
-  /** Called when the role begins to serve in this epoch. `hasSnapshot` is true if it has just written a snapshot. */
-  readonly onSynchronised: (epoch: number, hasSnapshot: boolean) => void
   /** Called when the role stops serving clients. `onEnded` follows. */
   readonly onEnding: () => void
   /** Called when the role has ended and all its pending work is complete. */

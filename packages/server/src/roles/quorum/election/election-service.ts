@@ -1,7 +1,6 @@
 // Runs leader election over real links and timers: connects the core's state machine to the network, and encodes the votes.
 
 import {
-  type CurrentVote,
   type ElectionConfiguration,
   type ElectionEffects,
   type ElectionPart,
@@ -61,19 +60,13 @@ export interface ElectionOracle {
 }
 
 /** The events of an election. */
-export interface ElectionEvents {
-  /** Called when the election has ended with this server in `state`. `supporters` are the servers whose votes decided it. */
-  decided(state: PeerState, vote: CurrentVote, supporters: ReadonlySet<number>): void
+export interface ElectionEvents extends Pick<ElectionEffects, 'decided' | 'voterLooking' | 'leaderReplaced'> {
   /**
    * Called during an election when a peer has sent a newer configuration. If that configuration is adopted and has different
    * members, the callee calls `restart` and returns true, and a new round must begin. Otherwise it returns false, after calling
    * `configure` if only the version is new.
    */
   adoptConfiguration(membership: Membership): boolean
-  /** Called on the leader when another voter is looking for a leader. */
-  voterLooking(serverId: number): void
-  /** See `ElectionEffects`. */
-  leaderReplaced(serverId: number): void
   /**
    * Called when another voter has lost contact with the leader of `epoch`. `epoch` is null if that voter has no leader at all.
    */
@@ -83,13 +76,14 @@ export interface ElectionEvents {
 }
 
 export class ElectionService {
+  /** `restart` replaces it, so do not keep it. Inputs that need the clock or the links go through the service. */
+  machine: FastLeaderElection
   private readonly serverId: number
   private readonly settings: ElectionSettings
   private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
   private readonly logger: Logger
   private readonly events: ElectionEvents
   private configuration: ElectionConfiguration
-  private election: FastLeaderElection
   private links: ElectionLinks
   private listeners: readonly ElectionListener[] = []
   private listensOn = ''
@@ -115,21 +109,9 @@ export class ElectionService {
     this.events = events
     const ownAddresses = ownAddressesIn(configuration, serverId)
     this.ownAddresses = ownAddresses.length > 0 ? ownAddresses : settings.formerAddresses
-    this.election = this.makeElection(recovered)
+    this.machine = this.makeElection(recovered)
     this.links = this.makeLinks()
     this.listen()
-  }
-
-  get state(): PeerState {
-    return this.election.state
-  }
-
-  get currentVote(): CurrentVote {
-    return this.election.currentVote
-  }
-
-  get round(): number {
-    return this.election.round
   }
 
   /** The ports on which this server listens for votes; 0 for a port that is not bound yet. */
@@ -139,70 +121,35 @@ export class ElectionService {
 
   /** See `FastLeaderElection.beginLooking`. */
   beginLooking(): void {
-    this.election.beginLooking(this.nowMs())
-  }
-
-  /** See `FastLeaderElection`. */
-  get isDiskCounted(): boolean {
-    return this.election.isDiskCounted
-  }
-
-  get isOutcomeOvertaken(): boolean {
-    return this.election.isOutcomeOvertaken
-  }
-
-  get awaitedVoters(): readonly number[] | null {
-    return this.election.awaitedVoters
-  }
-
-  get silentVoters(): readonly number[] {
-    return this.election.silentVoters
-  }
-
-  get newDiskIds(): readonly number[] {
-    return this.election.newDiskIds
-  }
-
-  adoptedEpochOf(serverId: number): number {
-    return this.election.adoptedEpochOf(serverId)
+    this.machine.beginLooking(this.nowMs())
   }
 
   approveNewDisk(): void {
-    this.election.approveNewDisk(this.nowMs())
+    this.machine.approveNewDisk(this.nowMs())
   }
 
   standForElection(lastZxid: number, currentEpoch: number): void {
-    this.election.standForElection(lastZxid, currentEpoch, this.nowMs())
+    this.machine.standForElection(lastZxid, currentEpoch, this.nowMs())
   }
 
   /** Begins a round; `decided` reports its end. */
   lookForLeader(lastZxid: number, currentEpoch: number, part?: ElectionPart): void {
     this.logger.info(`Looking for a leader, with last zxid 0x${lastZxid.toString(16)} and epoch ${currentEpoch}`)
-    this.election.lookForLeader(lastZxid, currentEpoch, this.nowMs(), part)
+    this.machine.lookForLeader(lastZxid, currentEpoch, this.nowMs(), part)
     if (this.settings.oracle !== null) this.consult(this.settings.oracle)
   }
 
   /** Polls the oracle until the election is over. */
   private consult(oracle: ElectionOracle): void {
     this.oracleTimer?.cancel()
-    if (this.election.state !== PeerState.looking) return
-    this.election.consultOracle(oracle.isAllowed(), oracle.patienceMs(), this.nowMs())
+    if (this.machine.state !== PeerState.looking) return
+    this.machine.consultOracle(oracle.isAllowed(), oracle.patienceMs(), this.nowMs())
     this.oracleTimer = this.runtime.timers.after(oracle.intervalMs, () => this.consult(oracle))
-  }
-
-  /** Tells the election not to wait for a voter that has been silent for a long time. */
-  assumeGone(serverId: number): void {
-    this.election.unreachable(serverId)
-  }
-
-  /** See `FastLeaderElection.passOver`. */
-  passOver(serverId: number): void {
-    this.election.passOver(serverId)
   }
 
   /** Tells the observers, which may still follow a silent former leader, and former leaders themselves, which may only be paused. */
   announceLeadership(formerLeaderIds: Iterable<number>): void {
-    const frame = frameOf(this.election.outcomeNotification)
+    const frame = frameOf(this.machine.outcomeNotification)
     const { observers, voters } = this.configuration.committed
     for (const observer of observers) this.links.send(observer, frame)
     for (const id of formerLeaderIds) if (id !== this.serverId && voters.has(id)) this.links.send(id, frame)
@@ -213,29 +160,14 @@ export class ElectionService {
    * has not yet begun to lead.
    */
   reportLeaderMissed(): void {
-    const frame = frameOf({ ...this.election.leaderMissedNotification, isFailoverAllowed: true })
+    const frame = frameOf({ ...this.machine.leaderMissedNotification, isFailoverAllowed: true })
     for (const voter of this.configuration.committed.voters) if (voter !== this.serverId) this.links.ask(voter, frame)
-  }
-
-  /** See `FastLeaderElection.assume`. */
-  assume(state: PeerState): void {
-    this.election.assume(state)
-  }
-
-  /** See `FastLeaderElection.designate`. */
-  designate(vote: CurrentVote): void {
-    this.election.designate(vote)
-  }
-
-  /** Call when this server has begun to serve in `epoch`. */
-  synchronised(epoch: number): void {
-    this.election.synchronised(epoch)
   }
 
   /** Applies a configuration with the same members. Links and rounds continue. */
   configure(configuration: ElectionConfiguration): void {
     this.configuration = configuration
-    this.election.configure(configuration)
+    this.machine.configure(configuration)
   }
 
   /**
@@ -243,22 +175,22 @@ export class ElectionService {
    * server's address has changed. The state and the current vote stay.
    */
   restart(configuration: ElectionConfiguration): void {
-    const { state, currentVote } = this.election
-    this.election.stop()
+    const { state, currentVote } = this.machine
+    this.machine.stop()
     this.links.close()
     this.configuration = configuration
     const ownAddresses = ownAddressesIn(configuration, this.serverId)
     if (ownAddresses.length > 0) this.ownAddresses = ownAddresses
-    this.election = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
-    this.election.designate(currentVote)
-    this.election.assume(state)
+    this.machine = this.makeElection({ lastZxid: currentVote.zxid, currentEpoch: currentVote.peerEpoch })
+    this.machine.designate(currentVote)
+    this.machine.assume(state)
     this.links = this.makeLinks()
     this.listen()
   }
 
   stop(): void {
     this.oracleTimer?.cancel()
-    this.election.stop()
+    this.machine.stop()
     this.links.close()
     for (const listener of this.listeners) listener.close()
     this.listeners = []
@@ -274,7 +206,7 @@ export class ElectionService {
   private makeEffects(): ElectionEffects {
     return {
       send: (serverId, notification) => {
-        const isAsking = notification.state === PeerState.looking && this.election.voters.has(serverId)
+        const isAsking = notification.state === PeerState.looking && this.machine.voters.has(serverId)
         if (isAsking) this.links.ask(serverId, frameOf(notification))
         else this.links.send(serverId, frameOf(notification))
       },
@@ -304,8 +236,8 @@ export class ElectionService {
       linked: (serverId: number) => {
         for (const { host } of addressesIn(this.configuration, serverId)) this.settings.learnAddress?.(host)
       },
-      unreachable: (serverId: number) => this.election.unreachable(serverId),
-      lost: (serverId: number) => this.election.linkLost(serverId),
+      unreachable: (serverId: number) => this.machine.unreachable(serverId),
+      lost: (serverId: number) => this.machine.linkLost(serverId),
       connectTimeoutMs,
       handshakeTimeoutMs,
       keepAlive,
@@ -340,15 +272,15 @@ export class ElectionService {
     const notification = readElectionNotification(payload)
     if (notification === null) return
     if (notification.isLeaderMissed) this.leaderMissed(serverId, notification)
-    this.election.notification(serverId, notification, this.nowMs())
+    this.machine.notification(serverId, notification, this.nowMs())
   }
 
   private leaderMissed(serverId: number, { state, leader, peerEpoch, isFailoverAllowed }: ElectionNotification): void {
     if (state === PeerState.looking) this.events.leaderMissed(serverId, null)
-    else if (this.election.state !== PeerState.looking) {
+    else if (this.machine.state !== PeerState.looking) {
       // Reply with this server's current leader. The reply proves that the link works, and updates a sender that still waits for
       // the winner of an earlier election.
-      this.links.send(serverId, frameOf(this.election.outcomeNotification))
+      this.links.send(serverId, frameOf(this.machine.outcomeNotification))
       this.events.leaderMissed(serverId, peerEpoch)
     } else if (isFailoverAllowed === true) this.answerMissing(serverId, leader)
   }
@@ -361,8 +293,8 @@ export class ElectionService {
   private answerMissing(serverId: number, leader: number): void {
     const { voters } = this.configuration.committed
     if (!voters.has(this.serverId)) return
-    this.links.send(serverId, frameOf(this.election.leaderMissedNotification))
-    if (voters.has(serverId)) this.election.leaderMissed(serverId, leader, this.nowMs())
+    this.links.send(serverId, frameOf(this.machine.leaderMissedNotification))
+    if (voters.has(serverId)) this.machine.leaderMissed(serverId, leader, this.nowMs())
   }
 
   private schedule(dueMs: number): void {
@@ -374,7 +306,7 @@ export class ElectionService {
     this.timer = this.runtime.timers.after(delayMs, () => {
       this.timer = null
       if (this.nowMs() < dueMs) this.schedule(dueMs)
-      else this.election.timer(this.nowMs(), this.links.hasDelivered)
+      else this.machine.timer(this.nowMs(), this.links.hasDelivered)
     })
   }
 

@@ -40,7 +40,7 @@ const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snaps
 export interface SyncMaster {
   beginSync(link: QuorumLink, kind: SyncKind): boolean
   handedOver(link: QuorumLink): void
-  syncFailed(link: QuorumLink, reason: string): void
+  close(link: QuorumLink, reason: string): void
   progressed(link: QuorumLink): void
   sidOf(link: QuorumLink): number | null
 }
@@ -287,7 +287,7 @@ export class SyncSender implements SyncSink {
       },
       onProgress: () => leader.progressed(link),
       onCaughtUp: () => this.handOver(),
-      onFailed: (reason) => leader.syncFailed(link, reason),
+      onFailed: (reason) => leader.close(link, reason),
     })
   }
 

@@ -36,7 +36,7 @@ export function makeHandover(
     awaitDrain: () => pipeline.whenIdle(() => handover.progressed()),
     nameSuccessor: (successorId, links) => {
       for (const link of links) sendSuccessor(link, successorId)
-      parts.onSuccessor(successorId)
+      parts.member.successorNamed(successorId)
     },
     // Deferred, because the caller may be in the middle of a commit.
     resign: (reason) => timers.soon(() => end(reason)),

@@ -316,7 +316,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   outvoted(sids: readonly number[]): void {
-    this.parts.onForeignData({ kind: 'outvoted', sids })
+    this.parts.member.foreignData({ kind: 'outvoted', sids })
   }
 
   synchronising(kind: SyncKind, count: number): void {
@@ -358,7 +358,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { config, replica, clients, runtime, logger, lineage } = this.parts
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
     clients.applyUnapplied()
-    // This step, `adoptId` and `onSynchronised` can each fail, which ends the role.
+    // This step, `adoptId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.lastZxid = zxid
@@ -373,7 +373,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       (reason) => this.end(reason),
     )
     this.phase = { name: 'serving', serving, sinceMs }
-    this.parts.onSynchronised(this.leader.epoch, false)
+    this.parts.member.synchronised(this.leader.epoch, false)
     if (this.phase.name !== 'serving') return
     // After a process pause the leader sends a PING at once. Session expiry is delayed by one tick, so that the learners' answers
     // can report the sessions that were active during the pause.

@@ -40,7 +40,7 @@ export class LearnerIntroduction {
   writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
     const { newDiskPermission, lineage, isDiskFromElsewhere, epochs } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
-    if (agreement === 'other') this.parts.onForeignData({ kind: 'contradicted' })
+    if (agreement === 'other') this.parts.member.foreignData({ kind: 'contradicted' })
     const asksForSnapshot = lastZxid === 0 && !isDiskFromElsewhere && this.mayKeepOtherRoot()
     const facts = {
       firstRoot: this.firstRoot,

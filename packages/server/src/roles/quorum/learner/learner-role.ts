@@ -73,7 +73,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.search = new MasterSearch(parts, this.name, {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
-        parts.onJoinFailed()
+        parts.member.joinFailed()
         this.end(reason)
       },
     })
@@ -157,7 +157,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   private giveLeaderUp(): void {
     if (this.phase.name === 'over') return
-    this.parts.onLeaderGivenUp()
+    this.parts.member.leaderGivenUp()
     const { config, leaderId, joinLimitMs } = this.parts
     if (this.hasJoined)
       this.end(`a quorum has had no two-way contact with the leader for ${config.quorum.leaderSilenceLimitMs} ms`)
@@ -240,7 +240,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (type === HandoverPacketType.refused) this.upstream.moveRefused(data.readString() ?? '')
     else if (type === HandoverPacketType.successor) {
       const successor = data.readNumber()
-      this.parts.onSuccessor(successor)
+      this.parts.member.successorNamed(successor)
       this.leave(`the leader hands over to server ${successor}`, false, null)
     } else return false
     return true
@@ -281,7 +281,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       return
     }
     this.parts.logger.warn(`The link to the leader is gone: ${reason}`)
-    if (!this.hasJoined) this.parts.onJoinFailed()
+    if (!this.hasJoined) this.parts.member.joinFailed()
     this.learner.linkClosed()
   }
 
@@ -348,7 +348,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const own = fingerprint === null ? 'unknown' : this.parts.lineage.transactionAt(zxid)
     if (own !== 'unknown' && own !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
-      this.parts.onForeignData({ kind: 'replaced', reason })
+      this.parts.member.foreignData({ kind: 'replaced', reason })
       this.leaveForSnapshot(reason)
       return
     }
@@ -389,7 +389,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   reportOutsider(leaderEpoch: number): void {
-    this.parts.onForeignData({ kind: 'outside', leaderEpoch })
+    this.parts.member.foreignData({ kind: 'outside', leaderEpoch })
   }
 
   writeSnapshot(): void {
@@ -407,7 +407,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   /** The tree is only in memory, so the member drops it. If most members fail like this, they elect one of their own. */
   private snapshotFailed(): void {
     if (this.phase.name === 'over') return
-    this.parts.onJoinFailed()
+    this.parts.member.joinFailed()
     this.leave("this server cannot store its leader's snapshot", true, null)
   }
 
@@ -491,7 +491,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     syncTimeMs.record(runtime.clock.monotonicMs() - this.connectedMs)
     // All transactions that overlap the snapshot were sent before UPTODATE, so digests are valid from the next one on.
     if (this.syncKind === 'snap') replica.database.compareDigestsFrom(this.learner.lastReceivedZxid + 1)
-    this.parts.onSynchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
+    this.parts.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
     // That call writes to the disk, and may have failed.
     if (this.phase.name === 'over') return
     this.upstream.probeLimit(this.observerMasterId ?? String(this.parts.leaderId), this.openedLink())

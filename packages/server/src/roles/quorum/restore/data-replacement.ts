@@ -22,8 +22,9 @@ import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import type { Replica } from '../../../serving/replica.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import type { RoleMembership } from '../member-parts.ts'
-import { type Leadership, orFail, type Role, type RoleEpochs } from '../role-parts.ts'
+import type { EnsembleMembership } from '../ensemble-membership.ts'
+import type { KeptEpochs } from '../kept-epochs.ts'
+import { type Leadership, orFail, type Role } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
@@ -53,8 +54,8 @@ export interface ReplacedMember {
   readonly replica: Replica
   readonly runtime: Runtime
   readonly logger: Logger
-  readonly membership: RoleMembership
-  readonly epochs: RoleEpochs
+  readonly membership: EnsembleMembership
+  readonly epochs: KeptEpochs
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number
   /** The time that a new leader may take for each step until it serves. */

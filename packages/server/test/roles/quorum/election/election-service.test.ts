@@ -193,7 +193,7 @@ test('a looking server with an old configuration adopts the newer one, moves its
   expect(one.adopted.map(({ version }) => version)).toEqual([0x100000005])
   expect(one.service.ports).toEqual([3981])
   expect([one.outcomes, two.outcomes]).toEqual([['following 2 by 1,2'], ['leading 2 by 1,2']])
-  expect(one.service.round, 'rounds are counted anew').toBe(two.service.round)
+  expect(one.service.machine.round, 'rounds are counted anew').toBe(two.service.machine.round)
 })
 
 test('a restart with the same address keeps the listener and drops the links', () => {
@@ -208,9 +208,9 @@ test('a restart with the same address keeps the listener and drops the links', (
   world.settle()
   expect(links.every(({ connection }) => connection.isClosed)).toBe(true)
   expect(one.service.ports).toEqual([3881])
-  expect(one.service.state).toBe(PeerState.following)
-  expect(one.service.currentVote.leader).toBe(2)
-  expect(one.service.round).toBe(0)
+  expect(one.service.machine.state).toBe(PeerState.following)
+  expect(one.service.machine.currentVote.leader).toBe(2)
+  expect(one.service.machine.round).toBe(0)
 })
 
 test('a stopped service neither listens nor sends', () => {

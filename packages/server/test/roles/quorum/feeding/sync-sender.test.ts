@@ -33,7 +33,7 @@ async function syncKindOf(learnerZxid: number, lastBefore: number): Promise<Sync
           return false
         },
         handedOver() {},
-        syncFailed() {},
+        close() {},
         progressed() {},
         sidOf: () => 2,
       },
