@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { numberOption, realFrom, textOption, UsageError, wholeFrom } from '../command-line.ts'
+import type { LoopPlan } from './load-loop.ts'
 import type { ServerAddress } from './socket-transport.ts'
 
 /** The kinds of load, each with its operation. */
@@ -23,17 +24,12 @@ export const WORKLOADS = {
 export type WorkloadName = keyof typeof WORKLOADS
 
 /** The complete description of one load. */
-export interface LoadOptions {
+export interface LoadOptions extends LoopPlan {
   /** The servers. The sessions use them in turn; the first one prepares and checks the run. */
   readonly servers: readonly ServerAddress[]
   readonly workload: WorkloadName
   readonly connections: number
-  readonly window: number
   readonly payloadBytes: number
-  readonly durationMs: number
-  readonly warmupMs: number
-  readonly operations: number | null
-  readonly ratePerS: number | null
   readonly readShare: number
   readonly multiSize: number
   readonly childCount: number
@@ -43,7 +39,6 @@ export interface LoadOptions {
   readonly root: string | null
   readonly keepsNodes: boolean
   readonly isRaw: boolean
-  readonly stallMs: number
   readonly sessionTimeoutMs: number
   readonly isQuiet: boolean
 }

@@ -109,7 +109,7 @@ test('check rejects unknown and closing sessions, adopts the first owner, and re
   const tracker = new SessionTracker(TICK_MS)
   const learner = {}
   const removed = tracker.add(2n, 2000, 0)
-  tracker.remove(removed)
+  tracker.remove(2n)
   expect(tracker.check(removed, localOwner)).toBe(SessionCheck.UNKNOWN)
   const session = tracker.add(1n, 2000, 0)
   expect(tracker.check(session, learner)).toBe(SessionCheck.OK)

@@ -1,16 +1,9 @@
 // An API request from a signed-in operator, and the dependencies of its handler.
 
 import type { Identity } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/protocol/basics'
-import type { ServerConfig } from '../../config/server-config.ts'
 import type { HttpResponse } from '../../runtime/http.ts'
-import type { Runtime } from '../../runtime/runtime.ts'
-import type { Scheduler } from '../../runtime/scheduler.ts'
-import type { AccessControl } from '../../security/auth/access.ts'
-import type { ServerView } from '../../telemetry/server-view.ts'
 import type { HistoryAdmission } from '../history-admission.ts'
-import type { MoveLeader } from '../leader-control.ts'
-import type { LoadMeter } from '../load-meter.ts'
+import type { AdminContext } from '../http/admin-context.ts'
 import type { WrongPasswords } from '../wrong-passwords.ts'
 import type { ConsoleAccess } from './console-access.ts'
 import type { ConsoleSession } from './console-sessions.ts'
@@ -18,17 +11,8 @@ import { Refused } from './refused.ts'
 import { checkedPath, type RequestBody } from './request-body.ts'
 import { jsonResponse } from './responses.ts'
 
-export interface ConsoleParts extends ConsoleAccess {
-  readonly config: ServerConfig
-  readonly runtime: Runtime
-  readonly logger: Logger
-  readonly view: ServerView
-  readonly scheduler: Scheduler
+export interface ConsoleParts extends ConsoleAccess, Omit<AdminContext, 'console' | 'data' | 'memory'> {
   readonly historyAdmission: HistoryAdmission
-  readonly loadMeter: () => Promise<LoadMeter>
-  /** Null for a standalone server. */
-  readonly moveLeader: MoveLeader | null
-  readonly accessControl: AccessControl
   /** Counts wrong user passwords. Wrong console passwords are counted separately. */
   readonly wrongPasswords: WrongPasswords
 }

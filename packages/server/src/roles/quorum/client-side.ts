@@ -69,13 +69,14 @@ export class ClientSide {
 
   private makeStack(): ServingStack<ForwardedRequests> {
     const { parts } = this
+    const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = parts.config.quorum
     return new ServingStack({
       ...stackPartsOf(parts),
       onMoved: (connection) => this.moved(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
       isBehindObserverMaster: () => this.kept.servedTerm?.isBehindObserverMaster === true,
       hasKeeperLeader: () => this.kept.servedTerm?.hasKeeper === true,
-      local: localSessionsOf(parts),
+      local: areLocalSessionsEnabled ? localSessionsOf(parts, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,
       isReadOnly: false,
       outstandingLimit: () => outstandingLimitOf(parts),
       syncsOf: (writes) => writes,

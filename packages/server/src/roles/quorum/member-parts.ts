@@ -1,7 +1,7 @@
 import type { Journal } from '@tskeeper/history/journal'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { ServerConfig } from '../../config/server-config.ts'
-import { LocalSessions } from '../../requests/local-sessions.ts'
+import { type EphemeralRule, LocalSessions } from '../../requests/local-sessions.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import type { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
@@ -27,17 +27,15 @@ export interface MemberParts {
   readonly onFailure: (error: Error) => void
 }
 
-/** Creates the store for sessions that only this server knows. Returns null if local sessions are disabled. */
-export function localSessionsOf({ config, runtime, logger, metrics }: MemberParts): LocalSessions | null {
-  const { areLocalSessionsEnabled, areLocalSessionsUpgraded } = config.quorum
-  if (!areLocalSessionsEnabled) return null
+/** Creates the store for sessions that only this server knows. */
+export function localSessionsOf({ config, runtime, logger, metrics }: MemberParts, ephemerals: EphemeralRule): LocalSessions {
   const { clock, timers } = runtime
   return new LocalSessions({
     tickMs: config.tickTimeMs,
     clock,
     timers,
     logger,
-    ephemerals: areLocalSessionsUpgraded ? 'upgrade' : 'refuse',
+    ephemerals,
     onExpired: () => {
       metrics.sessions.expired++
     },

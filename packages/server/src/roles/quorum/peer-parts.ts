@@ -146,7 +146,7 @@ export class PeerParts {
       restoreTarget: this.replacement,
       moveLeader: (targetId) => this.moves.move(targetId),
     })
-    this.clients = new ClientSide(this.makeMemberParts())
+    this.clients = new ClientSide({ ...this.makeMemberParts(), endpoints: this.endpoints })
     const { oraclePath } = config.quorum
     this.oracle = oraclePath === null ? null : new Oracle(oraclePath, runtime.disk, logger)
     this.election = this.makeElection()
@@ -173,12 +173,12 @@ export class PeerParts {
     for (const { host } of ownMember(config).addresses) if (hosts.includes(host)) await this.addresses.known(host)
   }
 
-  private makeMemberParts(): MemberParts {
-    const { endpoints, serverId, membership, linkRuntime: runtime } = this
+  private makeMemberParts(): Omit<MemberParts, 'endpoints'> {
+    const { serverId, membership, linkRuntime: runtime } = this
     const { config, options, metrics, replica } = this.start
     const { logger, auditLog, journal } = options
     const onFailure = (error: Error): void => this.host.fail(error)
-    return { config, runtime, logger, metrics, replica, endpoints, auditLog, journal, serverId, membership, onFailure }
+    return { config, runtime, logger, metrics, replica, auditLog, journal, serverId, membership, onFailure }
   }
 
   /** Returns the dependencies of a new role. */
@@ -188,6 +188,7 @@ export class PeerParts {
     const { snapshotDirectory } = this.start.replica.directories
     return {
       ...this.makeMemberParts(),
+      endpoints: this.endpoints,
       member: host,
       clients: this.clients,
       oracle: this.oracle,
@@ -274,20 +275,15 @@ export class PeerParts {
 
   private makeReplacement(): DataReplacement {
     const { host } = this
-    const { config, options, replica } = this.start
+    const { config } = this.start
     return new DataReplacement({
-      serverId: this.serverId,
-      replica,
-      runtime: this.linkRuntime,
-      logger: options.logger,
-      membership: this.membership,
+      ...this.makeMemberParts(),
       epochs: this.epochs,
       packetLengthMax: config.juteMaxBuffer,
       initLimitMs: config.tickTimeMs * config.initLimit,
       servingRole: () => host.servingRole,
       isSynchronising: () => host.role?.progress === 'synchronization',
       leaderId: () => host.leaderId,
-      onFailure: (error) => host.fail(error),
     })
   }
 

@@ -1,11 +1,10 @@
 // Serves read-only clients while a member has no leader. The data may be stale. The service ends as soon as the member has a role
 // again.
 
-import { LocalSessions } from '../../requests/local-sessions.ts'
 import { ServingStack } from '../../serving/serving-stack.ts'
 import { applyEndOfLog } from '../../writes/learner-pipeline.ts'
 import { ReadOnlyPath } from '../../writes/read-only-path.ts'
-import { stackPartsOf } from './member-parts.ts'
+import { localSessionsOf, stackPartsOf } from './member-parts.ts'
 import type { RoleParts } from './role-parts.ts'
 
 export class ReadOnlyService {
@@ -14,23 +13,14 @@ export class ReadOnlyService {
 
   constructor(parts: RoleParts) {
     this.parts = parts
-    const { config, runtime, logger, metrics, endpoints, clients } = parts
+    const { config, runtime, logger, endpoints, clients } = parts
     clients.closeAll('readOnly')
     clients.drop()
     this.stack = new ServingStack({
       ...stackPartsOf(parts),
       // Clients cannot change anything, and the end of the log may never be committed.
       auditLog: null,
-      local: new LocalSessions({
-        tickMs: config.tickTimeMs,
-        clock: runtime.clock,
-        timers: runtime.timers,
-        logger,
-        ephemerals: 'pass',
-        onExpired: () => {
-          metrics.sessions.expired++
-        },
-      }),
+      local: localSessionsOf(parts, 'pass'),
       isReadOnly: true,
       outstandingLimit: () => config.globalOutstandingLimit,
       syncsOf: (path) => path,

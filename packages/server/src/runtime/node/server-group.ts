@@ -5,6 +5,7 @@ import type { LookupAddress } from 'node:dns'
 import { isIP, type Server } from 'node:net'
 import { setImmediate } from 'node:timers'
 import { asError } from '@tskeeper/protocol/basics'
+import type { ListenOptions } from '../network.ts'
 
 /** Error codes for an address that is not local: IPv6 may be disabled, or the name may cover several machines. */
 const FOREIGN_ADDRESS_CODES: ReadonlySet<string> = new Set(['EADDRNOTAVAIL', 'EAFNOSUPPORT'])
@@ -15,16 +16,8 @@ const FOREIGN_ADDRESS_CODES: ReadonlySet<string> = new Set(['EADDRNOTAVAIL', 'EA
  */
 const BACKLOG_MAX = 65535
 
-export interface GroupAddress {
-  /** An address or a host name. An empty string means all addresses. */
-  readonly host: string
-  readonly port: number
-  /** A value below 1 selects `BACKLOG_MAX`. */
-  readonly backlog: number
-  /** See `ListenOptions`. */
-  readonly isShared?: boolean
-  readonly addresses?: readonly string[]
-}
+/** A `backlog` below 1 selects `BACKLOG_MAX`. */
+export type GroupAddress = Omit<ListenOptions, 'keepAlive' | 'ceiling'>
 
 /** One `net.Server` for each address of a host name, all on the same port. */
 export class ServerGroup {

@@ -36,7 +36,7 @@ const SILENCE_MS = 1200
 const STRANGERS_MAX = 256
 const PROBLEMS_MAX = 16
 
-export interface ElectionLinksOptions {
+export interface ElectionLinksOptions extends LinkSettings {
   readonly serverId: number
   /** The addresses at which other servers can connect to this one. */
   readonly ownAddresses: readonly ElectionAddress[]
@@ -50,6 +50,9 @@ export interface ElectionLinksOptions {
   readonly unreachable: (serverId: number) => void
   /** Called when a link broke and was not replaced. The last vote sent over it may be lost. */
   readonly lost: (serverId: number) => void
+}
+
+export interface LinkSettings {
   readonly connectTimeoutMs: number
   /** How long the other side may take for its handshake. */
   readonly handshakeTimeoutMs: number

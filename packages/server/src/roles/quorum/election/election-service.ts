@@ -21,26 +21,17 @@ import {
 } from '@tskeeper/protocol/server'
 import type { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
-import type { PeerAuthentication } from '../../../security/sasl/peer-authentication.ts'
-import { ElectionLinks } from './election-links.ts'
+import { ElectionLinks, type LinkSettings } from './election-links.ts'
 import { ElectionListener } from './election-listener.ts'
 
 /** The settings for elections. */
-export interface ElectionSettings {
-  readonly connectTimeoutMs: number
-  /** How long another server may take for its handshake. */
-  readonly handshakeTimeoutMs: number
+export interface ElectionSettings extends LinkSettings {
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
   /** Number of attempts to bind the port; 0: no limit. */
   readonly bindAttemptsMax: number
-  readonly keepAlive: boolean
   /** Listen on all addresses instead of those in the configuration. */
   readonly listensOnAllAddresses: boolean
-  readonly isMultiAddressEnabled: boolean
-  readonly reachabilityTimeoutMs: number
-  /** Null when servers do not authenticate to each other. */
-  readonly authentication: PeerAuthentication | null
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: ElectionOracle | null
   /** Called with the host names of each connected member, so that their addresses are cached in case DNS fails later. */
@@ -226,9 +217,8 @@ export class ElectionService {
   }
 
   private makeLinks(): ElectionLinks {
-    const { connectTimeoutMs, handshakeTimeoutMs, keepAlive, isMultiAddressEnabled, reachabilityTimeoutMs, authentication } =
-      this.settings
     const options = {
+      ...this.settings,
       serverId: this.serverId,
       ownAddresses: this.ownAddresses,
       addressesOf: (serverId: number) => addressesIn(this.configuration, serverId),
@@ -238,12 +228,6 @@ export class ElectionService {
       },
       unreachable: (serverId: number) => this.machine.unreachable(serverId),
       lost: (serverId: number) => this.machine.linkLost(serverId),
-      connectTimeoutMs,
-      handshakeTimeoutMs,
-      keepAlive,
-      isMultiAddressEnabled,
-      reachabilityTimeoutMs,
-      authentication,
     }
     return new ElectionLinks(options, this.runtime, this.logger)
   }

@@ -13,17 +13,15 @@
 // elect another server nevertheless, the old data win, and this server gets them back from the new leader.
 
 import type { Database } from '@tskeeper/core'
-import { epochEnd, epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
+import { epochEnd, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { RestoreRefusedError } from '../../../admin/data-control.ts'
-import type { Runtime } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
-import type { Replica } from '../../../serving/replica.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import type { EnsembleMembership } from '../ensemble-membership.ts'
 import type { KeptEpochs } from '../kept-epochs.ts'
+import type { MemberParts } from '../member-parts.ts'
 import { type Leadership, orFail, type Role } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
 
@@ -49,12 +47,7 @@ const NO_ROOM = 'the disk of the leader has no room for the backup in addition t
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
 /** The member whose data is replaced. The methods return its current state. */
-export interface ReplacedMember {
-  readonly serverId: number
-  readonly replica: Replica
-  readonly runtime: Runtime
-  readonly logger: Logger
-  readonly membership: EnsembleMembership
+export interface ReplacedMember extends Omit<MemberParts, 'endpoints'> {
   readonly epochs: KeptEpochs
   /** The largest packet data, in bytes. */
   readonly packetLengthMax: number
@@ -65,7 +58,6 @@ export interface ReplacedMember {
   /** True while this member synchronises learners or is being synchronised. */
   isSynchronising(): boolean
   leaderId(): number | null
-  readonly onFailure: (error: Error) => void
 }
 
 /** A restore whose snapshot is being written. */
