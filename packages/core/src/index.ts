@@ -106,7 +106,7 @@ export {
   type NotKept,
 } from './zab/kept-connections.ts'
 export { type Checkpoint, Leader } from './zab/leader.ts'
-export type { LeaderEffects } from './zab/leader-effects.ts'
+export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { Learner } from './zab/learner.ts'
 export type { ConfigEffects, LearnerEffects, Revalidation } from './zab/learner-effects.ts'

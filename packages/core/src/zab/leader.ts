@@ -77,7 +77,7 @@ export class Leader<Link extends object> {
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
     // Rule copied-disk-is-new.
-    if (options.isDiskFromElsewhere) this.disks.addNewcomer(options.sid)
+    if (options.isDiskFromElsewhere) this.disks.newcomers.add(options.sid)
   }
 
   // State that the server's leader role reads.
@@ -130,15 +130,15 @@ export class Leader<Link extends object> {
   /** A description for operators of what this leader is waiting for, or null if it serves. */
   get obstacle(): string | null {
     if (this.state === 'leading' || this.state === 'over') return null
-    if (this.disks.strangerIds.length > 0) {
-      return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.strangerIds)}`
+    if (this.disks.strangers.size > 0) {
+      return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.strangers)}`
     }
     const missing = this.voters.missing(this.quorum.acks)
-    const isHeldBack = this.quorum.hasAllQuorums() && this.disks.newcomerIds.length > 0
+    const isHeldBack = this.quorum.hasAllQuorums() && this.disks.newcomers.size > 0
     if (isHeldBack && this.options.isDiskFromElsewhere)
       return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
     return isHeldBack
-      ? `${missing}, since the disk of ${serverNames(this.disks.newcomerIds)} is new or from elsewhere, and may lack writes`
+      ? `${missing}, since the disk of ${serverNames(this.disks.newcomers)} is new or from elsewhere, and may lack writes`
       : missing
   }
 
@@ -480,7 +480,7 @@ export class Leader<Link extends object> {
     const isNewDisk = currentEpoch === 0 && lastZxid === 0 && (this.options.hasTransactions || lineage.knowsFingerprints)
     // Rule copied-disk-is-new.
     if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory())
-      this.disks.addNewcomer(learner.sid)
+      this.disks.newcomers.add(learner.sid)
     this.countPromise(learner.sid)
   }
 
@@ -501,18 +501,18 @@ export class Leader<Link extends object> {
     const { sid, isObserver } = learner
     this.close(link, 'its history contradicts that of this server, and no quorum has decided between the two yet')
     if (sid === null || isObserver) return
-    this.disks.addStranger(sid)
+    this.disks.strangers.add(sid)
     // If a standalone server has used this leader's disk, its history is suspect, so the leader gives way without being outvoted.
     if (!this.options.hasServedAlone && !this.disks.isOutvoted(this.quorum.verifiers)) return
-    this.effects.outvoted(this.disks.strangerIds)
-    this.resign(`the history of this server contradicts that of the ensemble: ${serverNames(this.disks.strangerIds)}`)
+    this.effects.outvoted([...this.disks.strangers])
+    this.resign(`the history of this server contradicts that of the ensemble: ${serverNames(this.disks.strangers)}`)
   }
 
   private refuseAhead(link: Link, learner: LearnerState, currentEpoch: number): void {
     const { sid, lineage } = learner
     this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(lineage.zxid)}`)
     if (sid === null || !this.configs.committed.voters.has(sid)) return
-    this.disks.addAhead(sid)
+    this.disks.ahead.add(sid)
     // If no quorum is possible without the server that is ahead, resign now, so that this other server can lead.
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, other] of this.learners) if (other.sid !== null) inTouch.add(other.sid)
@@ -684,7 +684,7 @@ export class Leader<Link extends object> {
   private beatPhase(): void {
     this.phaseBeats++
     if (this.phaseBeats <= this.options.initLimitTicks * 2) return
-    if (this.disks.strangerIds.length > 0 || this.disks.newcomerIds.length > 0) {
+    if (this.disks.strangers.size > 0 || this.disks.newcomers.size > 0) {
       this.resign(`no quorum within initLimit, ${this.options.initLimitTicks} ticks: this server waits for ${this.obstacle}`)
       return
     }

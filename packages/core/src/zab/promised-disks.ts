@@ -13,35 +13,14 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
  * history.
  */
 export class PromisedDisks {
-  private readonly newcomers = new Set<number>()
-  private readonly strangers = new Set<number>()
-  private readonly ahead = new Set<number>()
+  /** The servers whose disks are new. */
+  readonly newcomers: Set<number> = new Set()
+  /** The servers whose histories contradict that of this leader. */
+  readonly strangers: Set<number> = new Set()
+  /** The servers whose histories continue after the end of this leader's history. */
+  readonly ahead: Set<number> = new Set()
   /** An operator has allowed new disks to count towards the quorum. */
   areNewDisksApproved = false
-
-  /** The server's disk is new. */
-  addNewcomer(sid: number): void {
-    this.newcomers.add(sid)
-  }
-
-  /** The server's history contradicts that of this leader. */
-  addStranger(sid: number): void {
-    this.strangers.add(sid)
-  }
-
-  /** The server's history continues after the end of this leader's history. */
-  addAhead(sid: number): void {
-    this.ahead.add(sid)
-  }
-
-  /** Servers whose disks are new, for messages. */
-  get newcomerIds(): readonly number[] {
-    return [...this.newcomers]
-  }
-
-  get strangerIds(): readonly number[] {
-    return [...this.strangers]
-  }
 
   /** Whether the leader may proceed with the promises of `acks`, although new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {

@@ -4,7 +4,7 @@
 // tskeeper servers announce their limits in their first packets. Apache's servers do not, and take jute.maxbuffer only from a
 // Java system property. Release 0.1.0 does not announce its limit either, but it can be probed (limit-probe.ts).
 
-import type { QuorumVerifier } from '@tskeeper/core'
+import type { LeaderConfigs } from '@tskeeper/core'
 import { ByteReader, QuorumPacketType, readLearnerInfoData } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
@@ -31,11 +31,6 @@ export interface MemberLimit {
 
 type LearnerLink = Pick<QuorumLink, 'isOpen' | 'name'>
 type LimitSettings = Pick<ServerConfig, 'juteMaxBuffer' | 'juteMaxBufferExtraSize' | 'silentReadableBytes' | 'isSilentLimitSet'>
-
-interface ConfigsInForce {
-  readonly committed: QuorumVerifier
-  readonly lastSeen: QuorumVerifier
-}
 
 /** Returns advice for the operator about a limit that is lower than this server's. */
 export function adviceOn({ isTold }: MemberLimit): string {
@@ -142,16 +137,12 @@ export class MemberLimits {
    * The smallest limit of this server, the voters, and the connected observers. Servers outside the configuration do not count: they must
    * not limit the clients' writes.
    */
-  smallest({ committed, lastSeen }: ConfigsInForce): MemberLimit {
+  smallest({ committed, lastSeen }: Readonly<LeaderConfigs>): MemberLimit {
     let smallest = this.own
     for (const [serverId, { link, isObserver, limit }] of this.members) {
       if (limit.bytes >= smallest.bytes || (isObserver && !link.isOpen)) continue
-      if (names(committed, serverId) || names(lastSeen, serverId)) smallest = limit
+      if (committed.member(serverId) !== null || lastSeen.member(serverId) !== null) smallest = limit
     }
     return smallest
   }
-}
-
-function names(config: QuorumVerifier, serverId: number): boolean {
-  return config.voters.has(serverId) || config.observers.has(serverId)
 }

@@ -4,6 +4,7 @@ import {
   beginSnapshot,
   type CommittedWindow,
   firstRootOf,
+  type Leader,
   type LearnerLineage,
   LearnerSync,
   mayDifferInRoot,
@@ -37,13 +38,7 @@ const LOG_SLICE_BYTES = 512 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
 /** The state machine that synchronises a learner: that of a leader, or of a follower that feeds observers. */
-export interface SyncMaster {
-  beginSync(link: QuorumLink, kind: SyncKind): boolean
-  handedOver(link: QuorumLink): void
-  close(link: QuorumLink, reason: string): void
-  progressed(link: QuorumLink): void
-  sidOf(link: QuorumLink): number | null
-}
+export type SyncMaster = Pick<Leader<QuorumLink>, 'beginSync' | 'handedOver' | 'close' | 'progressed' | 'sidOf'>
 
 export interface SyncSenderParts {
   readonly leader: SyncMaster
