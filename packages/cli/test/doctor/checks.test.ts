@@ -8,6 +8,7 @@ import { checkDiskSpeed } from '../../src/doctor/checks/disk-speed.ts'
 import { checkFiles } from '../../src/doctor/checks/files.ts'
 import { checkLeaders } from '../../src/doctor/checks/leaders.ts'
 import { checkLimits } from '../../src/doctor/checks/limits.ts'
+import { checkLongLists } from '../../src/doctor/checks/long-lists.ts'
 import { checkListedPorts, checkMembership } from '../../src/doctor/checks/membership.ts'
 import { checkPorts } from '../../src/doctor/checks/ports.ts'
 import { checkQuorum } from '../../src/doctor/checks/quorum.ts'
@@ -145,6 +146,14 @@ test('set-aside data is reported as a note that lists its folders', () => {
   const set_aside = ['/data/set-aside/20261222-122501-refused']
   expect(told(checkSetAside(exampleFacts([exampleMember(2, {}, { set_aside })])))).toEqual([
     'note: Server 2 has set history aside:\n/data/set-aside/20261222-122501-refused',
+  ])
+})
+
+test('the long lists of two closed nodes are two warnings, however many members have sent them', () => {
+  const lists = { oversized_lists: [20, 30].map((children) => ({ path: 'a closed node', children, bytes: 2_000_000 })) }
+  expect(told(checkLongLists(exampleFacts([exampleMember(1, {}, lists), exampleMember(2, {}, lists)])))).toEqual([
+    'warning: A client has listed a closed node, whose 20 children take about 2000000 bytes.',
+    'warning: A client has listed a closed node, whose 30 children take about 2000000 bytes.',
   ])
 })
 

@@ -1,6 +1,7 @@
 // How a server sizes its budget for writes, and how connections share it.
 
 import { expect, onTestFinished, test } from 'vitest'
+import { ConnectionStatistics } from '../../src/connections/listener/connection-statistics.ts'
 import { WriteBudget } from '../../src/requests/write-budget.ts'
 import { createRequest, existsRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
 
@@ -48,6 +49,15 @@ test.each([
   saturate(budget, 10_000, 100_000, 50)
   budget.admitted(LARGE, 10_000 + pauseMs)
   expect(budget.room > 0).toBe(isKept)
+})
+
+test('`top` counts the part of each wait that lies within its measurement', () => {
+  const statistics = new ConnectionStatistics(0)
+  statistics.heldSinceMs = 100
+  statistics.beginMeasurement(400)
+  statistics.released(450)
+  statistics.heldSinceMs = 900
+  expect(statistics.measuredHeldMs(1000)).toBe(150)
 })
 
 /** A server with a node, and with clients whose writes stay in flight until `commit`. */

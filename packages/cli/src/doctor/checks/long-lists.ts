@@ -4,7 +4,9 @@ import type { Finding } from '../finding.ts'
 /** Reports lists of children that are too long for Apache's Java client. Each is reported once, even if several members sent it. */
 export function checkLongLists(facts: EnsembleFacts): readonly Finding[] {
   const lists = diagnosed(facts).flatMap(({ diagnosis }) => diagnosis.oversized_lists ?? [])
-  return Array.from(new Map(lists.map((list) => [list.path, list])).values(), ({ path, children, bytes }) => ({
+  // Closed nodes share one placeholder instead of a path.
+  const distinct = new Map(lists.map((list) => [list.path.startsWith('/') ? list.path : list.children, list]))
+  return Array.from(distinct.values(), ({ path, children, bytes }) => ({
     severity: 'warning',
     problem: `A client has listed ${path}, whose ${children} children take about ${bytes} bytes.`,
     meaning:

@@ -28,6 +28,11 @@ test('requests add up over the members, while the tree, which they share, counts
   })
 })
 
+test('the waits of held writers add up, and a member of 0.4.0 reports none', () => {
+  const reports = [{}, { held_ms: 600 }, { held_ms: 200 }].map((figures) => report({ clients: [client('a', figures)] }))
+  expect(new TopViewer().next(reports).clients).toMatchObject([{ held_ms: 400 }])
+})
+
 test('growth covers the last minute', () => {
   const viewer = new TopViewer()
   viewer.next([report({ growth: [['/slow', 6, 0]] })])
