@@ -161,7 +161,7 @@ test('above `globalOutstandingLimit`, a connection is read again as soon as its 
   busy.send(...writes(3, 10))
   expect(quiet.isRead).toBe(false)
   const loads: number[] = []
-  quiet.resume = () => void loads.push(Number(inFlight()))
+  quiet.resume = () => void loads.push(inFlight())
   commit()
   expect(loads).toEqual([3])
 })
