@@ -16,7 +16,7 @@ const EVENT_BYTES_OWED_MIN = 256 * 1024
  * A longer backlog of events is split into several buffers. A single buffer would be copied each time it grows, and again for an
  * I/O thread, and so take three times the backlog's size.
  */
-const BACKLOG_BUFFER_BYTES = 1024 * 1024
+const BACKLOG_BUFFER_BYTES = 512 * 1024
 
 export class ClientOutput {
   /** The buffer to which replies and events are appended. */

@@ -26,7 +26,7 @@ function blockedOutput() {
   return { output, flusher, writes, addEvent }
 }
 
-test('a long backlog of events is sent in order, one MiB at a time, and each sent part stops counting against the limit', () => {
+test('a long backlog of events is sent in order, half a MiB at a time, and each sent part stops counting against the limit', () => {
   const { output, flusher, writes, addEvent } = blockedOutput()
   const count = 5000
   for (let number = 0; number < count; number++) addEvent(number)
@@ -37,7 +37,7 @@ test('a long backlog of events is sent in order, one MiB at a time, and each sen
   }
   output.send(output.gathered ?? output.begin())
 
-  expect(writes.map(({ length }) => Math.ceil(length / MIB))).toEqual([1, 1, 1, 1, 1])
+  expect(writes.map(({ length }) => Math.ceil((2 * length) / MIB))).toEqual(Array(10).fill(1))
   const expected = Array.from({ length: count }, (_, number) => Buffer.alloc(EVENT_BYTES, number))
   expect(Buffer.concat(writes).equals(Buffer.concat(expected))).toBe(true)
   expect(flusher.eventBytesOwed).toBe(0)
