@@ -106,3 +106,7 @@ test('a burst of large writes stalls no reader, and keeps the leader', async () 
   expect(epochCount).toBe(1)
   expect(committedCount).toBeGreaterThan(40)
 })
+
+test.each([18_943, 126_619])('writers at several of five voters stall no reader: seed %i', async (seed) => {
+  expect((await simulate(burstScenario(seed))).failure).toBeNull()
+})

@@ -2,7 +2,7 @@
 // between members also the confirmations of leases. So the budget follows the rate at which the ensemble has lately committed them:
 //
 //   wanted     what it commits in three times the least latency of a write, or an efficient batch if that is more
-//   at most    what it commits in that latency and half a second
+//   at most    what it commits in half a second, plus that latency if a small write has shown it
 //
 // The rate is measured in rounds. A round lasts until one write, the probe, is answered. While writes meet no queue, the budget grows
 // from round to round. So a distant quorum gets as many writes as keep it busy, and a saturated one gets no more.
@@ -22,17 +22,21 @@ const UNQUEUED_LATENCIES = 3
 const QUEUE_MS_MAX = 500
 /** A budget that is not used stays valid for this many latencies, because it takes several of them to grow again. */
 const VALID_LATENCIES = 200
+/** The latency of a larger probe may come from a slow link instead of a distant one. */
+const SMALL_PROBE_MAX = 16 * 1024
 
 export class WriteBudget {
   private limit = BUDGET_MIN
   private validUntilMs = 0
   /** The cost of the unanswered writes of open connections. */
   private inFlight = 0
+  private lastCost = 0
   /** The cost of all writes so far whose connections closed before the reply, and the part of it that has left the queues. */
   private abandonedCost = 0
   private settledCost = 0
   /** It never rises: a backlog, whether this member's or another's, must not justify a longer one. */
   private leastLatencyMs = QUEUE_MS_MAX
+  private hasSentSmallProbe = false
   /** The writes that were answered in this round. `carried` leaves out the data of failed ones, which reached no log. */
   private readonly round = { beganMs: 0, count: 0, cost: 0, carried: 0 }
   /** When the probe was admitted; -1 if the next write becomes the probe. */
@@ -40,9 +44,10 @@ export class WriteBudget {
   /** The cost of the probe and of the unanswered writes before it. Writes are answered in order. */
   private untilProbe = 0
 
-  /** Negative if the budget is exceeded. */
+  /** Above 0 if nothing is in flight, or another write like the last one fits. The excesses of all members would add up. */
   get room(): number {
-    return this.limit - this.inFlight - (this.abandonedCost - this.settledCost)
+    const used = this.inFlight + (this.abandonedCost - this.settledCost)
+    return this.limit - used - Math.min(used, this.lastCost)
   }
 
   /** What a write with a frame of this length takes from the budget. */
@@ -52,12 +57,14 @@ export class WriteBudget {
 
   admitted(cost: number, nowMs: number): void {
     this.inFlight += cost
+    this.lastCost = cost
     if (this.probeSentMs < 0) this.beginProbe(nowMs)
   }
 
   private beginProbe(nowMs: number): void {
     this.probeSentMs = nowMs
     this.untilProbe = this.inFlight
+    this.hasSentSmallProbe ||= this.inFlight <= SMALL_PROBE_MAX
     if (nowMs - this.round.beganMs < QUEUE_MS_MAX) return
     // The server was idle, which says nothing about the rate.
     this.beginRound(nowMs)
@@ -112,7 +119,8 @@ export class WriteBudget {
     const rate = round.carried / Math.max(1, nowMs - round.beganMs)
     const batch = Math.min(BATCH_BYTES, (BATCH_WRITES * round.cost) / round.count)
     const wanted = Math.max(batch, rate * UNQUEUED_LATENCIES * leastLatencyMs)
-    return Math.max(BUDGET_MIN, Math.floor(Math.min(wanted, rate * (leastLatencyMs + QUEUE_MS_MAX), BUDGET_MAX)))
+    const longestMs = QUEUE_MS_MAX + (this.hasSentSmallProbe ? leastLatencyMs : 0)
+    return Math.max(BUDGET_MIN, Math.floor(Math.min(wanted, rate * longestMs, BUDGET_MAX)))
   }
 
   private beginRound(nowMs: number): void {

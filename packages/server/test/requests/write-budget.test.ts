@@ -30,7 +30,7 @@ function saturate(budget: WriteBudget, cost: number, bytesPerMs: number, distanc
 }
 
 test.each([
-  ['large writes on a slow link', LARGE, 1000, 1, 800],
+  ['large writes on a slow link', LARGE, 1000, 1, 500],
   ['small writes on a slow link', 300, 1000, 1, 510],
   ['a near quorum', 10_000, 100_000, 1, 33],
   ['a distant quorum', 10_000, 100_000, 50, 160],
@@ -83,9 +83,9 @@ function writes(count: number, bytes: number): Uint8Array[] {
 test('a burst stops in the middle of its chunk, lets a quiet client pass, and ends in order without an error', async () => {
   const { server, busy, quiet, commit, inFlight } = await stalled({ throttledOpWaitTime: 10 })
   busy.send(...writes(2000, 110), existsRequest(2001, '/a'))
-  expect([inFlight(), busy.isRead, server.metric('writes_held_back')]).toEqual([505, false, 1])
+  expect([inFlight(), busy.isRead, server.metric('writes_held_back')]).toEqual([504, false, 1])
   quiet.send(...writes(1, 100))
-  expect(inFlight()).toBe(506)
+  expect(inFlight()).toBe(505)
   server.advance(200)
   commit()
   expect(busy.takeReplies().map(({ xid, err }) => [xid, err])).toEqual(Array.from({ length: 2001 }, (_, at) => [at + 1, 0]))

@@ -10,6 +10,8 @@ const SEEDS_PER_RUN = 997
 /** 8 Mbit/s. */
 const LINK_BYTES_PER_MS = 1000
 const BURST_BYTES = 8_000_000
+/** Each writer may send one write above the budget. This is the limit in docs/operating/limits.md for these writes together. */
+const FORCED_BYTES_MAX = 1_000_000
 const CONNECT_MS = 2000
 
 export function hasBurst(seed: number): boolean {
@@ -22,7 +24,7 @@ export function burstScenario(seed: number): Scenario {
   const observerCount = random.pick([0, 0, 1])
   const memberCount = voterCount + observerCount
   const servers = Array.from({ length: random.pick([1, 1, 2, 5, 8]) }, () => 1 + random.below(memberCount))
-  const writeBytes = random.pick([50_000, 200_000])
+  const writeBytes = Math.min(random.pick([50_000, 200_000]), FORCED_BYTES_MAX / servers.length)
   const writeCount = BURST_BYTES / writeBytes / servers.length
   const waitMs = 100 + random.below(1000)
   return {
