@@ -9,6 +9,19 @@ export const OPEN_ACL: readonly Acl[] = [{ perms: Perm.all, scheme: 'world', id:
 export const READ_ACL: readonly Acl[] = [{ perms: Perm.read, scheme: 'world', id: 'anyone' }]
 /** Every identity of the node's creator may do everything; the server expands it. */
 export const CREATOR_ALL_ACL: readonly Acl[] = [{ perms: Perm.all, scheme: 'auth', id: '' }]
+/**
+ * The open ACL for a node that must not inherit under `acl.inherit`, which requires ADMIN on its parent. Every server drops the
+ * repeated entry.
+ */
+export const DELIBERATELY_OPEN_ACL: readonly Acl[] = [...OPEN_ACL, ...OPEN_ACL]
+/** A bit in `perms` that grants nothing. It marks an entry that a command will remove again, and that no child inherits. */
+export const TEMPORARY_ENTRY = 0x1_0000
+
+/** Whether the list is exactly the open ACL. */
+export function isOpenAcl(list: readonly Acl[]): boolean {
+  const entry = list[0]
+  return list.length === 1 && entry?.perms === Perm.all && entry.scheme === 'world' && entry.id === 'anyone'
+}
 
 /** Letters of the permissions, in the order in which they are shown. */
 const letters: readonly (readonly [letter: string, bit: number])[] = [

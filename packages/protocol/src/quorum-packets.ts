@@ -190,9 +190,10 @@ function identitiesEnd(view: DataView, authStart: number, end: number, lengthMax
 // tskeeper servers append an extension to the data of FOLLOWERINFO, OBSERVERINFO and LEADERINFO:
 //
 //     | mark, int | length of what follows, int | readableBytes, long | from a leader: zxid of its last transaction, long | fingerprint, int |
-//     | flags, int | from a leader: unloggedEpoch, int |
+//     | flags, int | from a leader: unloggedEpoch, int | with the flag INHERITS_ACLS: aclInherit, string |
 //
-// Apache's servers ignore it. New fields go at the end, and the length lets older servers skip them.
+// Apache's servers ignore it. The length tells which of the fields up to `unloggedEpoch` are present, so it counts no later field.
+// A flag announces each of those, and older servers do not read them.
 
 /** "tskp". */
 const EXTENSION_MARK = 0x74736b70
@@ -206,6 +207,7 @@ const HAS_KEEPER = 8
 const HAS_ADOPTED_EPOCH = 16
 const CLOSES_CONNECTIONS = 32
 const CARRIES_SILENCE = 64
+const INHERITS_ACLS = 128
 
 /** The tskeeper extension of FOLLOWERINFO, OBSERVERINFO and LEADERINFO. */
 export interface Extension {
@@ -235,6 +237,8 @@ export interface Extension {
    * does not log them.
    */
   readonly unloggedEpoch?: number | undefined
+  /** The leader's `acl.inherit`; absent or empty if it has none. An observer master passes on its leader's. */
+  readonly aclInherit?: string
 }
 
 export function writeExtension(out: ByteWriter, extension: Extension): void {
@@ -254,9 +258,11 @@ export function writeExtension(out: ByteWriter, extension: Extension): void {
       (hasKeeper ? HAS_KEEPER : 0) |
       (hasAdoptedEpoch ? HAS_ADOPTED_EPOCH : 0) |
       (extension.closesConnections ? CLOSES_CONNECTIONS : 0) |
-      (extension.carriesSilence ? CARRIES_SILENCE : 0),
+      (extension.carriesSilence ? CARRIES_SILENCE : 0) |
+      (extension.aclInherit ? INHERITS_ACLS : 0),
   )
   if (unloggedEpoch !== undefined) out.writeInt(unloggedEpoch)
+  if (extension.aclInherit) out.writeString(extension.aclInherit)
 }
 
 /** Returns null if the other server sent no extension. */
@@ -280,6 +286,7 @@ export function readExtension(input: ByteReader): Extension | null {
     ...((flags & CLOSES_CONNECTIONS) !== 0 && { closesConnections: true }),
     ...((flags & CARRIES_SILENCE) !== 0 && { carriesSilence: true }),
     ...(length >= flagsEnd + 4 && input.remaining() >= 4 && { unloggedEpoch: input.readInt() }),
+    ...((flags & INHERITS_ACLS) !== 0 && input.remaining() >= 4 && { aclInherit: input.readString() ?? '' }),
   }
 }
 

@@ -271,3 +271,17 @@ test('data that the caller writes in place gets its length', () => {
   expect(readSessionTouch(new ByteReader(data ?? new Uint8Array(0)))).toEqual({ sessionId: 7n, timeoutMs: 4000 })
   expect(authinfo).toBeNull()
 })
+
+test.each([
+  [null, {}],
+  [null, { unloggedEpoch: 3 }],
+  [{ zxid: 7, fingerprint: 9 }, {}],
+  [{ zxid: 7, fingerprint: 9 }, { unloggedEpoch: 3 }],
+])('acl.inherit follows the extension without changing its length: %j, %j', (lastTransaction, more) => {
+  const plain = { readableBytes: 5, lastTransaction, hasLeases: true, ...more }
+  const [before, after] = [new ByteWriter(), new ByteWriter()]
+  writeExtension(before, plain)
+  writeExtension(after, { ...plain, aclInherit: '/app,/é' })
+  expect(after.view.getInt32(4)).toBe(before.view.getInt32(4))
+  expect(readExtension(new ByteReader(after.toBytes()))).toEqual({ ...plain, aclInherit: '/app,/é' })
+})

@@ -5,7 +5,7 @@
 // Until then the node has `MISSING_ACL_ID`, which denies all access.
 
 import { assert } from '@tskeeper/protocol/basics'
-import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol/server'
+import { type Acl, isOpenAcl, OPEN_ACL } from '@tskeeper/protocol/server'
 import { digestScheme } from './digest-scheme.ts'
 
 /** The ACL of a node. Two lists are equal if they have the same entries in the same order. */
@@ -75,14 +75,14 @@ export class AclTable {
 
   /** Adds a reference to `list` and returns its id. Null means the open ACL. */
   idFor(list: AclList | null): number {
-    if (list === null || isOpen(list)) return OPEN_ACL_ID
+    if (list === null || isOpenAcl(list)) return OPEN_ACL_ID
     if (this.recent === null || !isEqual(this.recent.list, list)) this.recent = this.findOrInsert(list)
     this.recent.referenceCount += 1
     return this.recent.id
   }
 
   has(list: AclList): boolean {
-    return isOpen(list) || this.byKey.has(aclListKey(list))
+    return isOpenAcl(list) || this.byKey.has(aclListKey(list))
   }
 
   addReference(id: number): void {
@@ -124,7 +124,7 @@ export class AclTable {
     if (id === OPEN_ACL_ID) return OPEN_ACL_ID
     const restored = this.byId.get(id)
     if (restored === undefined || isPlaceholderAcl(restored.list)) return MISSING_ACL_ID
-    if (isOpen(restored.list)) return OPEN_ACL_ID
+    if (isOpenAcl(restored.list)) return OPEN_ACL_ID
     const entry = this.byKey.get(restored.key)
     assert(entry !== undefined, 'each ACL in the table must be indexed by its content')
     entry.referenceCount += 1
@@ -205,12 +205,6 @@ export function aclHeapBytes(list: AclList): number {
   let bytes = 256
   for (const { scheme, id } of list) bytes += 128 + 4 * (scheme.length + id.length)
   return bytes
-}
-
-function isOpen(list: AclList): boolean {
-  if (list.length !== 1) return false
-  const entry = list[0]
-  return entry !== undefined && entry.perms === Perm.all && entry.scheme === 'world' && entry.id === 'anyone'
 }
 
 function isEqual(left: AclList, right: AclList): boolean {

@@ -13,6 +13,7 @@ import {
   formatSequence,
   isCreateMode,
   isEphemeralMode,
+  isOpenAcl,
   isPlainPathBytes,
   isSequentialMode,
   isTtlMode,
@@ -30,6 +31,7 @@ import type { AclSchemes } from '../acl/acl-scheme.ts'
 import { type AclList, aclHeapBytes, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import type { Identity } from '../acl/auth-id.ts'
 import { fixUpAcl } from '../acl/fix-up.ts'
+import { InheritingPaths, inheritedAcl } from '../acl/inheritance.ts'
 import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
 import type { ReconfigAuthority } from '../membership/reconfig.ts'
@@ -65,6 +67,8 @@ import { PendingView } from './pending-view.ts'
 export interface PreparerOptions {
   readonly schemes: AclSchemes
   readonly isAclSkipped: boolean
+  /** The paths of `acl.inherit`. */
+  readonly inheritingPaths?: readonly string[]
   readonly isQuotaEnforced: boolean
   /** Whether closeSession transactions list the nodes that they delete. */
   readonly isCloseSessionListed: boolean
@@ -118,6 +122,8 @@ export class ChangePreparer {
   readonly hints: ChangeHints = new ChangeHints()
   private readonly database: Database
   private readonly options: PreparerOptions
+  /** Null if no node inherits. */
+  private readonly inheriting: InheritingPaths | null
 
   // The following fields describe the request that is being prepared.
   requester: Requester = SERVER
@@ -125,14 +131,14 @@ export class ChangePreparer {
   timeMs = 0
   /**
    * The size limit of a transaction. A transaction can be longer than its request, because `auth` in an ACL expands to all
-   * identities of the client.
+   * identities of the client, and because a node may inherit a long ACL.
    */
   transactionBytesMax: number = Number.POSITIVE_INFINITY
   /** The offset of the current transaction in its buffer. */
   private transactionStart = 0
   /** The size of the current transaction if it is too long, else 0. */
   tooLongBytes = 0
-  /** ACL entries added by expanding `auth`. They cost time and memory that the request's size does not show. */
+  /** ACL entries added by `auth` or by inheritance. They cost time and memory that the request's size does not show. */
   expandedAclEntries = 0
   /** Scratch space for a path with its sequence number appended. */
   private readonly sequencedPath: ByteArea = newByteArea(PATH_BYTES_MAX + SEQUENCE_BYTES_MAX)
@@ -140,6 +146,7 @@ export class ChangePreparer {
   constructor(database: Database, options: PreparerOptions) {
     this.database = database
     this.options = options
+    this.inheriting = options.inheritingPaths?.length ? new InheritingPaths(options.inheritingPaths) : null
     this.view = new PendingView(database.tree)
   }
 
@@ -190,7 +197,7 @@ export class ChangePreparer {
     const { view } = input
     if (pathLength < 0) return ErrorCode.MARSHALLING_ERROR
     if (!hasSlashAndNoNul(view, pathStart, pathLength)) return ErrorCode.BAD_ARGUMENTS
-    const acl = isOpen ? null : this.fixUpAcl(wantedAcl)
+    let acl = isOpen ? null : this.fixUpAcl(wantedAcl)
     if (!isOpen && acl === null) return ErrorCode.INVALID_ACL
 
     const { tree } = this.database
@@ -226,6 +233,7 @@ export class ChangePreparer {
     )
       return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
+    if (this.inheriting?.covers(path.bytes, start, length)) acl = this.aclBelow(parent, acl)
 
     const parentCversion = asked > 0 && asked > counter ? asked : (counter + 1) | 0
     const isEphemeral = isEphemeralMode(flags)
@@ -259,6 +267,19 @@ export class ChangePreparer {
       nodes.getInt(pendingParent, DIGEST),
     )
     return ErrorCode.OK
+  }
+
+  /**
+   * The ACL of a new node below a path of `acl.inherit`. Null stands for a request with exactly the open ACL. If `asked` is open
+   * nevertheless, the request was for `DELIBERATELY_OPEN_ACL`.
+   */
+  private aclBelow(parent: number, asked: AclList | null): AclList | null {
+    const aclId = this.database.tree.nodes.getInt(parent, ACL_ID)
+    if (aclId === OPEN_ACL_ID) return asked
+    if (asked !== null && (!isOpenAcl(asked) || this.isAllowed(parent, Perm.admin))) return asked
+    const acl = inheritedAcl(this.database.acls.list(aclId))
+    this.expandedAclEntries += acl.length
+    return acl
   }
 
   /**

@@ -68,7 +68,7 @@ export class Preparer {
     return this.multis.askedParts
   }
 
-  /** The number of ACL entries that `auth` has added to requests since the last call. */
+  /** The number of ACL entries that `auth` and inheritance have added to requests since the last call. */
   takeExpandedAclEntries(): number {
     const count = this.changes.expandedAclEntries
     this.changes.expandedAclEntries = 0

@@ -22,7 +22,7 @@ const RESTRICTIONS = anyOf(
   String.raw`(java\.security\.auth\.login\.config|sasl\.serverconfig|security\.auth_to_local|quorum\.auth\.server\.\w+)=.+`,
   String.raw`.*ssl\..*(trustStore\.location|protocol|enabledProtocols|ciphersuites|authProvider)=.+|ssl\..*clientAuth=(?!none$).+`,
   String.raw`(DigestAuthenticationProvider\.enabled|allowSaslFailedClients|(client\.)?portUnification|skipACL)=(false|no)`,
-  String.raw`ssl\.quorum\.allowReverseDnsLookup=false`,
+  String.raw`ssl\.quorum\.allowReverseDnsLookup=false|acl\.inherit=/.+`,
 )
 
 /** Keys about TLS or logins that are common in flags and files, and that restrict nothing on Apache's server either. */

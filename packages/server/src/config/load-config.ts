@@ -2,7 +2,7 @@
 // same mistake produces the same message.
 
 import { isAbsolute } from 'node:path'
-import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseRole } from '@tskeeper/core'
+import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseInheritingPaths, parseRole } from '@tskeeper/core'
 import { type Logger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
@@ -196,6 +196,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     containerMaxNeverUsedIntervalMs: settings.long('znode.container.maxNeverUsedIntervalMs'),
     fourLetterWordWhitelist: settings.list('4lw.commands.whitelist'),
     skipAcl: settings.yesNo('skipACL'),
+    inheritingPaths: parseInheritingPaths(settings.list('acl.inherit'), settings.originOf('acl.inherit')),
     isDigestAuthEnabled: settings.boolean('DigestAuthenticationProvider.enabled'),
     digestAlgorithm: settings.textOrDefault('DigestAuthenticationProvider.digestAlg'),
     superDigest: emptyAsNull(settings.text('DigestAuthenticationProvider.superDigest')),

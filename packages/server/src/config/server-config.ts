@@ -130,6 +130,8 @@ export interface ServerConfig {
   /** The allowed four-letter words, or `['*']`. */
   readonly fourLetterWordWhitelist: readonly string[]
   readonly skipAcl: boolean
+  /** `acl.inherit`, sorted and without redundant paths. */
+  readonly inheritingPaths: readonly string[]
   readonly isDigestAuthEnabled: boolean
   readonly digestAlgorithm: string
   readonly superDigest: string | null

@@ -220,6 +220,7 @@ export class Replica {
     const preparer = new Preparer(this.database, {
       schemes: authentication.schemes,
       isAclSkipped: config.skipAcl,
+      inheritingPaths: config.inheritingPaths,
       isQuotaEnforced: config.enforceQuota,
       isCloseSessionListed: config.isCloseSessionTxnEnabled,
       isReconfigEnabled: config.reconfigEnabled,

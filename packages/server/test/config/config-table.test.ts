@@ -95,6 +95,7 @@ const OTHER_VALUES_BY_TYPE: Readonly<Record<SettingType, string>> = {
 const OTHER_VALUES: Readonly<Record<string, string>> = {
   'tracing.endpoint': 'http://collector:4318',
   ioThreads: '2',
+  'acl.inherit': '/app',
   'log.format': 'json',
   maxSessionTimeout: '70000',
   'snapshot.compression.method': 'gz',

@@ -17,6 +17,12 @@ export const accessSettings: ConfigSection = {
       },
     ),
     setting('skipACL', 'yes-no', '`yes` lets every client do everything.', { property: true, default: 'no' }),
+    setting(
+      'acl.inherit',
+      'text',
+      "Comma-separated paths, such as `/app,/kafka`. Below them, a node that is created with the open ACL [gets its parent's ACL](security.md#a-closed-subtree-for-each-program). Set it on all members. This setting is specific to tskeeper.",
+      { property: true, defaultNote: 'no node inherits', importance: 'should' },
+    ),
     setting('enableEagerACLCheck', 'boolean', 'Check ACLs before a learner forwards a request to the leader.', {
       ...off,
       importance: 'rare',

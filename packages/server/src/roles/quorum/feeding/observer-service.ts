@@ -51,6 +51,7 @@ export interface ObserverUpstream {
   readonly areSyncsConfirmed: boolean
   /** See `Extension`. */
   readonly hasKeeper: boolean
+  readonly aclInherit: string
   readonly unloggedEpoch: number | undefined
   /** Reports all active sessions to the leader, and calls `confirmed` when the leader has confirmed their leases. */
   askForLeases(confirmed: () => void): void
@@ -260,6 +261,7 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
       lastTransaction: parts.lineage.lastMark(),
       hasLeases: upstream.areSyncsConfirmed,
       hasKeeper: upstream.hasKeeper,
+      aclInherit: upstream.aclInherit,
       unloggedEpoch: upstream.unloggedEpoch,
     })
     link.flushLater()

@@ -286,7 +286,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const lastTransaction = this.parts.lineage.lastMark()
     const { unloggedEpoch } = this
     const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.parts.config.hasKeeperExtensions, unloggedEpoch }
-    writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, ...features })
+    const aclInherit = this.parts.config.inheritingPaths.join()
+    writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, aclInherit, ...features })
     link.flushLater()
   }
 

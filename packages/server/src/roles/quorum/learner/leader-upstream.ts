@@ -38,6 +38,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   /** See `Extension`. */
   unloggedEpoch: number | undefined
   hasKeeper = false
+  aclInherit = ''
   readonly isRemote = true
   readonly pipeline = null
   limitProbe: LimitProbe | null = null
@@ -67,6 +68,13 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     this.knowsHandover = extension?.knowsHandover === true
     this.hasKeeper = extension?.hasKeeper === true
     this.unloggedEpoch = extension?.unloggedEpoch
+    this.aclInherit = extension?.aclInherit ?? ''
+    const own = this.parts.config.inheritingPaths.join()
+    if (own === this.aclInherit) return
+    this.parts.logger.error(
+      `acl.inherit is ${own || 'not set'} on this server, but ${this.aclInherit || 'not set or not supported'} on its leader. ` +
+        "The leader's setting decides which new nodes stay open. Run tskeeper 0.5.0 or later with the same acl.inherit on all members",
+    )
   }
 
   termOf(epoch: number): LeaderTerm {

@@ -1,0 +1,36 @@
+import { expect, test } from 'vitest'
+import { load, refusal } from './sources.ts'
+
+const loadWith = (line: string) => load(`dataDir=/srv/data\nclientPort=2181\n${line}\n`)
+
+test.each([
+  ['', []],
+  ['acl.inherit=', []],
+  ['acl.inherit=/kafka, /app/a,/app,/app,/apple,', ['/app', '/apple', '/kafka']],
+  ['acl.inherit=/zookeepers,/my app', ['/my app', '/zookeepers']],
+])('the line "%s" gives the paths %j', (line, paths) => {
+  expect(loadWith(line).config.inheritingPaths).toEqual(paths)
+})
+
+test.each([
+  ['/', '/ is not allowed'],
+  ['/app,/zookeeper', '/zookeeper is not allowed'],
+  ['/zookeeper/quota', '/zookeeper/quota is not allowed'],
+  ['true', '"true" is not a path (Path must start with / character)'],
+  ['/app/', '"/app/" is not a path (Path must not end with / character)'],
+  ['/app /kafka', 'it has a comment, or a separator other than a comma'],
+  ['/app;/kafka', 'it has a comment, or a separator other than a comma'],
+])('acl.inherit=%s is refused', (value, problem) => {
+  const { exitCode, cause } = refusal(() => loadWith(`acl.inherit=${value}`))
+  expect(exitCode).toBe(2)
+  expect(cause).toContain(`acl.inherit=${value} in /srv/conf/zoo.cfg is invalid: ${problem}`)
+  expect(cause).toContain('as in acl.inherit=/app,/kafka')
+})
+
+test('a comment after the paths is refused, because it would become a part of the last one', () => {
+  expect(refusal(() => loadWith('acl.inherit=/app # ours')).cause).toContain('it has a comment')
+})
+
+test('a misspelt key is refused, because new nodes would stay open', () => {
+  expect(refusal(() => loadWith('acl.inherits=/app')).cause).toContain('write acl.inherit, or remove it')
+})
