@@ -9,25 +9,35 @@ import type { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { RawClient } from '../support/raw-client.ts'
 import { freePort } from '../support/server-process.ts'
 import { Programs } from './programs.ts'
-import { creationsOf, look, migrateAndKillLeaders, startApacheEnsemble } from './troubled-ensemble.ts'
+import { creationsOf, look, migrateAndKillLeaders, startEnsemble } from './troubled-ensemble.ts'
 
 const BROKERS = ['1', '2', '3']
 const SERVICE = 'zookeeper/localhost'
 const KAFKA = 'kafka/localhost'
+/** The brokers ask for the open ACL, and the servers close their nodes. */
+const INHERITED = 'Kerberos and acl.inherit'
+const KAFKA_ONLY = [{ perms: 31, scheme: 'sasl', id: 'kafka' }]
 
 test.each([
   ['3.9.1', 'no login', 'kafka-3.9'],
   ['3.9.1', 'Kerberos', 'kafka-3.9'],
+  ['3.9.1', INHERITED, 'kafka-3.9'],
   ['2.8.2', 'no login', 'kafka-2.8'],
 ])('Kafka %s with %s loses no session, topic or message, and replaces a dead controller', async (version, login, folder) => {
   const jars = fetchJars(join(import.meta.dirname, folder, 'pom.xml'), `kafka-${version}`, `kafka_2.13-${version}.jar`)
   if ('problem' in jars) throw new Error(jars.problem)
   const java = [...SHORT_LIVED_JAVA_FLAGS, '-Xmx512m', '-Dorg.slf4j.simpleLogger.defaultLogLevel=error', '-cp', jars.classPath]
-  await using realm = login === 'Kerberos' ? await KerberosRealm.start({ principals: [SERVICE, KAFKA] }) : null
-  await using ensemble = await startApacheEnsemble(realm === null ? {} : serverProperties(realm))
+  await using realm = login === 'no login' ? null : await KerberosRealm.start({ principals: [SERVICE, KAFKA] })
+  const inherits = login === INHERITED
+  const properties = {
+    ...(realm === null ? {} : serverProperties(realm)),
+    ...(inherits && { 'zookeeper.acl.inherit': '/kafka' }),
+  }
+  await using ensemble = await startEnsemble(inherits ? 'ours' : 'apache', properties)
+  if (inherits) await (await ensemble.connect(1)).create('/kafka', '', { acl: KAFKA_ONLY })
   await using programs = new Programs('SIGKILL')
   const addresses: string[] = []
-  for (const id of BROKERS) addresses.push(await startBroker(programs, ensemble, java, id, realm))
+  for (const id of BROKERS) addresses.push(await startBroker(programs, ensemble, java, id, realm, login === 'Kerberos'))
   const ephemerals = ['/kafka/controller', ...BROKERS.map((id) => `/kafka/brokers/ids/${id}`)]
   await programs.until('all brokers register', async () => !(await creationsOf(ensemble, ephemerals)).includes(null))
   const registered = await creationsOf(ensemble, ephemerals)
@@ -57,7 +67,16 @@ test.each([
   const topics = await (await ensemble.connect(1)).getChildren('/kafka/brokers/topics')
   expect(topics).toEqual(expect.arrayContaining(reported('created')))
   expect((await meaning('/brokers/topics/orders/partitions/0/state'))?.['in sync']?.split(', ').sort()).toEqual(others)
-  if (realm !== null) {
+  if (inherits) {
+    const client = await ensemble.connect(1)
+    // The loop also visits the paths that it appends.
+    const paths = ['/kafka']
+    for (const path of paths) {
+      expect((await client.getAcl(path)).acl, path).toEqual(KAFKA_ONLY)
+      paths.push(...(await client.getChildren(path)).map((name) => `${path}/${name}`))
+    }
+    expect(paths).toContain('/kafka/brokers/topics/orders/partitions/0/state')
+  } else if (realm !== null) {
     const anonymous = await RawClient.connect('127.0.0.1', ensemble.portsOf(1).client)
     // The controller wrote this node on our servers, with an ACL for the identity that it has proved.
     expect((await anonymous.getAcl('/kafka/controller')).acl).toContainEqual({ perms: 31, scheme: 'sasl', id: 'kafka' })
@@ -92,6 +111,7 @@ async function startBroker(
   java: readonly string[],
   id: string,
   realm: KerberosRealm | null,
+  setsAcls: boolean,
 ): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`
   const name = `broker-${id}`
@@ -100,7 +120,7 @@ async function startBroker(
     `listeners=PLAINTEXT://${address}`,
     `log.dirs=${join(programs.directory, name)}`,
     `zookeeper.connect=${ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(',')}/kafka`,
-    `zookeeper.set.acl=${realm !== null}`,
+    `zookeeper.set.acl=${setsAcls}`,
   ]
   const properties: Record<string, string> =
     realm === null ? {} : { ...loginProperties(realm, 'Client', KAFKA), 'zookeeper.server.principal': SERVICE }

@@ -4,13 +4,18 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { meaningOf } from '../../packages/console/src/decode/meaning.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { RawReplyError, type RawStat } from '../support/raw-client.ts'
+import type { ServerTarget } from '../support/server-process.ts'
 
 const KILL_COUNT = 3
 
 export function startApacheEnsemble(properties: Readonly<Record<string, string>> = {}): Promise<ProcessEnsemble> {
+  return startEnsemble('apache', properties)
+}
+
+export function startEnsemble(target: ServerTarget, properties: Readonly<Record<string, string>>): Promise<ProcessEnsemble> {
   // Keep the default tick, because a shorter one would cap the session timeouts that the applications request.
   const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, extendedTypesEnabled: null }
-  return ProcessEnsemble.start([{ target: 'apache' }, { target: 'apache' }, { target: 'apache' }], {
+  return ProcessEnsemble.start([{ target }, { target }, { target }], {
     config,
     systemProperties: () => properties,
   })

@@ -5,6 +5,7 @@ import { checkClocks } from './checks/clocks.ts'
 import { checkDiskRoom } from './checks/disk-room.ts'
 import { checkDiskSpeed } from './checks/disk-speed.ts'
 import { checkFiles } from './checks/files.ts'
+import { checkInheritance, isInheritanceUsed } from './checks/inherited-acls.ts'
 import { checkLeaders } from './checks/leaders.ts'
 import { checkLimits } from './checks/limits.ts'
 import { checkLongLists } from './checks/long-lists.ts'
@@ -40,6 +41,7 @@ export const CHECKS: readonly Check[] = [
   { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
   { name: 'long lists', needsDiagnosis: true, run: checkLongLists },
   { name: 'limits', needsDiagnosis: true, run: checkLimits },
+  { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isInheritanceUsed, run: checkInheritance },
   { name: 'clocks', needsDiagnosis: true, run: checkClocks },
   { name: 'number of voters', needsDiagnosis: false, run: checkVoters },
   { name: 'releases', needsDiagnosis: false, run: checkVersions },

@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path'
 import { serverNames } from '@tskeeper/server/tools'
-import { SERVER_OPTIONS, targetOf } from '../admin-options.ts'
+import { authorizationOf, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { type CommandLine, readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
@@ -12,6 +12,7 @@ import { withDigests } from '../members/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../members/facts.ts'
 import { followerCountOf } from '../members/standing.ts'
 import { checkFiles } from './checks/files.ts'
+import { openNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
 import type { Check, Finding, Severity } from './finding.ts'
@@ -35,6 +36,10 @@ const SYNTAX = {
     admin: SERVER_OPTIONS.admin,
     config: { value: 'FILE', help: 'also check this local configuration file' },
     security: { help: 'also list the open items of the security checklist' },
+    auth: {
+      ...SERVER_OPTIONS.auth,
+      help: `for --security, which names only the nodes that you may list: ${SERVER_OPTIONS.auth.help}`,
+    },
     json: { help: 'print the findings as JSON' },
   },
 } as const
@@ -47,12 +52,18 @@ interface Examination {
   readonly keytabs: readonly Finding[] | null
   /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
   readonly ownName: readonly Finding[] | null
+  readonly searches?: readonly Check[]
 }
 
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
   try {
     const given = readCommandLine(SYNTAX, args, environment)
-    return given === null ? 0 : report(await examine(given, environment), given, environment)
+    if (given === null) return 0
+    const examination = await examine(given, environment)
+    const searches = given.values.security
+      ? await openNodeChecks(examination.facts, authorizationOf(given.values, environment))
+      : []
+    return report({ ...examination, searches }, given, environment)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     environment.error(`${error.message}\n`)
@@ -83,7 +94,11 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   }
 }
 
-function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArguments, environment: Environment): number {
+function report(
+  { facts, keytabs, ownName, searches = [] }: Examination,
+  { values }: DoctorArguments,
+  environment: Environment,
+): number {
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
   const checks: Check[] = [
@@ -91,6 +106,7 @@ function report({ facts, keytabs, ownName }: Examination, { values }: DoctorArgu
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(checksSecurity ? securityChecks(facts) : []),
+    ...searches,
   ]
   const results = checks
     .filter(({ needsDiagnosis }) => isExamined || !needsDiagnosis)

@@ -42,6 +42,7 @@ export function readOwnFile(
       myId,
       membership: isDistributed ? membership : null,
       limits: sharedLimits(config),
+      aclInherit: config.inheritingPaths.join(),
     }
     return { facts, config }
   } catch (error) {

@@ -77,6 +77,8 @@ export interface Diagnosis {
   readonly secure_client_port: number
   readonly membership: string | null
   readonly limits: Readonly<Record<string, number | boolean>>
+  /** The paths of `acl.inherit`, separated by commas. Missing in earlier releases. */
+  readonly acl_inherit?: string
   /** Empty while a disk hangs. */
   readonly disks: readonly DiskFacts[]
   /** An operation that has been pending for `duration` milliseconds. Missing in earlier releases. */
@@ -123,6 +125,8 @@ export interface FileFacts {
   readonly myId: number | null
   readonly membership: Membership | null
   readonly limits: Diagnosis['limits']
+  /** See `Diagnosis.acl_inherit`. */
+  readonly aclInherit?: string
 }
 
 /** Whether the member accepts reads and writes. */

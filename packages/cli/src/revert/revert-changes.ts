@@ -11,6 +11,7 @@ import type { PastNode } from '@tskeeper/history/past-tree'
 import { baseName, counterOfChildName, formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
+import { OpenNodes } from '../shell/subtree/open-nodes.ts'
 import { type CounterRaise, checkRaises, raiseOperations } from '../shell/subtree/sequence-counters.ts'
 import { TemporaryAccess } from '../shell/subtree/temporary-access.ts'
 import { describeFailure } from '../shell/text/error-text.ts'
@@ -93,8 +94,9 @@ export async function carryOut(
   { steps }: RevertPlan,
   operation: OperationOptions,
   raises: ReadonlyMap<string, CounterRaise> = new Map(),
+  warn: (line: string) => void = () => undefined,
 ): Promise<RevertOutcome> {
-  return new Revert(client, steps, raises, operation).run()
+  return new Revert(client, steps, raises, operation).run(warn)
 }
 
 class Revert {
@@ -111,6 +113,7 @@ class Revert {
   private readonly created = new Set<string>()
   private readonly deletions = new Set<string>()
   private readonly done = new Set<string>()
+  private readonly openNodes = new OpenNodes()
 
   constructor(
     client: ZooKeeper,
@@ -134,12 +137,13 @@ class Revert {
     }
   }
 
-  async run(): Promise<RevertOutcome> {
+  async run(warn: (line: string) => void): Promise<RevertOutcome> {
     const access = this.creations.size > 0 ? await TemporaryAccess.prepare(this.client, this.operation) : null
     try {
       for (const batch of batchesOf(this.operations(access))) await this.commit(batch)
       for (const path of this.changed) if (!this.done.has(path)) access?.forget(path)
       await access?.end()
+      await this.openNodes.end(this.client, this.operation, warn, (path) => this.done.has(path))
       await this.setLists()
       await checkRaises(this.client, this.raises.values(), this.operation)
     } catch (error) {
@@ -178,7 +182,7 @@ class Revert {
         const raise = this.raises.get(path)
         const hasChildren = this.creations.has(path)
         const list = access !== null && (hasChildren || raise !== undefined) ? access.listForNew(path, acl) : acl
-        yield { type: 'create', path, data, acl: list, ...kindOf(step.past) }
+        yield { type: 'create', path, data, acl: this.openNodes.listForNew(path, list, data), ...kindOf(step.past) }
         // Servers delete an empty container once its counter is above 0. So a container's counter is raised only after the next
         // step, which creates its first child.
         yield* raiseOperations(container)

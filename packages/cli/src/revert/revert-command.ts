@@ -145,7 +145,7 @@ async function revert(request: RevertRequest, source: RevertSource, counters: Co
     await refuseOutdated(client, plan)
   }
   environment.progress?.(`Reverting ${plan.steps.length} nodes`)
-  const outcome = await carryOut(client, plan, {}, raises)
+  const outcome = await carryOut(client, plan, {}, raises, warn)
   environment.out(outcomeText(outcome))
   const exitCode = isWhole && outcome.changed.length === 0 && outcome.overwritten.length === 0 ? 0 : 1
   return { ...undone, exitCode, doneCount: outcome.doneCount, skipped: [...skipped, ...outcome.changed] }

@@ -5,7 +5,7 @@ import type { TransactionOperation } from '@tskeeper/client'
 /** The default number of operations per transaction. */
 export const BATCH_SIZE = 1000
 /** The limit on the paths, data and ACLs in one transaction, well below the servers' maximum packet size. */
-const BATCH_BYTES_MAX = 400_000
+export const BATCH_BYTES_MAX = 400_000
 
 /**
  * Splits the operations into batches, in order. Consecutive operations on one node stay together. An oversized operation gets its

@@ -64,8 +64,9 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
   )
 }
 
-function consequenceText({ shape }: RestorationReply): string {
+function consequenceText({ shape, warning }: RestorationReply): string {
   if (shape === null) return 'Restoring creates a new version. The current version stays in the history, and the ACL and children do not change.'
   const former = shape.kind === 'persistent' ? '' : ` (it was a ${shape.kind} node)`
-  return `The node was deleted. It will be recreated as a persistent node${former}, without children, and with its former ACL: ${aclText(shape.acl)}.`
+  const acl = warning === undefined ? `, and with its former ACL: ${aclText(shape.acl)}.` : `. ${warning}`
+  return `The node was deleted. It will be recreated as a persistent node${former}, without children${acl}`
 }

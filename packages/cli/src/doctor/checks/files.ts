@@ -33,6 +33,8 @@ function changesSinceStart(facts: EnsembleFacts, file: NonNullable<EnsembleFacts
   const changes = Object.entries(file.limits)
     .filter(([name, value]) => running.diagnosis.limits[name] !== value)
     .map(([name, value]) => `${name} is ${value} in the file and ${running.diagnosis.limits[name]} in the server`)
+  const [inFile, inServer] = [file.aclInherit, running.diagnosis.acl_inherit].map((paths) => paths || 'not set')
+  if (inFile !== inServer) changes.push(`acl.inherit is ${inFile} in the file and ${inServer} in the server`)
   const { membership } = facts
   if (file.membership !== null && membership !== null) {
     changes.push(

@@ -29,14 +29,14 @@ async function copy(call: CommandCall, context: CommandContext): Promise<Answer>
   const source = await openPlace(from, context)
   const target = await openPlace(to, context)
   refuseInside(source, target, 'copied')
-  const outcome = await carry(source, target, call, context)
+  const { closed, ...outcome } = await carry(source, target, call, context)
   if (call.has('c')) {
     await inSteps(target.path, (note) => {
       note(`copied ${outcome.copied} nodes`)
-      return checkCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r') })
+      return checkCopy(source, target, { context, hasAcl: call.has('a'), isDeep: call.has('r'), closed })
     })
   }
-  const checked = call.has('c') ? '; source and target are equal' : ''
+  const checked = call.has('c') ? `; source and target are equal${closed.size === 0 ? '' : ', except for inherited ACLs'}` : ''
   const out = [
     `Copied ${outcome.copied} nodes${outcome.skipped === 0 ? '' : `, left ${outcome.skipped} ephemeral ones`}${checked}`,
   ]
@@ -48,7 +48,7 @@ async function carry(
   target: Place,
   call: CommandCall,
   context: CommandContext,
-): Promise<{ readonly copied: number; readonly skipped: number }> {
+): Promise<{ readonly copied: number; readonly skipped: number; readonly closed: ReadonlySet<string> }> {
   const { operation } = context
   const warn = (line: string): void => context.warn(line)
   const counters = counterPolicy('-counters', call.value('counters'))
@@ -73,6 +73,6 @@ async function carry(
   }
   const plan = await planWrite(subtree, records, source)
   if (!subtree.mayOverwrite) refuseCollisions(plan, context)
-  await writeSubtree(subtree, plan)
-  return { copied: records.length - skipped - Number(plan.isTopKept), skipped }
+  const closed = await writeSubtree(subtree, plan)
+  return { copied: records.length - skipped - Number(plan.isTopKept), skipped, closed }
 }

@@ -46,10 +46,10 @@ async function move(call: CommandCall, context: CommandContext): Promise<Answer>
   const subtree: SubtreeTarget = { client: target.client, root: target.path, operation, counters, warn, mayOverwrite: false }
   const plan = await planWrite(subtree, nodes.values(), source)
   refuseCollisions(plan, context)
-  await writeSubtree(subtree, plan)
+  const closed = await writeSubtree(subtree, plan)
   const copied = await inSteps(target.path, async (note) => {
     note(`copied ${nodes.size} nodes, and deleted none`)
-    const again = await checkCopy(source, target, { context, hasAcl: true, isDeep: true })
+    const again = await checkCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
     if (counters !== 'none') refuseUsedCounters(source, nodes, again)
     return again
   })

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../command.ts'
 import { ShellError } from '../shell-error.ts'
 import { compareNodes, differenceText } from './comparison.ts'
-import { collectSubtree, type SourceNode } from './node-record.ts'
+import { collectSubtree, placedPath, type SourceNode } from './node-record.ts'
 import type { Place } from './place.ts'
 
 /** The number of differences shown in the error message. */
@@ -12,6 +12,8 @@ export interface CopyCheckOptions {
   readonly hasAcl: boolean
   /** Whether the descendants were copied, too. */
   readonly isDeep: boolean
+  /** The target's paths whose ACLs are known to differ, because they are inherited. */
+  readonly closed: ReadonlySet<string>
 }
 
 /**
@@ -23,13 +25,14 @@ export async function checkCopy(
   target: Place,
   options: CopyCheckOptions,
 ): Promise<ReadonlyMap<string, SourceNode>> {
-  const { context, hasAcl, isDeep } = options
+  const { context, hasAcl, isDeep, closed } = options
   const reading = { operation: context.operation, hasAcl }
   const [sourceNodes, targetNodes] = await Promise.all([
     collectSubtree(source.client, source.path, reading),
-    collectSubtree(target.client, target.path, reading),
+    collectSubtree(target.client, target.path, closed.size === 0 ? reading : { ...reading, onHidden: () => undefined }),
   ])
-  const differences = compareNodes(sourceNodes, targetNodes).filter(({ sign, path }) => {
+  const differences = compareNodes(sourceNodes, targetNodes).filter(({ sign, path, fields }) => {
+    if (fields.join() === 'acl' && closed.has(placedPath(target.path, path))) return false
     const isCopied = isDeep || path === '/'
     return sign !== '+' && isCopied && sourceNodes.get(path)?.kind !== 'ephemeral'
   })

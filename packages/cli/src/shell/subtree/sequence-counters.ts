@@ -99,7 +99,10 @@ export async function planRaises(
     warnings.push(`The sequence counter of ${path} stays lower than the original's, so ${risk}: ${reason}`)
   }
   const hasTrial = firstNew !== null && needed.some(({ isOwn }) => isOwn)
-  const canJumpInNew = hasTrial && (await tryJump(target, firstNew, TRIAL_COUNTER, true)) === true
+  const trial = hasTrial && (await tryJump(target, firstNew, TRIAL_COUNTER, true))
+  // Under `acl.inherit`, a new node can get an ACL that forbids its creator to delete children.
+  const isLockedOut = trial instanceof TransactionError && trial.code === 'NO_AUTH' && trial.failedIndex > 0
+  const inNew = isLockedOut ? trial : trial === true
   await forEachWide(needed, async (counter) => {
     const { path, from, to, isOwn, mayVanish = false } = counter
     if (mayVanish && !isAll)
@@ -108,8 +111,8 @@ export async function planRaises(
         from,
         `the node may be a container, which the servers would then delete. ${option} all raises it anyway`,
       )
-    const outcome = isOwn && hasTrial ? canJumpInNew : await tryJump(target, path, Math.min(to, SEQUENCE_MAX - 2), false)
-    if (outcome instanceof TransactionError && !isOwn) {
+    const outcome = isOwn && hasTrial ? inNew : await tryJump(target, path, Math.min(to, SEQUENCE_MAX - 2), false)
+    if (outcome instanceof TransactionError && (!isOwn || isLockedOut)) {
       if (!isAll) return leaveBehind(counter, from, `the servers refuse to create and delete a child (${outcome.code})`)
       const reason = describeFailure(outcome, path).message
       const message = `Nothing was changed: the sequence counter of ${path} must rise from ${from} to ${to}, which takes creating and deleting a child`

@@ -8,6 +8,7 @@ import { describeFailure } from '../text/error-text.ts'
 import { batchesOf } from '../transaction-batches.ts'
 import { forEachWide } from '../tree-walk.ts'
 import { guessedCounter, type NodeRecord, placedPath } from './node-record.ts'
+import { OpenNodes } from './open-nodes.ts'
 import type { Place } from './place.ts'
 import {
   type CounterRaise,
@@ -138,22 +139,27 @@ export function planCounters(target: SubtreeTarget, { steps, counters }: WritePl
   return planRaises(target, counters, steps.find(({ isThere }) => !isThere)?.path ?? null, '-counters')
 }
 
-/** Applies the plan. On failure, the error says how many nodes were written. */
-export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Promise<void> {
-  const { client, operation } = target
+/**
+ * Applies the plan, and returns the paths of the open nodes that stay closed under `acl.inherit`. On failure, the error says how
+ * many nodes were written.
+ */
+export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Promise<ReadonlySet<string>> {
+  const { client, operation, warn } = target
   const raises = await planCounters(target, plan)
   const paths = new Set(plan.steps.map(({ path }) => path))
   const hasLists = plan.steps.some(({ record }) => record.acl !== null)
   const access = hasLists ? await TemporaryAccess.prepare(client, operation) : null
+  const openNodes = new OpenNodes()
   const written = new Set<string>()
   try {
     if (access !== null) await openExisting(plan, access)
-    for (const batch of batchesOf(operationsOf(plan, raises, access))) {
+    for (const batch of batchesOf(operationsOf(plan, raises, access, openNodes))) {
       await commit(client, batch, operation)
       for (const { path } of batch) if (paths.has(path)) written.add(path)
     }
     await access?.end()
     await checkRaises(client, raises.values(), operation)
+    return await openNodes.end(client, operation, warn)
   } catch (error) {
     const isUnknown = isZooKeeperError(error) && error.mayHaveBeenApplied
     const open = (await access?.giveBack((path) => isUnknown || written.has(path))) ?? []
@@ -194,6 +200,7 @@ function* operationsOf(
   plan: WritePlan,
   raises: ReadonlyMap<string, CounterRaise>,
   access: TemporaryAccess | null,
+  openNodes: OpenNodes,
 ): Generator<TransactionOperation> {
   const parents = new Set(plan.steps.map(({ path }) => parentPath(path)))
   const created = plan.steps.filter(({ isThere }) => !isThere).map(({ path }) => path)
@@ -208,7 +215,10 @@ function* operationsOf(
     const { data, acl } = record
     if (isThere) yield { type: 'set', path, data }
     else if (acl === null || access === null) yield { type: 'create', path, data }
-    else yield { type: 'create', path, data, acl: parents.has(path) || raises.has(path) ? access.listForNew(path, acl) : acl }
+    else {
+      const list = parents.has(path) || raises.has(path) ? access.listForNew(path, acl) : acl
+      yield { type: 'create', path, data, acl: openNodes.listForNew(path, list, data) }
+    }
     const above = !isThere && waiting.delete(parentPath(path)) ? raises.get(parentPath(path)) : undefined
     if (above !== undefined) yield* raiseOperations({ ...above, from: above.from + 1, to: above.to + 1 })
     if (path !== '/' && !deferred.has(path)) yield* raiseOperations(raises.get(path))

@@ -1,8 +1,9 @@
 // A node's ACL may forbid even its creator to write to it, or to create or delete children. While a subtree is being written or
-// deleted, such nodes get an extra ACL entry for this session, which is removed at the end.
+// deleted, such nodes get an extra ACL entry for this session, which is removed at the end. The entry is marked, so
+// that no node inherits it under `acl.inherit`, whichever client creates the node.
 
 import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
-import { type Acl, Perm } from '@tskeeper/protocol'
+import { type Acl, Perm, TEMPORARY_ENTRY } from '@tskeeper/protocol'
 import { forEachWide } from '../tree-walk.ts'
 
 const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
@@ -26,7 +27,7 @@ export class TemporaryAccess {
   private constructor(client: ZooKeeper, operation: OperationOptions, entry: Acl) {
     this.client = client
     this.operation = operation
-    this.entry = entry
+    this.entry = { ...entry, perms: entry.perms | TEMPORARY_ENTRY }
   }
 
   static async prepare(client: ZooKeeper, operation: OperationOptions): Promise<TemporaryAccess> {

@@ -1,5 +1,5 @@
 import { type OperationOptions, ZooKeeperError } from '@tskeeper/client'
-import { parseAcl } from '@tskeeper/protocol'
+import { parseAcl, TEMPORARY_ENTRY } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { TemporaryAccess } from '../../../src/shell/subtree/temporary-access.ts'
 
@@ -33,7 +33,8 @@ test.each([
   [null, 'world:anyone:cdwa'],
 ])('a session with the identities %j gets the temporary entry %s', async (identities, entry) => {
   const access = await serverOf(identities).access
-  expect(access.listForNew('/a', WANTED)).toEqual([...WANTED, ...acl(entry)])
+  const marked = acl(entry).map((each) => ({ ...each, perms: each.perms | TEMPORARY_ENTRY }))
+  expect(access.listForNew('/a', WANTED)).toEqual([...WANTED, ...marked])
   expect(access.listForNew('/b', acl('world:anyone:cdrwa'))).toEqual(acl('world:anyone:cdrwa'))
 })
 

@@ -10,6 +10,8 @@ import type { RateLimit } from './rate-limit.ts'
 export interface CommandContext extends AdminContext {
   readonly snapshotLimit: RateLimit
   readonly restoreLimit: RateLimit
+  /** The running searches of `open_nodes`. */
+  readonly searches: { count: number }
 }
 
 /** The fields of a command's reply, in output order. A field named `error` reports a failure. */

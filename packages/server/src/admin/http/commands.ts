@@ -20,6 +20,7 @@ import {
   systemProperties,
 } from './commands/machine-commands.ts'
 import { moveLeader } from './commands/move-leader.ts'
+import { openNodes } from './commands/open-nodes.ts'
 import { shedConnections } from './commands/shed-connections.ts'
 import { restore, snapshot } from './commands/snapshot-commands.ts'
 import { top } from './commands/top.ts'
@@ -46,6 +47,7 @@ export const COMMAND_RULES: ReadonlyMap<Command, Rule> = new Map([
   [moveLeader, 'administrator'],
   [observerConnectionStatReset, 'open'],
   [observers, 'open'],
+  [openNodes, 'filtered'],
   [ready, 'public'],
   [restore, 'administrator'],
   [ruok, 'public'],
@@ -74,7 +76,12 @@ const commandsByName: ReadonlyMap<string, { readonly command: Command; readonly 
 
 export function commandHandler(server: AdminContext, admission: Admission): HttpHandler {
   const { commandUrl, rateLimitMs } = server.config.admin
-  const context = { ...server, snapshotLimit: new RateLimit(rateLimitMs), restoreLimit: new RateLimit(rateLimitMs) }
+  const context = {
+    ...server,
+    snapshotLimit: new RateLimit(rateLimitMs),
+    restoreLimit: new RateLimit(rateLimitMs),
+    searches: { count: 0 },
+  }
   return (request) => {
     const name = request.path.slice(commandUrl.length + 1)
     const entry = commandsByName.get(name)

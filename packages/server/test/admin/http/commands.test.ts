@@ -7,7 +7,7 @@ import { FakeAdmin } from './fake-admin.ts'
 
 const NAMES =
   `configuration connection_stat_reset connections diagnosis dirs dump environment get_trace_mask hash initial_configuration
-  is_read_only last_snapshot leader monitor move_leader observer_connection_stat_reset observers ready restore ruok server_stats set_trace_mask shed_connections snapshot
+  is_read_only last_snapshot leader monitor move_leader observer_connection_stat_reset observers open_nodes ready restore ruok server_stats set_trace_mask shed_connections snapshot
   stat_reset stats system_properties top voting_view watch_summary watches watches_by_path zabstate`.split(/\s+/)
 
 const ALIASES: Readonly<Record<string, string>> = {

@@ -70,6 +70,8 @@ export interface RestorationReply extends VersionReply {
   readonly present: { readonly data: string | null; readonly mzxid: number } | null
   /** The kind and ACL that the deleted node had; null if the node exists. */
   readonly shape: { readonly kind: NodeKind; readonly acl: readonly AclEntryView[] } | null
+  /** Present if the node will not get its former ACL. The reply to the restore repeats it. */
+  readonly warning?: string
 }
 
 export interface RestoreRequest extends ChangePlace {

@@ -1,10 +1,10 @@
 // The API calls for one past version of a node: read it, preview a restore, and restore it. A restore is an ordinary write with
 // the operator's identities.
 
-import { maskAcl } from '@tskeeper/core'
+import { maskAcl, NodeField } from '@tskeeper/core'
 import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
-import { parentPath } from '@tskeeper/protocol/server'
+import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath } from '@tskeeper/protocol/server'
 import type { ChangePlace, NodeReply, RestorationReply, VersionReply } from '../api.ts'
 import { type Call, type Calls, type ConsoleParts, inquiryOf, json, neededNumber, pathOf } from '../call.ts'
 import type { EditRequests } from '../edit-requests.ts'
@@ -32,8 +32,9 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
       const version = await readVersion(parts, members, call, place, node === null)
       const data = base64Of(version.data)
       if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null }
-      const { kind, acl } = restorableShape(version, place.path)
-      return { data, present: null, shape: { kind, acl: aclView(maskAcl(acl)) } }
+      const shape = restorableShape(version, place.path)
+      const { kind, acl } = shape
+      return { data, present: null, shape: { kind, acl: aclView(maskAcl(acl)) }, ...warningOf(parts, call, place.path, shape) }
     }),
     'POST restore': edits.edit(async (editor, call) => {
       const { body } = call
@@ -44,9 +45,33 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
       const node = presentNode(parts, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
       if ((node?.stat.mzxid ?? null) !== seenZxid) throw new Refused('conflict', `Somebody has changed ${path} meanwhile.`)
-      const target = node === null ? restorableShape(version, path) : node.stat
-      await edits.editor.restore(editor, { path, zxid, data: version.data }, target)
+      const past = { path, zxid, data: version.data }
+      if (node !== null) return edits.editor.restore(editor, past, node.stat)
+      const shape = restorableShape(version, path)
+      const reply = warningOf(parts, call, path, shape)
+      await edits.editor.restore(
+        editor,
+        past,
+        wouldInherit(parts, path, shape) ? { ...shape, acl: DELIBERATELY_OPEN_ACL } : shape,
+      )
+      return reply
     }),
+  }
+}
+
+function wouldInherit({ config }: ConsoleParts, path: string, { acl }: NodeShape): boolean {
+  return isOpenAcl(acl) && config.inheritingPaths.some((above) => path.startsWith(`${above}/`))
+}
+
+/** Warns if `acl.inherit` will close a node that was open. */
+function warningOf(parts: ConsoleParts, call: Call, path: string, shape: NodeShape): Pick<RestorationReply, 'warning'> {
+  const { tree, acls } = parts.accessControl.database()
+  const parent = tree.findPath(parentPath(path))
+  if (parent === 0 || !wouldInherit(parts, path, shape)) return {}
+  const { access } = treeOf(parts, inquiryOf(call))
+  if (access.isGranted(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)), Perm.admin)) return {}
+  return {
+    warning: `The node was open, but stays closed. It inherits the ACL of ${parentPath(path)} (acl.inherit), because you lack the permission admin there.`,
   }
 }
 

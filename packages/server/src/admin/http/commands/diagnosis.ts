@@ -50,6 +50,7 @@ export const diagnosis: Command = defineCommand(
     secure_client_port: view.secureClientPort,
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
     limits: sharedLimits(config),
+    acl_inherit: config.inheritingPaths.join(),
     ...filesOf(config, runtime.disk, view),
     failed_side_jobs: new Map(view.metrics.sideJobs.failures),
     log_sync: syncTimesOf(view.metrics),

@@ -1,0 +1,101 @@
+// The checks of `acl.inherit`, and the search for open nodes below protected ones.
+
+import { shownText } from '@tskeeper/protocol/basics'
+import { askAdmin } from '../../admin-client.ts'
+import { CommandError } from '../../command-error.ts'
+import { diagnosed, type EnsembleFacts, isServing, isStranger, type MemberFacts, softwareOf } from '../../members/facts.ts'
+import type { Check, Finding } from '../finding.ts'
+
+const GUIDE = 'docs/operating/security.md'
+const SEARCH_TIMEOUT_MS = 60_000
+const SHOWN_MAX = 20
+
+export function isInheritanceUsed({ members }: EnsembleFacts): boolean {
+  return members.some(({ diagnosis }) => diagnosis?.acl_inherit)
+}
+
+/** Any voter can become the leader, whose setting decides. */
+export function checkInheritance({ members, membership }: EnsembleFacts): readonly Finding[] {
+  const known = members.filter((member) => !isStranger(member, membership))
+  if (!known.some(({ diagnosis }) => diagnosis?.acl_inherit)) return []
+  const isVoter = ({ id }: MemberFacts): boolean => membership?.members.get(id ?? -1)?.role !== 'observer'
+  const areAlike = (some: readonly MemberFacts[]): boolean => new Set(some.flatMap((each) => settingOf(each) ?? [])).size < 2
+  const voters = known.filter(isVoter)
+  if (areAlike(known) && voters.every((voter) => settingOf(voter) !== null)) return []
+  const values = known.map((member) => `${member.name}: ${settingOf(member) ?? 'unknown'}`).join('; ')
+  return [
+    {
+      severity: areAlike(voters) ? 'warning' : 'error',
+      problem: `The members ${areAlike(known) ? 'may have' : 'have'} different values of acl.inherit (${values}).`,
+      meaning:
+        "The leader's setting decides. While a member without one of the paths leads, new nodes below that path stay open.",
+      remedy:
+        'Run tskeeper 0.5.0 or later with the same acl.inherit on all members. Then look for open nodes with tskeeper doctor --security.',
+    },
+  ]
+}
+
+/** Null if the member does not tell, and may support the setting. */
+function settingOf(member: MemberFacts): string | null {
+  const { diagnosis } = member
+  if (diagnosis?.acl_inherit !== undefined) return shownText(diagnosis.acl_inherit) || 'not set'
+  const software = softwareOf(member)
+  if (software === null || (diagnosis === null && /^tskeeper (?!0\.[0-4]\.)/.test(software))) return null
+  return `not supported by ${software}`
+}
+
+/** The reply of the admin command `open_nodes`. */
+interface OpenNodes {
+  readonly count: number
+  readonly nodes: readonly { readonly path: string; readonly below: string }[]
+  readonly open_inheriting_paths: readonly string[]
+}
+
+/** Has one member search its tree. Returns no check if no member can. */
+export async function openNodeChecks(facts: EnsembleFacts, authorization: string): Promise<readonly Check[]> {
+  const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
+  const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
+  if (member === undefined || member.place.admin === null) return []
+  const login = member.isAdminVerified ? authorization : 'ip'
+  const answer = await askAdmin(member.place.admin, 'open_nodes', login, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
+    (error: unknown) => {
+      if (error instanceof CommandError) return { fields: {}, error: error.message }
+      throw error
+    },
+  )
+  const failure: Finding = {
+    severity: 'warning',
+    problem: `The search for open nodes failed on ${member.name}: ${answer.error}`,
+    meaning: 'There may be open nodes below protected ones.',
+    remedy: 'Run tskeeper doctor --security again.',
+  }
+  const findings = answer.error === null ? findingsOf(answer.fields as unknown as OpenNodes) : [failure]
+  return [{ name: 'security: open nodes', needsDiagnosis: true, run: () => findings }]
+}
+
+function findingsOf({ count, nodes, open_inheriting_paths: openPaths }: OpenNodes): Finding[] {
+  const findings = openPaths.map(shownText).map(
+    (path): Finding => ({
+      severity: 'warning',
+      problem: `${path} is listed in acl.inherit, but is open itself.`,
+      meaning: 'New nodes below it inherit the open ACL.',
+      remedy: `setAcl -R ${path} digest:USER:HASH:cdrwa`,
+    }),
+  )
+  if (count === 0) return findings
+  const shown = nodes.slice(0, SHOWN_MAX)
+  const lines = shown.map(({ path }) => shownText(path)).sort()
+  if (nodes.length > shown.length) lines.push(`and ${count - shown.length} more`)
+  else if (count > shown.length)
+    lines.push(`${count - shown.length} that you may not list: set TSKEEPER_AUTH='digest super:PASSWORD' to see their names`)
+  const tops = nodes.length === 0 ? ['PATH'] : [...new Set(nodes.map(({ below }) => shownText(below)))].sort()
+  findings.push({
+    severity: 'warning',
+    problem: [`${count === 1 ? '1 node is' : `${count} nodes are`} open below a protected node:`, ...lines].join('\n'),
+    meaning: "Everybody who knows such a node's path can read and overwrite it, and create and delete its children.",
+    remedy:
+      `Unless they are meant to be open, list ${tops.join(',')} in acl.inherit on all members, which closes new nodes. ` +
+      `Then close the existing ones: setAcl -R ${tops[0]} ACL, with the ACL of that node. See ${GUIDE}.`,
+  })
+  return findings
+}

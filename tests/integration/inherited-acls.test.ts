@@ -1,0 +1,217 @@
+// `acl.inherit` on real servers: members that differ, the commands that copy or recreate nodes, `doctor`, and the recipes.
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { ZooKeeper } from '@tskeeper/client'
+import { type Acl, formatAcl, OPEN_ACL, parseAcl } from '@tskeeper/protocol'
+import { generateDigest } from '@tskeeper/server/tools'
+import type { Properties } from '@tskeeper/testing'
+import { expect, test } from 'vitest'
+import { readLive } from '../../packages/cli/src/revert/live-subtree.ts'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { TemporaryAccess } from '../../packages/cli/src/shell/subtree/temporary-access.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { ADMIN } from './admin-properties.ts'
+import { ConsoleVisitor } from './console-visitor.ts'
+import { EnsembleFixture } from './ensemble-fixture.ts'
+import { ServerFixture } from './server-fixture.ts'
+import { ShellStage } from './shell-stage.ts'
+
+const digest = (user: string, perms: string): string => `digest:${generateDigest(`${user}:secret`, 'SHA1')}:${perms}`
+const aclOf = (text: string): Acl[] => text.split(',').flatMap((entry) => parseAcl(entry) ?? [])
+const OPEN = 'world:anyone:cdrwa'
+/** The user `app` lacks the permission admin. */
+const APP = `${digest('owner', 'cdrwa')},${digest('app', 'cdrw')}`
+const ON = {
+  ...ADMIN,
+  'acl.inherit': '/app',
+  'DigestAuthenticationProvider.superDigest': generateDigest('super:secret', 'SHA1'),
+}
+
+async function connect(port: number, user: string): Promise<ZooKeeper> {
+  return new ZooKeeper(`127.0.0.1:${port}`, { auth: [{ scheme: 'digest', auth: `${user}:secret` }] }).connect()
+}
+
+async function run(user: string | null, ...args: string[]) {
+  const environment = new FakeEnvironment(user === null ? {} : { TSKEEPER_AUTH: `digest ${user}:secret` })
+  const exitCode = await runCommand(args, environment)
+  return { exitCode, out: environment.stdout, err: environment.stderr }
+}
+
+async function start(user: string, more: Properties = {}) {
+  const server = await ServerFixture.start({ ...ON, ...more })
+  const root = await connect(server.port, 'super')
+  await root.create('/app', '', { acl: aclOf(APP) })
+  const shell = await ShellStage.connect(`127.0.0.1:${server.port}`, { workingDirectory: server.directory })
+  await shell.ask(`addauth digest ${user}:secret`)
+  return {
+    server,
+    root,
+    shell,
+    /** Creates nodes with exactly these ACLs. */
+    async make(nodes: Record<string, string>): Promise<void> {
+      for (const [path, acl] of Object.entries(nodes)) {
+        await root.create(path, 'data')
+        await root.setAcl(path, aclOf(acl))
+      }
+    },
+    async acls(top: string): Promise<Record<string, string>> {
+      const nodes = [...(await readLive(root, top, {}))]
+      return Object.fromEntries(nodes.map(([path, { acl }]) => [path.slice(top.length), acl.map(formatAcl).join()]))
+    },
+    async [Symbol.asyncDispose]() {
+      await shell[Symbol.asyncDispose]()
+      await root.close()
+      await server.close()
+    },
+  }
+}
+
+const below = (top: string, nodes: Record<string, string>): Record<string, string> =>
+  Object.fromEntries(Object.entries(nodes).map(([path, acl]) => [top + path, acl]))
+
+/** Open nodes below a parent that grants everything, and below one that grants nothing but reading. */
+const MIXED = {
+  '': OPEN,
+  '/leaf': OPEN,
+  '/readable': 'world:anyone:r',
+  '/readable/open': OPEN,
+  '/readable/open/deep': OPEN,
+}
+const WITHOUT_ADMIN = { ...MIXED, '': APP, '/leaf': APP }
+const WARNING = /^These nodes were open, but stay closed: \/app\/to, \/app\/to\/leaf\. .*acl\.inherit.*admin.*\n$/
+
+test.each(
+  ['cp -r -a -c /from /app/to', 'mv /from /app/to', 'import nodes.jsonl /app/to'].flatMap((line) => [
+    [line, 'owner', MIXED, /^$/] as const,
+    [line, 'app', WITHOUT_ADMIN, WARNING] as const,
+  ]),
+)('%s by the user %s opens the nodes that it may, and warns of the others', async (line, user, expected, warning) => {
+  await using stage = await start(user)
+  // `mv` must be able to delete the source.
+  const readable = line.startsWith('mv') ? { '/readable': 'world:anyone:ra' } : {}
+  await stage.make(below('/from', { ...MIXED, ...readable }))
+  await stage.shell.ask('export -a /from nodes.jsonl')
+  expect(await stage.shell.enter(line)).toMatchObject({ exitCode: 0, err: expect.stringMatching(warning) })
+  expect(await stage.acls('/app/to')).toEqual({ ...expected, ...readable })
+  expect((await stage.root.exists('/from')) === null).toBe(line.startsWith('mv'))
+})
+
+test('cp -a opens a large node', async () => {
+  await using stage = await start('owner')
+  await stage.root.create('/from', new Uint8Array(500_000))
+  await stage.root.create('/from/child')
+  await stage.shell.ask('cp -r -a /from /app/to')
+  expect(await stage.acls('/app/to')).toEqual({ '': OPEN, '/child': OPEN })
+})
+
+test('a copy without ACLs inherits, and warns if the inherited ACL forbids raising a counter', async () => {
+  await using stage = await start('app')
+  const acl = digest('app', 'crw')
+  await stage.root.setAcl('/app', aclOf(acl))
+  await stage.make({ '/from': OPEN, '/from/a': OPEN, '/from/gone': OPEN })
+  await stage.root.delete('/from/gone')
+  const { exitCode, err } = await stage.shell.enter('cp -r /from /app/to')
+  expect([exitCode, err]).toEqual([0, expect.stringContaining('The sequence counter of /app/to stays lower')])
+  expect(await stage.acls('/app/to')).toEqual({ '': acl, '/a': acl })
+})
+
+test('no node inherits a temporary entry, whether the command or another client creates it', async () => {
+  await using stage = await start('app')
+  const lines = [{ path: '/', acl: ['world:anyone:cr'] }, { path: '/plain' }]
+  writeFileSync(join(stage.server.directory, 'nodes.jsonl'), lines.map((line) => JSON.stringify(line)).join('\n'))
+  await stage.shell.ask('import nodes.jsonl /app/to')
+  expect(await stage.acls('/app/to')).toEqual({ '': 'world:anyone:cr', '/plain': 'world:anyone:cr' })
+
+  const access = await TemporaryAccess.prepare(stage.root, {})
+  await access.openExisting('/app', aclOf(APP))
+  expect((await stage.root.getAcl('/app')).acl).toHaveLength(3)
+  await stage.shell.enter('create /app/meanwhile')
+  await access.end()
+  expect(await stage.acls('/app/meanwhile')).toEqual({ '': APP })
+})
+
+test.each([
+  ['owner', MIXED, /^$/],
+  ['app', WITHOUT_ADMIN, WARNING],
+])('revert by the user %s opens the nodes that it may, and warns of the others', async (user, expected, warning) => {
+  await using stage = await start(user)
+  await stage.make(below('/app/to', MIXED))
+  const { czxid } = (await stage.root.createWithStat('/mark')).stat
+  await stage.root.delete('/app/to', { recursive: true })
+  const place = ['--server', `127.0.0.1:${stage.server.port}`, '--data', join(stage.server.directory, 'data')]
+  const result = await run(user, 'revert', '/app/to', '--to', `0x${czxid.toString(16)}`, ...place, '--yes')
+  expect(result).toMatchObject({ exitCode: 0, err: expect.stringMatching(warning) })
+  expect(await stage.acls('/app/to')).toEqual(expected)
+})
+
+test.each([
+  ['owner', OPEN, undefined],
+  ['app', APP, expect.stringContaining('stays closed')],
+])("the console's restore by the user %s opens the node, or warns", async (user, expected, warning) => {
+  await using stage = await start(user)
+  await stage.make({ '/app/open': OPEN })
+  const { mzxid } = await stage.root.set('/app/open', 'last')
+  await stage.root.delete('/app/open')
+  const visitor = await new ConsoleVisitor(stage.server.consoleUrl).signIn()
+  await visitor.post('identity', { user, password: 'secret' })
+  const preview = await visitor.ask(`api/restoration?path=/app/open&zxid=${mzxid}&part=0`)
+  const reply = await visitor.post('restore', { path: '/app/open', zxid: Number(mzxid), part: 0, mzxid: null })
+  expect([reply.status, JSON.parse(preview.text).warning, JSON.parse(reply.text).warning]).toEqual([200, warning, warning])
+  expect(await stage.acls('/app/open')).toEqual({ '': expected })
+})
+
+async function findings(user: string | null, check: string, ...args: string[]) {
+  const { out } = await run(user, 'doctor', '--json', ...args)
+  return (JSON.parse(out).findings as { check: string }[]).filter((finding) => finding.check === check)
+}
+
+test('doctor --security names the open nodes below a protected one, but only to a user who may list them', async () => {
+  await using stage = await start('app', { 'acl.inherit': '/app,/public' })
+  const search = (user: string | null) => findings(user, 'security: open nodes', '--security', `127.0.0.1:${stage.server.port}`)
+  await stage.root.setAcl('/', aclOf('world:anyone:r'))
+  await stage.root.setAcl('/zookeeper', aclOf('world:anyone:r'))
+  await stage.make({ '/app/closed': APP, '/free': OPEN, '/free/open': OPEN })
+  expect(await search('super')).toEqual([])
+
+  await stage.make({ '/app/closed/a': OPEN, '/app/closed/a/b': OPEN, '/free/db': APP, '/free/db/key': OPEN })
+  expect(await search('super')).toMatchObject([
+    {
+      severity: 'warning',
+      problem: '3 nodes are open below a protected node:\n/app/closed/a\n/app/closed/a/b\n/free/db/key',
+      remedy: expect.stringMatching(/list \/app,\/free\/db in acl\.inherit.*setAcl -R \/app /),
+    },
+  ])
+  await stage.make({ '/public': OPEN })
+  expect(await search(null)).toMatchObject([
+    { problem: '/public is listed in acl.inherit, but is open itself.' },
+    { problem: expect.stringMatching(/^3 nodes are open below a protected node:\n3 that you may not list: set TSKEEPER_AUTH/) },
+  ])
+})
+
+test('the search for open nodes counts more nodes than it names, over several slices', async () => {
+  await using stage = await start('app', { 'acl.inherit': '' })
+  await stage.root.multi(Array.from({ length: 9000 }, (_, index) => ({ type: 'create', path: `/app/${index}` }) as const))
+  expect(await findings('app', 'security: open nodes', '--security', `127.0.0.1:${stage.server.port}`)).toMatchObject([
+    { problem: expect.stringMatching(/^9000 nodes are open below a protected node:(\n\/app\/\d+){20}\nand 8980 more$/) },
+  ])
+})
+
+test("the leader's setting decides, and both doctor and the member that differs report an error", async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ON, tellsClientPorts: true })
+  const leader = await ensemble.whenServing()
+  const errors = (id: number): string[] => ensemble.logger(id).lines.filter((line) => /^error .*acl\.inherit/.test(line))
+  const examine = () => findings(null, 'inherited ACLs', `127.0.0.1:${ensemble.clientPort(leader)}`)
+  expect([await examine(), ensemble.ids.flatMap(errors)]).toEqual([[], []])
+
+  const other = (leader % 3) + 1
+  await ensemble.stopServer(other)
+  await ensemble.startServer(other, { 'acl.inherit': '' })
+  expect(await ensemble.whenServing()).toBe(leader)
+  expect(errors(other)).toEqual([expect.stringContaining('acl.inherit is not set on this server, but /app on its leader')])
+  expect(await examine()).toMatchObject([{ severity: 'error', problem: expect.stringContaining(`server ${other}: not set`) }])
+  await using client = await connect(ensemble.clientPort(other), 'owner')
+  await client.create('/app', '', { acl: aclOf(APP) })
+  await client.create('/app/a', '', { acl: OPEN_ACL })
+  expect((await client.getAcl('/app/a')).acl).toEqual(aclOf(APP))
+})
