@@ -23,6 +23,18 @@ export function isOpenAcl(list: readonly Acl[]): boolean {
   return list.length === 1 && entry?.perms === Perm.all && entry.scheme === 'world' && entry.id === 'anyone'
 }
 
+/** The ACL that a child inherits: its parent's, without the entries that a command has added for the duration of its work. */
+export function withoutTemporaryEntries(parent: readonly Acl[]): readonly Acl[] {
+  if (parent.every(isLasting)) return parent
+  // An empty ACL would grant everything.
+  return parent.some(isLasting) ? parent.filter(isLasting) : parent
+}
+
+function isLasting({ perms }: Acl): boolean {
+  // Some clients write -1 or 0x7fffffff for all permissions, so the other unused bits must be clear.
+  return (perms & ~Perm.all) !== TEMPORARY_ENTRY
+}
+
 /** Letters of the permissions, in the order in which they are shown. */
 const letters: readonly (readonly [letter: string, bit: number])[] = [
   ['c', Perm.create],

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
 import { type Acl, isZooKeeperError, type OperationOptions, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
-import { parentPath } from '@tskeeper/protocol'
+import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
 import { DEFAULT_CLIENT_ADDRESS, serverVariable } from '../admin-options.ts'
@@ -190,7 +190,7 @@ async function inheritedAcl(
 ): Promise<{ readonly acl?: readonly Acl[] }> {
   try {
     const { acl } = await client.getAcl(path, options)
-    return acl.some(isMasked) ? {} : { acl }
+    return acl.some(isMasked) ? {} : { acl: withoutTemporaryEntries(acl) }
   } catch (error) {
     if (isZooKeeperError(error, 'CONNECTION_LOSS')) return inheritedAcl(client, path, options)
     if (isZooKeeperError(error, 'NO_NODE') && path !== '/') return inheritedAcl(client, parentPath(path), options)

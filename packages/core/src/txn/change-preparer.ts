@@ -24,6 +24,7 @@ import {
   ttlOwner,
   utf8Read,
   validatePath,
+  withoutTemporaryEntries,
 } from '@tskeeper/protocol/server'
 import { OPEN_ACL_BYTES, readAclList, skipOpenAcl, writeAclList } from '../acl/acl-bytes.ts'
 import { isAllowed } from '../acl/acl-check.ts'
@@ -31,7 +32,7 @@ import type { AclSchemes } from '../acl/acl-scheme.ts'
 import { type AclList, aclHeapBytes, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import type { Identity } from '../acl/auth-id.ts'
 import { fixUpAcl } from '../acl/fix-up.ts'
-import { InheritingPaths, inheritedAcl } from '../acl/inheritance.ts'
+import { InheritingPaths } from '../acl/inheritance.ts'
 import type { Database } from '../database/database.ts'
 import { type ByteArea, byteAreaOf, copyBytes, hasNul, newByteArea, writeSlice } from '../lib/byte-area.ts'
 import type { ReconfigAuthority } from '../membership/reconfig.ts'
@@ -277,7 +278,7 @@ export class ChangePreparer {
     const aclId = this.database.tree.nodes.getInt(parent, ACL_ID)
     if (aclId === OPEN_ACL_ID) return asked
     if (asked !== null && (!isOpenAcl(asked) || this.isAllowed(parent, Perm.admin))) return asked
-    const acl = inheritedAcl(this.database.acls.list(aclId))
+    const acl = withoutTemporaryEntries(this.database.acls.list(aclId))
     this.expandedAclEntries += acl.length
     return acl
   }

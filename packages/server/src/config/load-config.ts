@@ -2,7 +2,7 @@
 // same mistake produces the same message.
 
 import { isAbsolute } from 'node:path'
-import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseInheritingPaths, parseRole } from '@tskeeper/core'
+import { ConfigError, defaultTimeoutLimits, type Member, type MemberRole, parseRole } from '@tskeeper/core'
 import { type Logger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT } from '@tskeeper/protocol/server'
 import { readMyId } from '@tskeeper/storage/directory/data-directories'
@@ -26,6 +26,7 @@ import { entryOfFileKey } from './config-table.ts'
 import { formerMember } from './former-member.ts'
 import { shownLine } from './hidden-secrets.ts'
 import { refuseIgnoredProtections } from './ignored-protections.ts'
+import { parseInheritingPaths } from './inheriting-paths.ts'
 import { logFormatOf } from './log-format.ts'
 import { recordInForce } from './membership-record.ts'
 import { lastOfEach, type Property, readLines } from './properties-file.ts'

@@ -1,7 +1,7 @@
 // Applies the operator's edits to the tree. Each edit is an ordinary client request with the operator's identities. In addition,
 // an operator may edit only with an identity that some ACL names, because the console's password does not identify a user.
 
-import { type Database, type Identity, inheritedAcl, NodeField, TreeWalk } from '@tskeeper/core'
+import { type Database, type Identity, NodeField, TreeWalk } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import {
   type Acl,
@@ -21,6 +21,7 @@ import {
   parentPath,
   readCreateResponse,
   readMultiResponse,
+  withoutTemporaryEntries,
   writeCreateRequest,
   writeDeleteRequest,
   writeMultiRequest,
@@ -72,7 +73,7 @@ export class TreeEditor {
     const { acls, tree } = this.parts.database()
     const parent = tree.findPath(parentPath(path))
     if (parent === 0) throw new Refused('no such node', `The parent node ${parentPath(path)} does not exist.`)
-    const acl = inheritedAcl(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)))
+    const acl = withoutTemporaryEntries(acls.list(tree.nodes.getInt(parent, NodeField.ACL_ID)))
     const reply = await this.ask(editor, Op.create, (out) => writeCreateRequest(out, { path, data, acl, flags }))
     check(reply.code, path)
     const created = readCreateResponse(reply.body).path ?? path

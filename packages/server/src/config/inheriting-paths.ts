@@ -1,0 +1,26 @@
+// Reads the setting `acl.inherit`.
+
+import { ConfigError } from '@tskeeper/core'
+import { validatePath } from '@tskeeper/protocol/server'
+
+/**
+ * Validates the paths of the setting, and returns them sorted and without those that another one covers. So two settings with the
+ * same effect are equal. `origin` names the setting in a `ConfigError`.
+ */
+export function parseInheritingPaths(paths: readonly string[], origin: string): string[] {
+  for (const path of paths) {
+    const problem = problemOf(path)
+    if (problem !== null)
+      throw new ConfigError(`${origin} is invalid`, `${problem}. List subtrees, as in acl.inherit=/app,/kafka`)
+  }
+  return [...new Set(paths)].filter((path) => !paths.some((other) => path.startsWith(`${other}/`))).sort()
+}
+
+function problemOf(path: string): string | null {
+  if (path === '/') return "/ is not allowed, because the root's ACL would lock programs out of the nodes that they create"
+  if (`${path}/`.startsWith('/zookeeper/')) return `${path} is not allowed, because /zookeeper belongs to the servers`
+  // Such a text is a valid path, but it would protect none of the subtrees that were meant.
+  if (/\s[#/]|;\s*\//.test(path)) return 'it has a comment, or a separator other than a comma'
+  const problem = validatePath(path)
+  return problem === null ? null : `"${path}" is not a path (${problem})`
+}
