@@ -3,7 +3,8 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ZooKeeper } from '@tskeeper/client'
-import { type Acl, formatAcl, OPEN_ACL, parseAcl } from '@tskeeper/protocol'
+import { type Acl, formatAcl, OPEN_ACL, PIN_NAME, parseAcl } from '@tskeeper/protocol'
+import { AtomicCounter } from '@tskeeper/recipes'
 import { generateDigest } from '@tskeeper/server/tools'
 import type { Properties } from '@tskeeper/testing'
 import { expect, test } from 'vitest'
@@ -11,6 +12,7 @@ import { readLive } from '../../packages/cli/src/revert/live-subtree.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { TemporaryAccess } from '../../packages/cli/src/shell/subtree/temporary-access.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { RECIPE_TABLE } from '../../packages/recipes/test/table/recipe-table.ts'
 import { ADMIN } from './admin-properties.ts'
 import { ConsoleVisitor } from './console-visitor.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
@@ -36,6 +38,11 @@ async function run(user: string | null, ...args: string[]) {
   const environment = new FakeEnvironment(user === null ? {} : { TSKEEPER_AUTH: `digest ${user}:secret` })
   const exitCode = await runCommand(args, environment)
   return { exitCode, out: environment.stdout, err: environment.stderr }
+}
+
+function revert(server: ServerFixture, user: string, path: string, zxid: bigint) {
+  const place = ['--server', `127.0.0.1:${server.port}`, '--data', join(server.directory, 'data')]
+  return run(user, 'revert', path, '--to', `0x${zxid.toString(16)}`, ...place, '--yes')
 }
 
 async function start(user: string, more: Properties = {}) {
@@ -105,6 +112,26 @@ test('cp -a opens a large node', async () => {
   expect(await stage.acls('/app/to')).toEqual({ '': OPEN, '/child': OPEN })
 })
 
+test('cp and revert split a transaction that inherited ACLs make too long', async () => {
+  await using stage = await start('app')
+  const acl = [digest('app', 'cdrw'), ...Array.from({ length: 200 }, (_, index) => digest(`user${index}`, 'r'))].join()
+  const names = ['', ...Array.from({ length: 300 }, (_, index) => `/${index}`)]
+  await stage.root.setAcl('/app', aclOf(acl))
+  await stage.make({ '/app/from': OPEN })
+  await stage.root.multi(names.slice(1).map((name) => ({ type: 'create', path: `/app/from${name}` }) as const))
+  await stage.shell.ask('cp -r /app/from /app/to')
+  const expected = Object.fromEntries(names.map((name) => [name, acl]))
+  expect(await stage.acls('/app/to')).toEqual(expected)
+
+  const { czxid } = (await stage.root.createWithStat('/mark')).stat
+  await stage.root.delete('/app/from', { recursive: true })
+  expect(await revert(stage.server, 'app', '/app/from', czxid)).toMatchObject({
+    exitCode: 0,
+    err: expect.stringContaining('and 291 more'),
+  })
+  expect(await stage.acls('/app/from')).toEqual(expected)
+})
+
 test('a copy without ACLs inherits, and warns if the inherited ACL forbids raising a counter', async () => {
   await using stage = await start('app')
   const acl = digest('app', 'crw')
@@ -139,8 +166,7 @@ test.each([
   await stage.make(below('/app/to', MIXED))
   const { czxid } = (await stage.root.createWithStat('/mark')).stat
   await stage.root.delete('/app/to', { recursive: true })
-  const place = ['--server', `127.0.0.1:${stage.server.port}`, '--data', join(stage.server.directory, 'data')]
-  const result = await run(user, 'revert', '/app/to', '--to', `0x${czxid.toString(16)}`, ...place, '--yes')
+  const result = await revert(stage.server, user, '/app/to', czxid)
   expect(result).toMatchObject({ exitCode: 0, err: expect.stringMatching(warning) })
   expect(await stage.acls('/app/to')).toEqual(expected)
 })
@@ -214,4 +240,16 @@ test("the leader's setting decides, and both doctor and the member that differs 
   await client.create('/app', '', { acl: aclOf(APP) })
   await client.create('/app/a', '', { acl: OPEN_ACL })
   expect((await client.getAcl('/app/a')).acl).toEqual(aclOf(APP))
+})
+
+test('the recipes other than queues, and pins, work without the permission admin and leave no open node', async () => {
+  await using stage = await start('app')
+  await using zk = await connect(stage.server.port, 'app')
+  const rows = Object.entries(RECIPE_TABLE).filter(([name]) => !name.endsWith('Queue'))
+  await Promise.all(rows.map(([name, { use }]) => use(zk.at(`/app/${name}`))))
+  await zk.create('/app/box', '', { mode: 'container' })
+  await new AtomicCounter(zk, '/app/box').increment()
+  const acls = await stage.acls('/app')
+  expect(acls).toHaveProperty([`/box/${PIN_NAME}`])
+  expect(Object.entries(acls).filter(([, acl]) => acl !== APP)).toEqual([])
 })

@@ -4,7 +4,7 @@ import { freePort } from '../support/server-process.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 
 test('An observer can use a follower as its master for reads, writes, syncs and sessions', async () => {
-  await using ensemble = await EnsembleFixture.prepare(3, { observers: 1 })
+  await using ensemble = await EnsembleFixture.prepare(3, { observers: 1, properties: { 'acl.inherit': '/app' } })
   // All followers have the same port in their configurations, so on one machine only one of them gets it.
   const observerMasterPort = await freePort()
   await Promise.all([1, 2, 3].map((id) => ensemble.startServer(id, { observerMasterPort })))
@@ -12,6 +12,8 @@ test('An observer can use a follower as its master for reads, writes, syncs and 
   await ensemble.startServer(4, { observerMasterPort })
   await ensemble.whenServing()
   expect(ensemble.logger(leader).linesWith('Sending server 4')).toHaveLength(0)
+  // The master passes on its leader's setting.
+  expect(ensemble.logger(4).linesWith('acl.inherit is')).toEqual([])
 
   const client = await ensemble.connect(4)
   const elsewhere = await ensemble.connect(leader)

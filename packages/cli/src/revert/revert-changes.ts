@@ -15,7 +15,7 @@ import { OpenNodes } from '../shell/subtree/open-nodes.ts'
 import { type CounterRaise, checkRaises, raiseOperations } from '../shell/subtree/sequence-counters.ts'
 import { TemporaryAccess } from '../shell/subtree/temporary-access.ts'
 import { describeFailure } from '../shell/text/error-text.ts'
-import { batchesOf } from '../shell/transaction-batches.ts'
+import { batchesOf, shorterBatches } from '../shell/transaction-batches.ts'
 import { forEachWide } from '../shell/tree-walk.ts'
 import type { LiveNode } from './live-subtree.ts'
 import type { RevertPlan, RevertStep } from './revert-plan.ts'
@@ -215,6 +215,9 @@ class Revert {
         }
         return
       } catch (error) {
+        const parts = shorterBatches(rest, error)
+        for (const part of parts ?? []) await this.commit(part)
+        if (parts !== null) return
         const failed = error instanceof TransactionError ? rest[error.failedIndex] : undefined
         if (failed === undefined || !isZooKeeperError(error)) throw error
         const parent = parentPath(failed.path)

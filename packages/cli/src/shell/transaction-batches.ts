@@ -1,6 +1,6 @@
 // Groups many operations into few transactions, each small enough for the servers to accept.
 
-import type { TransactionOperation } from '@tskeeper/client'
+import { isZooKeeperError, type TransactionOperation } from '@tskeeper/client'
 
 /** The default number of operations per transaction. */
 export const BATCH_SIZE = 1000
@@ -34,6 +34,15 @@ export function* batchesOf(
     byteCount += bytes
   }
   if (batch.length > 0) yield batch
+}
+
+/**
+ * Splits a batch that the servers have refused as too long, which inherited ACLs can cause. Returns null for any other error, and
+ * if the batch cannot be split.
+ */
+export function shorterBatches(batch: readonly TransactionOperation[], error: unknown): TransactionOperation[][] | null {
+  const parts = isZooKeeperError(error, 'MARSHALLING_ERROR') ? inBatches(batch, batch.length >> 1) : []
+  return parts.length > 1 ? parts : null
 }
 
 function sizeOf(operation: TransactionOperation): number {

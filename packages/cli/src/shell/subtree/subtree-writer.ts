@@ -5,7 +5,7 @@ import { isZooKeeperError, type OperationOptions, type Stat, type TransactionOpe
 import { type Acl, baseName, counterAfterName, Perm, parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../shell-error.ts'
 import { describeFailure } from '../text/error-text.ts'
-import { batchesOf } from '../transaction-batches.ts'
+import { batchesOf, shorterBatches } from '../transaction-batches.ts'
 import { forEachWide } from '../tree-walk.ts'
 import { guessedCounter, type NodeRecord, placedPath } from './node-record.ts'
 import { OpenNodes } from './open-nodes.ts'
@@ -151,12 +151,19 @@ export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Prom
   const access = hasLists ? await TemporaryAccess.prepare(client, operation) : null
   const openNodes = new OpenNodes()
   const written = new Set<string>()
-  try {
-    if (access !== null) await openExisting(plan, access)
-    for (const batch of batchesOf(operationsOf(plan, raises, access, openNodes))) {
+  const write = async (batch: readonly TransactionOperation[]): Promise<void> => {
+    try {
       await commit(client, batch, operation)
       for (const { path } of batch) if (paths.has(path)) written.add(path)
+    } catch (error) {
+      const parts = shorterBatches(batch, error)
+      if (parts === null) throw error
+      for (const part of parts) await write(part)
     }
+  }
+  try {
+    if (access !== null) await openExisting(plan, access)
+    for (const batch of batchesOf(operationsOf(plan, raises, access, openNodes))) await write(batch)
     await access?.end()
     await checkRaises(client, raises.values(), operation)
     return await openNodes.end(client, operation, warn)
