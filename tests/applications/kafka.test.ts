@@ -7,6 +7,7 @@ import { SHORT_LIVED_JAVA_FLAGS } from '../support/java-flags.ts'
 import { KerberosRealm } from '../support/kerberos-realm.ts'
 import type { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { RawClient } from '../support/raw-client.ts'
+import { RawCreateMode } from '../support/raw-records.ts'
 import { freePort } from '../support/server-process.ts'
 import { Programs } from './programs.ts'
 import { creationsOf, look, migrateAndKillLeaders, startEnsemble } from './troubled-ensemble.ts'
@@ -34,7 +35,7 @@ test.each([
     ...(inherits && { 'zookeeper.acl.inherit': '/kafka' }),
   }
   await using ensemble = await startEnsemble(inherits ? 'ours' : 'apache', properties)
-  if (inherits) await (await ensemble.connect(1)).create('/kafka', '', { acl: KAFKA_ONLY })
+  if (inherits) await (await ensemble.connect(1)).create('/kafka', '', RawCreateMode.persistent, KAFKA_ONLY)
   await using programs = new Programs('SIGKILL')
   const addresses: string[] = []
   for (const id of BROKERS) addresses.push(await startBroker(programs, ensemble, java, id, realm, login === 'Kerberos'))
