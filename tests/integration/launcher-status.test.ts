@@ -78,7 +78,8 @@ test('status uses the certificate in CLIENT_JVMFLAGS if the server does not trus
   stage.launch('zkServer.sh', ['start-foreground', stage.config])
   const refused = await stage.untilStatus(/A process listens on the TLS port/)
   expect(refused.exitCode).toBe(1)
-  expect(refused.stdout).toContain('clientPortAddress=127.0.0.1')
+  expect(refused.stdout).toContain('-Dzookeeper.ssl.keyStore.location=client.pem')
+  expect(refused.stdout).not.toContain('clientPort=')
   const flags = `-Dzookeeper.client.secure=true -Dzookeeper.ssl.keyStore.location=${tlsFile('client.pem')}`
   expect(await stage.untilStatus(/Mode: standalone\n$/, { CLIENT_JVMFLAGS: flags })).toMatchObject({ exitCode: 0 })
 })

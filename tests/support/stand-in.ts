@@ -11,24 +11,25 @@ export interface StandIn extends AsyncDisposable {
   readonly requests: readonly string[]
 }
 
-const SRVR = 'Zookeeper version: 3.9.5-tskeeper.9.0.0, built on\nZxid: 0x0\nMode: standalone\n'
+const SRVR = 'Zookeeper version: 3.9.5-tskeeper.9.0.0, built on\nZxid: 0x0\nMode: '
 
 /** `diagnosis` overrides fields. `answer` handles all other admin commands. */
 export async function standIn(
   diagnosis: (clientPort: number) => object,
   answer: (response: ServerResponse) => void = (response) => void response.end(),
+  { instance = 'own', mode = 'standalone' }: { readonly instance?: string; readonly mode?: string } = {},
 ): Promise<StandIn> {
   const requests: string[] = []
   const admin = createHttpServer(({ method, url, headers }, response) => {
     requests.push(`${method} ${url} ${headers.authorization}`)
     if (url !== '/commands/diagnosis') return answer(response)
     const state = { serving_state: 'serving', server_state: 'standalone', server_id: null, membership: null, version: '3.9.5' }
-    response.end(JSON.stringify({ ...state, instance: 'own', limits: {}, ...diagnosis(clientPort) }))
+    response.end(JSON.stringify({ ...state, instance, limits: {}, ...diagnosis(clientPort) }))
   }).listen(0, '127.0.0.1')
   const client = createServer((socket) => {
-    const announcement = { instance: 'own', admin: { port: adminPort, schemes: ['http'], path: '/commands' } }
+    const announcement = { instance, admin: { port: adminPort, schemes: ['http'], path: '/commands' } }
     socket.on('error', () => socket.destroy())
-    socket.once('data', (word) => socket.end(String(word) === 'admn' ? JSON.stringify(announcement) : SRVR))
+    socket.once('data', (word) => socket.end(String(word) === 'admn' ? JSON.stringify(announcement) : `${SRVR}${mode}\n`))
   }).listen(0, '127.0.0.1')
   await Promise.all([once(admin, 'listening'), once(client, 'listening')])
   const [clientPort = 0, adminPort = 0] = [client, admin].map((server) => (server.address() as AddressInfo).port)

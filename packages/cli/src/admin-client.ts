@@ -1,8 +1,8 @@
 // HTTP client for the admin server. Only connecting has a timeout, because the duration of an upload and its restore depends on
 // the size of the data. Callers can set their own limit with a signal.
 
-import { type ClientRequest, type IncomingMessage, request as plainRequest } from 'node:http'
-import { request as secureRequest } from 'node:https'
+import { type ClientRequest, request as httpRequest, type IncomingMessage, type RequestOptions } from 'node:http'
+import { connect, type Socket } from 'node:net'
 import { asError } from '@tskeeper/protocol/basics'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
@@ -14,6 +14,16 @@ export const COMMANDS_PREFIX = '/commands'
 
 /** The body of a `POST`, which may be empty; null for a `GET`. */
 type Body = AsyncIterable<Uint8Array> | readonly Uint8Array[] | null
+
+/** Decides on the encryption and the login of each request. See `Connector`. */
+export interface Caller {
+  /** A TLS connection whose certificate was accepted; null for plain HTTP. */
+  secure(url: URL, signal: AbortSignal): Promise<Socket | null>
+  /** The value of the header `Authorization`. */
+  authorization(url: URL, isSecure: boolean): string
+  /** The server has refused the login. */
+  onRefusal?(): void
+}
 
 export interface AdminAnswer {
   readonly status: number
@@ -35,6 +45,10 @@ export function adminAddress(text: string, option: string): URL {
   return url
 }
 
+export function hostPortOf({ hostname, port, protocol }: URL): { readonly host: string; readonly port: number } {
+  return { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port || (protocol === 'https:' ? 443 : 80)) }
+}
+
 /** Sends an admin command. Throws a `CommandError` if there is no response, or if `signal` aborts. */
 export async function askAdmin(...request: Parameters<typeof requestAdmin>): Promise<AdminAnswer> {
   return readAnswer(request[0], await requestAdmin(...request))
@@ -44,31 +58,58 @@ export async function askAdmin(...request: Parameters<typeof requestAdmin>): Pro
 export async function requestAdmin(
   server: URL,
   command: string,
-  authorization: string,
+  caller: Caller,
   body: Body = null,
   signal?: AbortSignal,
 ): Promise<IncomingMessage> {
   const url = new URL(server)
   url.pathname = `${server.pathname.replace(/\/$/, '')}/${command.split('?')[0]}`
   url.search = command.split('?')[1] ?? ''
-  const headers = { authorization, ...(body === null ? {} : { 'content-type': 'application/octet-stream' }) }
-  const request = url.protocol === 'https:' ? secureRequest : plainRequest
-  try {
-    const method = body === null ? 'GET' : 'POST'
-    return await exchange(request(url, { method, headers, agent: false, ...(signal === undefined ? {} : { signal }) }), body)
-  } catch (error) {
+  const headers = body === null ? {} : { 'content-type': 'application/octet-stream' }
+  const options = { method: body === null ? 'GET' : 'POST', headers, ...(signal === undefined ? {} : { signal }) }
+  return exchange(await openRequest(url, caller, options), body).catch((error: unknown) => {
     throw noAnswer(server, error)
+  })
+}
+
+/** Every request to an admin port begins here. The caller ends it. Throws a `CommandError` if TLS fails. */
+export async function openRequest(
+  url: URL,
+  caller: Caller,
+  options: Pick<RequestOptions, 'method' | 'signal'> & { readonly headers?: Readonly<Record<string, string>> } = {},
+): Promise<ClientRequest> {
+  const signal = AbortSignal.any([AbortSignal.timeout(CONNECT_TIMEOUT_MS), ...(options.signal ? [options.signal] : [])])
+  const secure = await caller.secure(url, signal).catch((error: Error & { readonly kind?: string }) => {
+    throw error.kind === 'unreachable' ? noAnswer(url, error) : new CommandError(`No HTTPS with ${url.host}: ${error.message}`)
+  })
+  try {
+    const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url, secure !== null) }
+    const createConnection = (): Socket => secure ?? connect(hostPortOf(url))
+    const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection })
+    return request.on('response', ({ statusCode }) => {
+      if (statusCode === 401 || statusCode === 403) caller.onRefusal?.()
+    })
+  } catch (error) {
+    secure?.destroy()
+    throw error
   }
 }
 
-function noAnswer({ host }: URL, error: unknown): CommandError {
-  return new CommandError(`There is no admin server at ${host}: ${error instanceof Error ? reasonOf(error) : String(error)}`)
+export function noAnswer({ host, protocol }: URL, error: unknown): CommandError {
+  const reason = error instanceof Error ? reasonOf(error) : String(error)
+  const advice =
+    protocol === 'http:'
+      ? `If it accepts only HTTPS, write https://${host}`
+      : 'If it needs a client certificate, name zookeeper.ssl.keyStore.location in --client-configuration FILE'
+  return new CommandError(`There is no admin server at ${host}: ${reason}${/hang up|alert/.test(reason) ? `. ${advice}` : ''}`)
 }
 
 function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => request.destroy(new Error('no connection')), CONNECT_TIMEOUT_MS)
-    request.on('socket', (socket) => socket.once('connect', () => clearTimeout(timer)))
+    request.on('socket', (socket) =>
+      socket.connecting ? socket.once('connect', () => clearTimeout(timer)) : clearTimeout(timer),
+    )
     request.on('error', (error) => {
       clearTimeout(timer)
       reject(error)
@@ -116,6 +157,8 @@ function fieldsIn(text: string): Readonly<Record<string, unknown>> {
 function reasonOf(error: Error): string {
   if (error.name === 'AbortError') return 'it did not answer in time'
   if (error instanceof AggregateError && error.errors.length > 0) return error.errors.map(String).join('; ')
+  // OpenSSL's message also has its source file and line.
+  if ('reason' in error && typeof error.reason === 'string') return error.reason
   return error.message === '' ? error.name : error.message
 }
 

@@ -1,31 +1,83 @@
 // Opens the session of a command that works at the client port.
 
 import { type ClientOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { addressText } from '@tskeeper/protocol/basics'
+import { pathOnServer, TLS_OPTIONS, type TlsValues } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { type Environment, mentionsSecureFlag } from './environment.ts'
+import type { HostPort } from './members/member-places.ts'
 import { readCredentials } from './shell/shell-credentials.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
 const CONNECT_DEADLINE_MS = 15_000
+const TLS_PORT_ADVICE = 'Name the TLS port, or take TLS out of the settings for this command'
 
-export const CLIENT_CONFIGURATION_OPTION = {
-  value: 'FILE',
-  help: 'a properties file with zookeeper.client.secure and zookeeper.ssl.*',
-} as const
+export const CLIENT_CONFIGURATION_OPTION: (typeof TLS_OPTIONS)['client-configuration'] = TLS_OPTIONS['client-configuration']
 
-export interface SessionValues {
+export interface SessionValues extends TlsValues {
   readonly auth?: string | readonly string[] | undefined
-  readonly 'client-configuration'?: string | undefined
 }
 
-/** The logins and TLS settings, read as the shell reads them. */
-export async function clientOptions(values: SessionValues, environment: Environment): Promise<ClientOptions> {
+/** The logins and TLS settings. With `hasFlags`, Java's variables count even if they do not mention TLS. */
+export async function clientOptions(values: SessionValues, environment: Environment, hasFlags = false): Promise<ClientOptions> {
   const logins = readCredentials([values.auth ?? []].flat(), environment.variables)
-  const file = values['client-configuration']
+  const { 'client-configuration': file = null, ca } = values
   const base: ClientOptions = { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...logins }
-  if (file === undefined && !mentionsSecureFlag(environment)) return base
-  const { readClientConfiguration } = await import('./shell/client-configuration.ts')
-  return { ...(await readClientConfiguration(file ?? null, environment)), ...base }
+  const isRead = file !== null || hasFlags || mentionsSecureFlag(environment)
+  const isSecure = ca !== undefined || values['require-tls'] === true
+  if (!isRead && !isSecure) return base
+  const { readClientConfiguration, readTlsSettings } = await import('./shell/client-configuration.ts')
+  const read = isRead ? await readClientConfiguration(file, environment, ca) : {}
+  return { ...read, ...(isSecure && { tls: read.tls ?? (await readTlsSettings(values, environment)) }), ...base }
+}
+
+export interface SessionTarget {
+  readonly servers: string
+  readonly options: ClientOptions
+}
+
+/**
+ * Tries TLS before a session does, because a client would repeat a hopeless handshake until its deadline. Throws a `CommandError`
+ * with the causes if servers run, but none accepts it. `plain` says where the session may go on without TLS instead: only at ports
+ * that have no TLS and answer `srvr`, and never after a refused certificate.
+ */
+export async function settleTls(
+  target: SessionTarget,
+  plain: 'nowhere' | 'on loopback' | 'anywhere',
+  environment: Environment,
+): Promise<SessionTarget> {
+  const { tls, ...options } = target.options
+  if (tls === undefined) return target
+  const [{ askOverTls }, { askServer }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] = await Promise.all([
+    import('./tls-connection.ts'),
+    import('./server/ask-server.ts'),
+    import('./members/member-places.ts'),
+    import('@tskeeper/server/tools'),
+  ])
+  type Failure = { readonly name: string; readonly problem: string | null } | null
+  /** Rejects unless TLS works: with null for a server that is down, and without a problem for a port that may be used plainly. */
+  const probe = async (address: HostPort): Promise<void> => {
+    const answer = await askOverTls(address, 'srvr', tls)
+    if (typeof answer === 'string') return
+    const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
+    if (answer.kind !== 'no TLS') return answer.kind === 'refused' ? fail(answer.message) : Promise.reject<void>(null)
+    const { text } = await askServer({ ...address, isSecure: false }, 'srvr')
+    if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind)) return fail('it answers neither TLS nor srvr')
+    const isAllowed = plain === 'anywhere' || (plain === 'on loopback' && (await isOnLoopback(address.host)))
+    return fail(isAllowed ? null : `it has no TLS, but your settings ask for it. ${TLS_PORT_ADVICE}`)
+  }
+  // The client reports an invalid connect string, and waits for servers that are down.
+  const addresses = await clientAddresses(target.servers, 'A server').catch(() => [])
+  const failures = await Promise.any(addresses.map(probe)).then(
+    () => [],
+    ({ errors }: AggregateError) => (errors as Failure[]).filter((failure) => failure !== null),
+  )
+  if (failures.length === 0) return target
+  const causes = failures.flatMap(({ name, problem }) => (problem === null ? [] : [`No TLS with ${name}: ${problem}`]))
+  if (causes.length > 0) throw new CommandError(causes.join('\n'))
+  const names = failures.map(({ name }) => name).join(',')
+  environment.error(`Warning: ${names} has no TLS, so the session is in plain text. ${TLS_PORT_ADVICE}\n`)
+  return { servers: names + pathOnServer(target.servers, '/').replace(/^\/$/, ''), options }
 }
 
 /** Returns a connected client, which the caller closes. Throws a `CommandError` that names the servers. */

@@ -4,26 +4,18 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Membership, parseMembershipText } from '@tskeeper/server/tools'
 import { adminAddress } from './admin-client.ts'
-import {
-  authorizationOf,
-  DEFAULT_CLIENT_ADDRESS,
-  SERVER_VARIABLE,
-  serverVariable,
-  type Target,
-  withoutChroot,
-} from './admin-options.ts'
+import { DEFAULT_CLIENT_ADDRESS, SERVER_VARIABLE, serverVariable, type Target } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { listItems } from './command-line.ts'
+import { Connector } from './connector.ts'
 import { type OwnFile, readOwnFile, usualConfigPath } from './doctor/own-file.ts'
 import type { Environment } from './environment.ts'
 import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
 import { problemAt } from './members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from './members/facts.ts'
-import { type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
+import { clientAddresses, type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
 
-const CLIENT_PORT = 2181
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
-const SERVICE_PREFIX = 'dns-srv://'
 const MEMBERSHIP_TIMEOUT_MS = 4000
 /** The top byte of a session id is the id of the server that created it. */
 const SERVER_ID_SHIFT = 56n
@@ -31,28 +23,28 @@ const SERVER_ID_SHIFT = 56n
 export interface AdminTarget {
   /** The admin URLs of the named members. */
   readonly servers: readonly URL[]
-  /** The value of the `Authorization` header. */
-  readonly authorization: string
+  readonly connector: Connector
 }
 
 /** Asks all members. Those that do not answer are part of the result. */
-export async function findEnsemble(target: Target, environment: Environment): Promise<Ensemble> {
-  return askEnsemble(await startOf(target, environment))
+export async function findEnsemble(connector: Connector): Promise<Ensemble> {
+  return askEnsemble(await startOf(connector), connector)
 }
 
 /** Where to begin. Throws a `CommandError` for an invalid address. */
-export async function startOf(target: Target, environment: Environment): Promise<Start> {
+export async function startOf(connector: Connector): Promise<Start> {
+  const { target, environment } = connector
   const named = await namedStart(target, environment)
   const ownPath = named === null ? usualConfigPath(environment) : null
   const start =
     named ??
     (ownPath === null ? await clientStart([DEFAULT_CLIENT_ADDRESS], 'A server') : ownStart(readOwnFile(ownPath, environment)))
-  return withMembershipReader(start, target, environment)
+  return withMembershipReader(start, connector)
 }
 
 /** Lets the search open a session, if a member does not list the others at its admin port. */
-export function withMembershipReader(start: Start, target: Target, environment: Environment): Start {
-  return { ...start, readMembership: (address) => readMembership(address, target, environment) }
+export function withMembershipReader(start: Start, connector: Connector): Start {
+  return { ...start, readMembership: (address) => readMembership(address, connector) }
 }
 
 /** Null if neither the command line nor the environment names a server. */
@@ -89,56 +81,24 @@ export async function refuseUnreachable(connectString: string): Promise<void> {
   })
 }
 
-/** The servers of a connect string. */
-async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
-  if (/^https?:/.test(text))
-    throw new CommandError(
-      `${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}. Pass an admin URL with --admin`,
-    )
-  if (!text.startsWith(SERVICE_PREFIX)) {
-    const items = withoutChroot(text)
-      .replaceAll('zk://', '')
-      .split(/[,;\s]+/)
-      .filter((item) => item !== '')
-    return (items.length === 0 ? [text] : items).map((item) => clientAddress(item, source))
-  }
-  const { resolveSrv } = await import('node:dns/promises')
-  const records = await resolveSrv(withoutChroot(text).slice(SERVICE_PREFIX.length)).catch((error: Error) => {
-    throw new CommandError(`Cannot look up ${text}: ${error.message}`)
-  })
-  return records.map(({ name, port }) => ({ host: name, port }))
-}
-
-/** Parses `host`, `host:port` or `[address]:port`. */
-function clientAddress(text: string, source: string): HostPort {
-  const [, inBrackets, name, portText] = /^(?:\[([^\]]+)\]|([^[\]:/\s]+))(?::(\d+))?$/.exec(text) ?? []
-  const host = inBrackets ?? name
-  const port = portText === undefined ? CLIENT_PORT : Number(portText)
-  if (host === undefined || port < 1 || port > 65_535)
-    throw new CommandError(`${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}`)
-  return { host, port }
-}
-
 /** Begins with the server of a local configuration file. */
 export function ownStart(own: OwnFile): Start {
   const { facts, config } = own
   if (config === null) throw new CommandError(`A server cannot start with ${facts.path}: ${facts.error}`)
-  const { clientPort: port, admin } = config
-  const place = {
+  const { clientPort, secureClientPort, admin } = config
+  const local = (host: string, port: number): HostPort => ({
+    host: isAnyAddress(host || '0.0.0.0') ? 'localhost' : host.replace(/^\[|\]$/g, ''),
+    port,
+  })
+  const scheme = admin.tls?.isPlainAccepted === false ? 'https' : 'http'
+  const place: Place = {
     id: facts.membership === null ? null : facts.myId,
-    client:
-      port === null
-        ? null
-        : { host: isAnyAddress(config.clientPortAddress || '0.0.0.0') ? 'localhost' : config.clientPortAddress, port },
+    client: clientPort === null ? null : local(config.clientPortAddress, clientPort),
+    ...(secureClientPort !== null && { secure: { ...local(config.secureClientPortAddress, secureClientPort), isSecure: true } }),
     admin: admin.isEnabled
-      ? adminAddress(
-          addressText({
-            host: isAnyAddress(admin.address) ? 'localhost' : admin.address.replace(/^\[|\]$/g, ''),
-            port: admin.port,
-          }),
-          'admin.serverPort',
-        )
+      ? adminAddress(`${scheme}://${addressText(local(admin.address, admin.port))}`, 'admin.serverPort')
       : null,
+    isAdminConfigured: true,
   }
   return { places: [place], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }
 }
@@ -163,19 +123,18 @@ export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
 /** Reads `/zookeeper/config`. Null if the server refuses the session or the read. */
 async function readMembership(
   address: string,
-  target: Target,
-  environment: Environment,
+  connector: Connector,
 ): Promise<{ id: number | null; membership: Membership } | null> {
   const [{ clientOptions, openSession }, { isZooKeeperError }] = await Promise.all([
     import('./client-session.ts'),
     import('@tskeeper/client'),
   ])
+  const { target, environment } = connector
+  // The authority may be meant for the admin ports alone.
+  const tls = connector.speaksTls(address) ? { 'require-tls': true } : { ca: undefined }
+  const values = { ...target, ...tls, auth: target.auth === 'ip' ? undefined : target.auth }
   try {
-    await using client = await openSession(
-      address,
-      await clientOptions(target.auth === 'ip' ? {} : target, environment),
-      MEMBERSHIP_TIMEOUT_MS,
-    )
+    await using client = await openSession(address, await clientOptions(values, environment), MEMBERSHIP_TIMEOUT_MS)
     const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
     if (text === '') return null
     const membership = parseMembershipText(text, true)
@@ -200,6 +159,7 @@ export function whyNoAdmin(member: MemberFacts): string {
   if (diagnosis !== null)
     return `${who} cannot prove that ${place.admin?.host} is its admin port. If it is, pass --admin ${place.admin?.host}`
   if (client.kind === 'silent' || client.kind === 'foreign') return `${who} is unreachable. ${whyNot(member)}`
+  if (adminProblem?.startsWith('No HTTPS')) return `${who} has no usable admin port. ${adminProblem}`
   return `${who} has no usable admin port: ${adminProblem ?? 'it is unknown'}. Name it with --admin HOST:PORT`
 }
 
@@ -209,14 +169,16 @@ export function whyNoAdmin(member: MemberFacts): string {
  */
 export async function adminTarget(target: Target, environment: Environment, option = '--admin'): Promise<AdminTarget> {
   const { server = [], admin } = target
-  const authorization = authorizationOf(target, environment)
+  const connector = await Connector.open(target, environment, option)
   const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
   if (start === null) {
     const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
-    return { servers: (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option)), authorization }
+    const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
+    for (const url of servers) connector.trust(url, true)
+    return { servers, connector }
   }
-  const named = (await askEnsemble(withMembershipReader(start, target, environment))).members.filter(({ isNamed }) => isNamed)
+  const named = (await askEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
   if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
-  return { servers, authorization }
+  return { servers, connector }
 }

@@ -31,12 +31,10 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const target = await adminTarget(targetOf(given.values, addresses), environment)
   const server = await chooseServer(target, environment)
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
-  const answer = await askAdmin(server, command, target.authorization, [], AbortSignal.timeout(MOVE_MS)).catch(
-    (error: unknown) => {
-      if (!(error instanceof CommandError)) throw error
-      throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
-    },
-  )
+  const answer = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
+    if (!(error instanceof CommandError)) throw error
+    throw new CommandError(`${error.message}. The leader may have moved: check it with tskeeper status`)
+  })
   const { previous_leader_id: previousId, leader_id: leaderId } = answer.fields
   if (typeof previousId !== 'number' || typeof leaderId !== 'number') throw new CommandError(failureText(server, answer))
   if (given.values.json) environment.out(`${JSON.stringify({ previousLeaderId: previousId, leaderId })}\n`)
@@ -53,12 +51,12 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
  * Finds a member that answers, because the request itself must not be repeated: without an id it would move the leader twice.
  * The leader is best, since an observer or a member of another release may be unable to forward the request.
  */
-async function chooseServer({ servers, authorization }: AdminTarget, environment: Environment): Promise<URL> {
+async function chooseServer({ servers, connector }: AdminTarget, environment: Environment): Promise<URL> {
   const failures: string[] = []
   const found: (AdminAnswer & { readonly server: URL })[] = []
   for (const server of servers) {
     try {
-      const answer = await askAdmin(server, 'leader', authorization, null, AbortSignal.timeout(PROBE_MS))
+      const answer = await askAdmin(server, 'leader', connector, null, AbortSignal.timeout(PROBE_MS))
       found.push({ ...answer, server })
       if (answer.fields['is_leader'] === true) break
     } catch (error) {

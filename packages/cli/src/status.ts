@@ -4,15 +4,19 @@ import { epochOf, hexText, shownText } from '@tskeeper/protocol/basics'
 import { SERVER_OPTIONS, targetOf } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine } from './command-line.ts'
+import { Connector } from './connector.ts'
 import type { Environment } from './environment.ts'
 import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
+import { whyAway } from './members/ask-member.ts'
 import { DIFFERENCE_ADVICE } from './members/digests.ts'
-import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
+import { capital, isUnlocated, STRANGER_ADVICE, softwareOf } from './members/facts.ts'
 import { isReliable, type MemberStanding, measure, type Standing } from './members/standing.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500
+/** A starting member may open its TLS port before its admin port, and is unknown meanwhile. */
+const STARTING_POLLS = 10
 
 const SYNTAX = {
   command: 'tskeeper status',
@@ -41,11 +45,12 @@ export async function runStatus(args: readonly string[], environment: Environmen
   if (timeout !== undefined && !/^\d+$/.test(timeout))
     throw new CommandError(`--timeout must be a whole number of seconds, as in --timeout 60, not ${timeout}`)
   const seconds = Number(timeout ?? TIMEOUT_SECONDS)
-  const start = await startOf(targetOf(given.values, given.positionals), environment)
+  const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
+  const start = await startOf(connector)
   environment.progress?.('Asking the members')
   const { standing, problem } = isWaiting
-    ? await untilInSync(start, seconds, environment)
-    : { standing: await measure(await askEnsemble(start)), problem: null }
+    ? await untilInSync(start, seconds, connector)
+    : { standing: await measure(await askEnsemble(start, connector), connector), problem: null }
   environment.out(isJson ? `${JSON.stringify(statusJson(standing), null, 2)}\n` : statusText(standing))
   if (problem !== null) environment.error(`${problem}\n`)
   return standing.hasQuorum && problem === null ? 0 : 1
@@ -58,18 +63,23 @@ export async function runStatus(args: readonly string[], environment: Environmen
 async function untilInSync(
   start: Start,
   seconds: number,
-  environment: Environment,
+  connector: Connector,
 ): Promise<{ standing: Standing; problem: string | null }> {
+  const { environment } = connector
   const endMs = performance.now() + seconds * 1000
   let { membership } = start
   let earlierZxid: number | null = null
+  let unknownPolls = 0
   for (;;) {
     // The named member may be the one that restarts, so the membership is kept.
-    const ensemble = await askEnsemble({ ...start, membership })
+    const ensemble = await askEnsemble({ ...start, membership }, connector)
     membership = ensemble.membership
-    const standing = await measure(ensemble)
+    const standing = await measure(ensemble, connector)
     const { members, hasQuorum, leader } = standing
-    if (hasQuorum && (areOthersUnknown(standing) || members.some(({ facts }) => isUnlocated(facts))))
+    const unknown = members.filter(({ facts }) => isUnlocated(facts))
+    unknownPolls = unknown.length === 0 ? 0 : unknownPolls + 1
+    const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.place.secure !== undefined)
+    if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
     if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
@@ -126,7 +136,7 @@ function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): stri
   if (isUp) return whyDetached
   return facts.diagnosis?.serving_state === 'serving'
     ? 'It is electing a leader, and keeps its clients meanwhile.'
-    : whyNot(facts)
+    : whyAway(facts)
 }
 
 function statusText(standing: Standing): string {

@@ -13,9 +13,15 @@ import { configFromProperties, loadConfig } from './config/load-config.ts'
 import { findLogFormat } from './config/log-format.ts'
 import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
-import { type LaunchArguments, parseLaunchArguments, warnOfJavaAgents, warnOfJavaLogging } from './config/system-properties.ts'
+import {
+  type LaunchArguments,
+  logLevelOf,
+  parseLaunchArguments,
+  warnOfJavaAgents,
+  warnOfJavaLogging,
+} from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
-import { ConsoleLogger, type LogFormat, type LogLevel, parseLogLevel } from './runtime/node/console-logger.ts'
+import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
 import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
 import { explainListening } from './runtime/node/listen-trouble.ts'
 import { countProcessors } from './runtime/node/machine.ts'
@@ -128,17 +134,12 @@ function withThreads(config: ServerConfig): ServerConfig {
 }
 
 function makeLogger(launch: LaunchArguments, format: LogFormat, usualLevel: LogLevel, descriptor: number): ConsoleLogger {
-  const wanted =
-    process.env['ZOO_LOG_LEVEL'] ??
-    launch.properties.get('zookeeper.root.logger')?.split(',')[0] ??
-    launch.properties.get('zookeeper.console.threshold')
-  const level = wanted === undefined ? null : parseLogLevel(wanted)
+  const level = logLevelOf(launch, process.env)
   const output = outputOf(descriptor)
   const logger = new ConsoleLogger({ level: level ?? usualLevel, clock: nodeClock, write: (line) => output.write(line) })
   if (format === 'json') useJson(logger)
   output.onLost = (count) => logger.linesLost(count)
-  if (wanted !== undefined && level === null)
-    logger.warn(`There is no log level ${wanted}: use TRACE, DEBUG, INFO, WARN, ERROR or OFF`)
+  logLevelOf(launch, process.env, (message) => logger.warn(message))
   process.on('uncaughtException', (error) => exitAbnormally(error, logger))
   return logger
 }

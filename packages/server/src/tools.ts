@@ -13,6 +13,7 @@ export {
   serverNames,
 } from '@tskeeper/core'
 
+import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
 import type { OwnPortOptions, OwnPortSources } from './security/tls/own-port.ts'
@@ -82,6 +83,15 @@ export async function loadStoreAsPem(
 /** Why members with this configuration would refuse the name in this member's certificate, or null. Rejects if a store is unusable. */
 export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Promise<string | null> {
   return (await import('./security/tls/own-name.ts')).whyOwnNameIsRefused(config, disk)
+}
+
+/** Imports `start-warnings.ts` on demand and calls it. */
+export async function logStartWarnings(
+  config: ServerConfig,
+  variables: Readonly<Record<string, string | undefined>>,
+  logger: Logger,
+): Promise<string[]> {
+  return (await import('./start-warnings.ts')).logStartWarnings(config, variables, logger)
 }
 
 /** Imports `security/tls/own-port.ts` on demand and calls it. */

@@ -4,9 +4,10 @@ import { dirname } from 'node:path'
 import { counterOf, hexText } from '@tskeeper/protocol/basics'
 import { type Backup, CorruptSnapshotError, missingAclText, openBackup, UnusableSnapshotError } from '@tskeeper/server/backup'
 import { readAnswer, requestAdmin, withProgress } from '../admin-client.ts'
-import { authorizationOf, RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
+import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { helpText, readCommandLine } from '../command-line.ts'
+import { Connector } from '../connector.ts'
 import type { Environment } from '../environment.ts'
 import { findEnsemble, whyNoAdmin } from '../find-ensemble.ts'
 import { differenceText } from '../members/digests.ts'
@@ -46,8 +47,9 @@ export async function runBackup(args: readonly string[], environment: Environmen
   const path = backupPath(typed, keep !== undefined, environment.workingDirectory)
   if (keep !== undefined) removeAbandoned(dirname(path))
   environment.progress?.('Asking the members')
-  const standing = await measure(await findEnsemble(targetOf(given.values, addresses), environment))
-  const { backup, source } = await takeBackup(standing, path, authorizationOf(given.values, environment), environment)
+  const connector = await Connector.open(targetOf(given.values, addresses), environment)
+  const standing = await measure(await findEnsemble(connector), connector)
+  const { backup, source } = await takeBackup(standing, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const mayBeDamaged = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
   if (keep !== undefined && mayBeDamaged) environment.error('The older backups stay, because this one may hold damaged data.\n')
@@ -66,7 +68,7 @@ export async function runBackup(args: readonly string[], environment: Environmen
 async function takeBackup(
   standing: Standing,
   path: string,
-  authorization: string,
+  connector: Connector,
   environment: Environment,
 ): Promise<{ backup: Backup; source: MemberStanding }> {
   const { members, leader, difference } = standing
@@ -82,7 +84,7 @@ async function takeBackup(
     else {
       try {
         using file = new PartialBackup(path)
-        await download(admin, authorization, file, environment)
+        await download(admin, connector, file, environment)
         environment.progress?.('Checking the backup')
         const backup = await check(file.path, admin)
         refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
@@ -123,13 +125,13 @@ function rankOf(member: MemberStanding): number {
   return member.role === 'leader' ? 1 : member.isCompleteAt(member.zxid ?? 0) ? 0 : 2
 }
 
-async function download(admin: URL, authorization: string, file: PartialBackup, environment: Environment): Promise<void> {
+async function download(admin: URL, connector: Connector, file: PartialBackup, environment: Environment): Promise<void> {
   const { host } = admin
   const silence = new AbortController()
   let timer = setTimeout(() => silence.abort(), SNAPSHOT_TIMEOUT_MS)
   try {
     environment.progress?.(`${host} writes a snapshot`)
-    const response = await requestAdmin(admin, 'snapshot?streaming=true', authorization, null, silence.signal)
+    const response = await requestAdmin(admin, 'snapshot?streaming=true', connector, null, silence.signal)
     if (response.statusCode !== 200 || response.headers['content-type']?.startsWith('application/octet-stream') !== true) {
       const { status, error } = await readAnswer(admin, response)
       const advice = status === 401 || status === 403 ? `. A backup ${RIGHTS_ADVICE}` : ''

@@ -2,9 +2,10 @@
 
 import { resolve } from 'node:path'
 import { serverNames } from '@tskeeper/server/tools'
-import { authorizationOf, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
+import { SERVER_OPTIONS, TLS_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { type CommandLine, readCommandLine } from '../command-line.ts'
+import { Connector } from '../connector.ts'
 import type { Environment } from '../environment.ts'
 import { knownFrom, namedStart, ownStart, withMembershipReader } from '../find-ensemble.ts'
 import { askEnsemble } from '../members/ask-ensemble.ts'
@@ -17,7 +18,7 @@ import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
 import type { Check, Finding, Severity } from './finding.ts'
 import { examineKeytabs } from './keytabs.ts'
-import { examineOwnName, readOwnFile, usualConfigPath } from './own-file.ts'
+import { examineOwnName, examineStart, readOwnFile, usualConfigPath } from './own-file.ts'
 
 const EXIT_CODES: Readonly<Record<Severity, number>> = { error: 2, warning: 1, note: 0 }
 /** The exit code if no check could run, for example because of invalid arguments. */
@@ -34,13 +35,14 @@ const SYNTAX = {
   options: {
     server: { ...SERVER_OPTIONS.server, help: 'the same as HOST:PORT' },
     admin: SERVER_OPTIONS.admin,
-    config: { value: 'FILE', help: 'also check this local configuration file' },
+    config: { value: 'FILE', help: 'also check this local configuration file, and report the warnings that a start would log' },
     security: { help: 'also list the open items of the security checklist' },
     auth: {
       ...SERVER_OPTIONS.auth,
       help: `for --security, which names only the nodes that you may list: ${SERVER_OPTIONS.auth.help}`,
     },
     json: { help: 'print the findings as JSON' },
+    ...TLS_OPTIONS,
   },
 } as const
 
@@ -52,18 +54,15 @@ interface Examination {
   readonly keytabs: readonly Finding[] | null
   /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
   readonly ownName: readonly Finding[] | null
-  readonly searches?: readonly Check[]
+  /** What the local server would log at its next start. Null without a usable file. */
+  readonly nextStart: readonly Finding[] | null
+  readonly searches: readonly Check[]
 }
 
 export async function runDoctor(args: readonly string[], environment: Environment): Promise<number> {
   try {
     const given = readCommandLine(SYNTAX, args, environment)
-    if (given === null) return 0
-    const examination = await examine(given, environment)
-    const searches = given.values.security
-      ? await openNodeChecks(examination.facts, authorizationOf(given.values, environment))
-      : []
-    return report({ ...examination, searches }, given, environment)
+    return given === null ? 0 : report(await examine(given, environment), given, environment)
   } catch (error) {
     if (!(error instanceof CommandError)) throw error
     environment.error(`${error.message}\n`)
@@ -83,19 +82,23 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
       'No ensemble was given. Name a member, as in tskeeper doctor zk1.example.org:2181, or a file with --config, or set TSKEEPER_SERVER',
     )
   const withFile = own === null ? start : { ...start, membership: own.facts.membership, known: knownFrom(own) }
-  const asked = await askEnsemble(withMembershipReader(withFile, {}, environment))
+  const connector = await Connector.open(values, environment)
+  const asked = await askEnsemble(withMembershipReader({ ...withFile, acceptsAnyList: true }, connector), connector)
   const keytabs = own?.config ? await examineKeytabs(own.config, environment) : null
   const ownName = own?.config ? await examineOwnName(own.config) : null
-  const members = await Promise.all(asked.members.map(withDigests))
+  const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
+  const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file: own?.facts ?? null }
   return {
-    facts: { ...asked, members, followerCount: await followerCountOf(members), file: own?.facts ?? null },
+    facts,
+    searches: values.security ? await openNodeChecks(facts, connector) : [],
     keytabs,
     ownName,
+    nextStart: own?.config ? await examineStart(own.config, environment) : null,
   }
 }
 
 function report(
-  { facts, keytabs, ownName, searches = [] }: Examination,
+  { facts, keytabs, ownName, nextStart, searches }: Examination,
   { values }: DoctorArguments,
   environment: Environment,
 ): number {
@@ -105,6 +108,7 @@ function report(
     ...CHECKS.filter(({ run }) => run !== checkFiles || facts.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
+    ...(nextStart === null ? [] : [{ name: 'next start', needsDiagnosis: false, run: () => nextStart }]),
     ...(checksSecurity ? securityChecks(facts) : []),
     ...searches,
   ]

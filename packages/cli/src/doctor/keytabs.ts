@@ -21,6 +21,13 @@ import type { Finding } from './finding.ts'
 const KDC_TIMEOUT_MS = 10_000
 const READABLE_BY_ALL = 0o004
 
+const NO_REALM: Finding = {
+  severity: 'warning',
+  problem: 'krb5.conf has no default_realm.',
+  meaning: 'The rule DEFAULT of security.auth_to_local applies to no client.',
+  remedy: 'Set default_realm in the section libdefaults.',
+}
+
 interface Key {
   readonly principal: string
   /** Null for the system's keytab. */
@@ -32,6 +39,7 @@ interface Key {
 interface KerberosUse {
   readonly configFile: string | null
   readonly keys: readonly Key[]
+  readonly isForClients: boolean
 }
 
 /** Returns null if the server with this configuration does not use Kerberos, and its login file can be parsed. */
@@ -54,7 +62,7 @@ export async function examineKeytabs(config: ServerConfig, environment: Environm
       principal: principal.includes('@') || realm === null ? principal : `${principal}@${realm}`,
       keytab: (keytab ?? systemKeytab).replace(/^(?:WR)?FILE:/, ''),
     }))
-    const findings: Finding[] = []
+    const findings: Finding[] = realm === null && use.isForClients ? [NO_REALM] : []
     for (const keytab of new Set(keys.map((key) => key.keytab))) {
       const principals = new Map(keys.filter((key) => key.keytab === keytab).map((key) => [key.principal, key.canLogIn]))
       findings.push(...(await examineKeytab(kerberos, resolve(environment.workingDirectory, keytab), principals)))
@@ -81,13 +89,14 @@ function kerberosUse({ sasl }: ServerConfig): KerberosUse | LoginFileError | nul
     }
     const logins =
       file.sections.has(serverSection) || sasl.isServerSectionNamed ? checked(serverSection, checkAcceptingLogin) : []
+    const isForClients = logins.length > 0
     if (quorum !== null)
       logins.push(...checked(quorum.serverSection, checkAcceptingLogin), ...checked(quorum.learnerSection, checkConnectingLogin))
     const keys = logins.flatMap(({ section, usesKeytab, principal, keytab }) => {
       const canLogIn = !file.sections.get(section)?.some(({ options }) => options.get('isInitiator')?.toLowerCase() === 'false')
       return usesKeytab && principal !== null ? [{ principal, keytab, canLogIn }] : []
     })
-    return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys }
+    return logins.length === 0 ? null : { configFile: sasl.kerberos.configFile, keys, isForClients }
   } catch (error) {
     if (error instanceof LoginFileError) return error
     // Without a readable login file, nothing shows that the server uses Kerberos.

@@ -4,13 +4,20 @@ import { existsSync, readFileSync } from 'node:fs'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/config'
 import { parseLoginFile } from '@tskeeper/server/logins'
-import { EXPORTER_MISSING, EXPORTER_PACKAGE, findPackage, sharedLimits, whyOwnNameIsRefused } from '@tskeeper/server/tools'
+import {
+  EXPORTER_MISSING,
+  EXPORTER_PACKAGE,
+  findPackage,
+  logStartWarnings,
+  sharedLimits,
+  whyOwnNameIsRefused,
+} from '@tskeeper/server/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import type { FileFacts } from '../members/facts.ts'
 import { readLaunchSettings } from '../server/launch-settings.ts'
-import type { Finding } from './finding.ts'
+import type { Finding, Severity } from './finding.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */
 export function usualConfigPath(environment: Environment): string | null {
@@ -58,6 +65,40 @@ function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfi
     // The check of the keytabs reports a syntax error, and other users than the server's may not read the file.
     return []
   }
+}
+
+/** What a start would log, apart from the warnings of reading the file. */
+export async function examineStart(
+  config: ServerConfig,
+  { variables }: Pick<Environment, 'variables'>,
+): Promise<readonly Finding[]> {
+  const warnings = new Set<string>()
+  const errors = await logStartWarnings(config, variables, { ...silentLogger, warn: (message) => void warnings.add(message) })
+  const finding =
+    (severity: Severity, meaning: string, remedy: string) =>
+    (problem: string): Finding => ({ severity, problem, meaning, remedy })
+  const logged = finding('warning', 'The server logs this at its next start.', 'Correct this before you restart the server.')
+  const failing = finding(
+    'error',
+    'The next start fails, or leaves out the admin server.',
+    'Correct this before you restart the server.',
+  )
+  const unread = finding(
+    'note',
+    'This user may not read the file, so it was not checked.',
+    "Run the command as the server's user.",
+  )
+  // A start warns of this, too, but a standalone server is usually intended.
+  const alone = finding(
+    'note',
+    'No other server can take over.',
+    'If it should be a member of an ensemble, add the server.N lines.',
+  )
+  return [
+    ...errors.map((error) => (/EACCES|permission denied/i.test(error) ? unread(error) : failing(error))),
+    ...[...warnings].map(logged),
+    ...(config.isDistributed ? [] : [alone('The file defines no quorum, so the server runs in standalone mode.')]),
+  ]
 }
 
 /** Returns null without TLS between members, and if this user cannot read the stores. */

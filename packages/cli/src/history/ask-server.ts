@@ -1,15 +1,11 @@
 // Sends a history query to the admin port of a running server.
 
 import type { ClientRequest, IncomingMessage } from 'node:http'
-import { request as plainRequest } from 'node:http'
-import { request as secureRequest } from 'node:https'
 import { parseAnswerLine } from '@tskeeper/history/answer-text'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
 import { textLines } from '@tskeeper/storage/disk/text-file'
-import { adminAddress } from '../admin-client.ts'
+import { adminAddress, type Caller, noAnswer, openRequest } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
-import type { Environment } from '../environment.ts'
-import type { HistoryPlace } from './history-place.ts'
 
 const PREFIX = '/history'
 /**
@@ -18,21 +14,15 @@ const PREFIX = '/history'
 const SILENT_TICKS_MAX = 5
 const TICK_MS = 1000
 
-export async function* askServer(
-  admin: string,
-  question: Question,
-  { auth }: HistoryPlace,
-  { variables }: Environment,
-): AsyncGenerator<AnswerItem> {
+export async function* askServer(admin: string, question: Question, caller: Caller): AsyncGenerator<AnswerItem> {
   const url = adminAddress(admin, '--admin')
   url.pathname = PREFIX
   url.search = new URLSearchParams({ question: JSON.stringify(question) }).toString()
-  const authorization = auth ?? variables['TSKEEPER_AUTH'] ?? 'ip'
-  const request = get(url, authorization)
+  const request = (await openRequest(url, caller)).end()
   let silence: CommandError | null = null
   const stopWatching = watchSilence(
     request,
-    () => get(new URL(PREFIX, url), authorization),
+    (signal) => probe(new URL(PREFIX, url), caller, signal),
     () => {
       silence = new CommandError(`${url.host} does not answer: it was silent for ${(SILENT_TICKS_MAX * TICK_MS) / 1000} s`)
       request.destroy(silence)
@@ -41,9 +31,7 @@ export async function* askServer(
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request.on('response', resolve)
-      request.on('error', (error) =>
-        reject(new CommandError(`There is no admin server at ${url.host}: ${error.message || error.name}`)),
-      )
+      request.on('error', (error) => reject(noAnswer(url, error)))
     })
     if (response.statusCode !== 200) throw new CommandError(`${url.host} does not answer: ${await refusalIn(response)}`)
     for await (const { line } of textLines(response, url.host)) yield parseAnswerLine(line)
@@ -54,8 +42,14 @@ export async function* askServer(
   }
 }
 
-function get(url: URL, authorization: string): ClientRequest {
-  return (url.protocol === 'https:' ? secureRequest : plainRequest)(url, { headers: { authorization }, agent: false }).end()
+async function probe(url: URL, caller: Caller, signal: AbortSignal): Promise<void> {
+  const request = await openRequest(url, caller, { signal })
+  await new Promise((resolve, reject) =>
+    request
+      .on('response', (response) => resolve(response.resume()))
+      .on('error', reject)
+      .end(),
+  )
 }
 
 /**
@@ -63,8 +57,9 @@ function get(url: URL, authorization: string): ClientRequest {
  * empty query immediately. So while `request` receives no bytes, empty queries serve as liveness probes. Returns a function that
  * stops the monitoring.
  */
-function watchSilence(request: ClientRequest, sendProbe: () => ClientRequest, giveUp: () => void): () => void {
-  let probe: ClientRequest | null = null
+function watchSilence(request: ClientRequest, sendProbe: (signal: AbortSignal) => Promise<void>, giveUp: () => void): () => void {
+  const stopped = new AbortController()
+  let pending: Promise<void> | null = null
   let bytesRead = 0
   let silentTicks = 0
   const timer = setInterval(() => {
@@ -75,20 +70,19 @@ function watchSilence(request: ClientRequest, sendProbe: () => ClientRequest, gi
     silentTicks = bytesRead > before ? 0 : silentTicks + 1
     if (silentTicks >= SILENT_TICKS_MAX) giveUp()
     else if (silentTicks > 0)
-      probe ??= sendProbe()
-        .on('response', (response) => {
+      pending ??= sendProbe(stopped.signal)
+        .then(() => {
           silentTicks = 0
-          response.resume()
         })
         // A failed probe does not reset the timeout. The next tick sends another.
-        .on('error', () => {})
-        .on('close', () => {
-          probe = null
+        .catch(() => {})
+        .finally(() => {
+          pending = null
         })
   }, TICK_MS)
   return () => {
     clearInterval(timer)
-    probe?.destroy()
+    stopped.abort()
   }
 }
 

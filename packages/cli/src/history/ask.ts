@@ -9,7 +9,7 @@ import type { AnswerItem, Question } from '@tskeeper/history/question'
 import { CommandError } from '../command-error.ts'
 import type { Environment } from '../environment.ts'
 import { type AskServer, askMembers } from './ask-members.ts'
-import { type HistoryPlace, inWords, openPlace, outOfReachText } from './history-place.ts'
+import { connectorOf, type HistoryPlace, inWords, openPlace, outOfReachText } from './history-place.ts'
 import { tellMoment } from './past-doubt.ts'
 
 const READING = 'Reading the history'
@@ -46,7 +46,8 @@ async function itemsOf(
   if (admin === undefined) return answer(openPlace(place, environment), question)
   // Imported on demand, because loading the HTTP modules would slow down queries against a directory.
   const { askServer } = await import('./ask-server.ts')
-  const askOne: AskServer = (server, asked) => askServer(server, asked, place, environment)
+  const connector = await connectorOf(place, environment)
+  const askOne: AskServer = (server, asked) => askServer(server, asked, connector)
   return admins.length === 1
     ? askOne(admin, question)
     : askMembers(admins, question, askOne, (text) => environment.error(`${text}\n`))

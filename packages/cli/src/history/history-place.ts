@@ -10,15 +10,15 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
-import { pathOnServer, serverVariable } from '../admin-options.ts'
+import { pathOnServer, serverVariable, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { helpText, type Syntax } from '../command-line.ts'
+import type { Connector } from '../connector.ts'
 import type { Environment } from '../environment.ts'
 import { configuredDirectory, readLaunchSettings } from '../server/launch-settings.ts'
 import { timeText } from './moment-text.ts'
 
-/** The options shared by all history commands. */
-export const PLACE_OPTIONS = {
+const SOURCE_OPTIONS = {
   data: {
     value: 'DIRECTORY',
     help: 'a dataDir of tskeeper or Apache, a copy of it, or a set-aside folder. The server may be running (default: from zoo.cfg)',
@@ -43,13 +43,18 @@ export const PLACE_OPTIONS = {
   },
 } as const
 
-export interface HistoryPlace {
+/** The options shared by all history commands. */
+export const PLACE_OPTIONS: typeof SOURCE_OPTIONS & typeof TLS_OPTIONS = { ...SOURCE_OPTIONS, ...TLS_OPTIONS }
+
+export interface HistoryPlace extends TlsValues {
   readonly data?: string | undefined
   readonly logs?: string | undefined
   readonly journal?: readonly string[] | undefined
   readonly server?: string | undefined
   readonly admin?: string | undefined
   readonly auth?: string | undefined
+  /** Knows which of the ports in `admin` may get the login. Without it, the user has named them all. */
+  readonly connector?: Connector
 }
 
 /** Returns the single path argument. Throws if it is missing or invalid, or if there are several. */
@@ -68,7 +73,7 @@ export async function serversToAsk(place: HistoryPlace, environment: Environment
     if (server === undefined) return null
     throw new CommandError('Name one source: --server, --admin, or a directory with --data')
   }
-  const named = server ?? serverVariable(environment)
+  const named = server?.trim() ?? serverVariable(environment)
   if (named !== undefined || hasOwnData(environment)) return named ?? null
   const { ownClientAddress } = await import('../find-ensemble.ts')
   return ownClientAddress(environment)
@@ -96,14 +101,22 @@ export async function locate(
 }
 
 /** The admin ports of the ensemble that `servers` belong to, those of the named members first. */
-export async function placeAt(servers: string, { auth }: HistoryPlace, environment: Environment): Promise<HistoryPlace> {
+export async function placeAt(servers: string, place: HistoryPlace, environment: Environment): Promise<HistoryPlace> {
   const { adminOf, findEnsemble, whyNoAdmin } = await import('../find-ensemble.ts')
-  const { members } = await findEnsemble({ server: [servers], auth }, environment)
+  const connector = await connectorOf({ ...place, server: servers }, environment)
+  const { members } = await findEnsemble(connector)
   const named = members.filter(({ isNamed }) => isNamed)
   const others = members.filter(({ isNamed, isAdminVerified }) => !isNamed && isAdminVerified)
   const admins = [...named, ...others].flatMap((member) => adminOf(member)?.href ?? [])
-  if (admins.length > 0) return { admin: admins.join(','), auth }
+  if (admins.length > 0) return { admin: admins.join(','), connector }
   throw new CommandError(`${named.map(whyNoAdmin).join('\n')}\n${SOURCE_ADVICE}`)
+}
+
+/** Imported on demand, because loading the network modules would slow down queries against a directory. */
+export async function connectorOf(place: HistoryPlace, environment: Environment): Promise<Connector> {
+  const { server, admin, connector } = place
+  const target = { ...place, server: server === undefined ? [] : [server], admin: admin === undefined ? undefined : [admin] }
+  return connector ?? (await import('../connector.ts')).Connector.open(target, environment)
 }
 
 export const SOURCE_ADVICE = 'Name a member with --server or TSKEEPER_SERVER, or a data directory with --data'

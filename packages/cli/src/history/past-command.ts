@@ -3,7 +3,7 @@
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { pathOnServer } from '../admin-options.ts'
-import { CLIENT_CONFIGURATION_OPTION, clientOptions, openSession, type SessionValues } from '../client-session.ts'
+import { clientOptions, openSession, type SessionValues, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
@@ -34,7 +34,6 @@ const OPTIONS = {
   at: { value: 'MOMENT', help: 'read the tree as it was at this moment (default: now)' },
   json: { help: 'print the result as JSON' },
   ...PLACE_OPTIONS,
-  'client-configuration': CLIENT_CONFIGURATION_OPTION,
 } as const
 
 /** Returns the past-tree version of the shell command with this name. */
@@ -93,7 +92,8 @@ async function liveClient(servers: string, values: SessionValues, environment: E
   await refuseUnreachable(servers).catch((error: unknown) => {
     throw error instanceof CommandError ? new CommandError(`${error.message}\n${SOURCE_ADVICE}`) : error
   })
-  return openSession(servers, await clientOptions(values, environment))
+  const { options } = await settleTls({ servers, options: await clientOptions(values, environment) }, 'nowhere', environment)
+  return openSession(servers, options)
 }
 
 function callOf(command: ReadCommand, words: readonly string[]): CommandCall {

@@ -7,11 +7,11 @@ import { type Acl, isZooKeeperError, type OperationOptions, ZooKeeper, type ZooK
 import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
-import { DEFAULT_CLIENT_ADDRESS, serverVariable } from '../admin-options.ts'
-import { CLIENT_CONFIGURATION_OPTION, clientOptions } from '../client-session.ts'
+import { sessionServers, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
+import { clientOptions } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
-import type { Environment } from '../environment.ts'
+import { type Environment, withTextOnStderr } from '../environment.ts'
 import { programArguments } from '../program-file.ts'
 import { ShellError } from '../shell/shell-error.ts'
 import { isMasked } from '../shell/text/acl-text.ts'
@@ -68,7 +68,7 @@ Exit code: that of the command; 75 if the lock was not obtained, 76 if it was lo
       multiple: true,
       help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
     },
-    'client-configuration': CLIENT_CONFIGURATION_OPTION,
+    ...TLS_OPTIONS,
   },
 } as const
 
@@ -123,7 +123,7 @@ function durationMs(option: string, text: string, leastMs: number): number {
 async function runJob(job: Job, environment: Environment): Promise<number> {
   const { values, waitMs } = job
   const timeout = values['session-timeout']
-  const servers = values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS
+  const servers = sessionServers(values.server, environment)
   const options = await clientOptions(values, environment)
   const client = new ZooKeeper(servers, {
     ...options,
@@ -142,7 +142,7 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
     await client.connect({ deadlineMs, signal: interrupted })
     // A member that hangs delays the search, so that may end in the background.
     if (options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
-      await Promise.race([addOtherMembers(client, servers, environment), environment.sleep(COURTESY_MS)])
+      await Promise.race([addOtherMembers(client, servers, values, environment), environment.sleep(COURTESY_MS)])
     const lock = new Lock(client, path, { data, ...(await inheritedAcl(client, path, { deadlineMs, signal: interrupted })) })
     const lease = await acquire(lock, waitMs, interrupted)
     interrupted.throwIfAborted()
@@ -164,15 +164,19 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
 }
 
 /** Lets the command outlive the one named member. An unverified address could lead to another ensemble, and so to another lock. */
-async function addOtherMembers(client: ZooKeeper, server: string, environment: Environment): Promise<void> {
+async function addOtherMembers(client: ZooKeeper, server: string, values: TlsValues, environment: Environment): Promise<void> {
   try {
-    const [{ namedStart }, { askEnsemble }] = await Promise.all([
+    const [{ namedStart }, { askEnsemble }, { Connector }] = await Promise.all([
       import('../find-ensemble.ts'),
       import('../members/ask-ensemble.ts'),
+      import('../connector.ts'),
     ])
     const start = await namedStart({ server: [server] }, environment)
-    const members =
-      start === null ? [] : (await askEnsemble(start)).members.filter((each) => each.isNamed || each.isAdminVerified)
+    // The search sends no login, and stderr belongs to the command.
+    const quiet = { ...withTextOnStderr(environment), error: () => undefined }
+    const connector = await Connector.open({ 'client-configuration': values['client-configuration'] }, quiet)
+    const found = start === null ? [] : (await askEnsemble(start, connector)).members
+    const members = found.filter((each) => each.isNamed || (each.isAdminVerified && !connector.speaksTls(each.address)))
     if (members.length > 1) client.updateServers(members.map(({ address }) => address).join(','))
   } catch {
     // The named member is enough to hold the lock.

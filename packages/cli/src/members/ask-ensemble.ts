@@ -1,10 +1,12 @@
 // Queries the members of an ensemble: first the servers that the user named, then the other members that they report.
 
 import { addressText } from '@tskeeper/protocol/basics'
-import { type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
-import { announcementAt, askMember, hostOf, type MemberAnswer, problemAt } from './ask-member.ts'
+import { isAnyAddress, type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { hostPortOf } from '../admin-client.ts'
+import type { Connector } from '../connector.ts'
+import { announcementAt, askMember, type MemberAnswer, problemAt } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
-import { isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember } from './member-places.ts'
+import { addressesOf, isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember } from './member-places.ts'
 
 export interface Start {
   /** The servers to query first. */
@@ -13,21 +15,47 @@ export interface Start {
   readonly membership: Membership | null
   /** Addresses known from the local configuration file. */
   readonly known: readonly KnownPlace[]
-  /** The user named the admin ports, so none is guessed. */
+  /** The user named the admin ports, so only those of members without a plain port are guessed. */
   readonly areAdminsNamed: boolean
+  /** Counts a server with a member's id as that member, whatever its own list of members. It gets no login. */
+  readonly acceptsAnyList?: true
   /** Asks a member that has no diagnosis, such as Apache's, for its id and the membership. */
   readonly readMembership?: (address: string) => Promise<{ readonly id: number | null; readonly membership: Membership } | null>
 }
 
 export type Ensemble = Omit<EnsembleFacts, 'file'>
 
-export async function askEnsemble(start: Start): Promise<Ensemble> {
-  const isTlsRequired = start.places.some(({ admin }) => admin?.protocol === 'https:')
-  const ask = (place: Place): Promise<MemberAnswer> => askMember(place, isTlsRequired)
+/** Also tells the connector which admin ports may get the login. */
+export async function askEnsemble(start: Start, connector: Connector): Promise<Ensemble> {
+  const ensemble = await search(start, connector)
+  // Two members can lead to one port, so the proofs come last.
+  for (const { place } of ensemble.members) if (place.admin !== null) connector.trust(place.admin, false)
+  for (const { place, isAdminVerified } of ensemble.members)
+    if (place.admin !== null && isAdminVerified) connector.trust(place.admin, true)
+  return ensemble
+}
+
+async function search(start: Start, connector: Connector): Promise<Ensemble> {
+  const isTlsRequired = start.areAdminsNamed && start.places.some(({ admin }) => admin?.protocol === 'https:')
+  const ask = (place: Place): Promise<MemberAnswer> => askMember(place, connector, isTlsRequired)
   const identified = await Promise.all(start.places.map(async (place) => identify(await ask(place), start)))
-  const first = identified.map(({ answer }) => answer)
-  const membership = newest(identified.flatMap((each) => each.membership ?? [])) ?? start.membership
-  if (membership === null) return { members: first.map((answer) => memberFacts(answer, null, true)), membership }
+  const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
+  if (membership === null) return { members: identified.map(({ answer }) => memberFacts(answer, null, true)), membership }
+  const checked = async (answer: MemberAnswer, place: Place, own: Membership | null): Promise<MemberAnswer> => {
+    const reason = await whyForeign(answer, own, membership)
+    if (reason === null) return answer
+    if (start.acceptsAnyList && own !== null) return { ...answer, isAdminVerified: false }
+    const { diagnosis, isAdminVerified } = answer
+    // A wrong guess of the admin port says nothing about the server at the client port.
+    const isGuess = !isAdminVerified && diagnosis !== null && diagnosis.client_port !== answer.place.client?.port
+    const address = isGuess ? answer.place.admin?.host : addressOf(answer.place)
+    const adminProblem = `the server at ${address} belongs to another ensemble: ${reason}`
+    const client = isGuess ? answer.client : { kind: 'unasked' as const }
+    return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
+  }
+  const first = await Promise.all(
+    identified.map(({ answer, membership: own }, index) => checked(answer, start.places[index] ?? answer.place, own)),
+  )
   // A named address may be another name of a member, a tunnel, or a balancer that leads to another member each time. So the members
   // are also asked at their own addresses, unless they were named by those or by their admin ports.
   const isDirect = ({ place }: MemberAnswer, index: number): boolean => {
@@ -41,8 +69,15 @@ export async function askEnsemble(start: Start): Promise<Ensemble> {
     membership,
     direct.map((answer) => ({ ...answer.place, id: idOf(answer) })),
   )
-  const found = await Promise.all(places.map((member) => ask(placeOfMember(member, known, start.areAdminsNamed))))
-  const isValid = await areAddressesValid(first, found, membership, known)
+  const found = await Promise.all(
+    places.map(async (member) => {
+      const place = placeOfMember(member, known, start.areAdminsNamed)
+      if (isTlsRequired && place.admin !== null) place.admin.protocol = 'https:'
+      const answer = await ask(place)
+      return checked(answer, place, listOf(answer))
+    }),
+  )
+  const isValid = await areAddressesValid(first, found, membership, known, connector)
   const others = found.map((answer) => {
     const alias = aliases.find((each) => idOf(each) === idOf(answer))
     const isNamed = answer.instance !== undefined && aliases.some(({ instance }) => instance === answer.instance)
@@ -74,16 +109,58 @@ function isBetter(own: MemberAnswer, alias: MemberAnswer, areAddressesRight: boo
 
 async function identify(answer: MemberAnswer, start: Start): Promise<{ answer: MemberAnswer; membership: Membership | null }> {
   const { diagnosis, client, place } = answer
-  if (diagnosis !== null)
-    return { answer, membership: diagnosis.membership == null ? null : parseMembershipText(diagnosis.membership, true) }
+  if (diagnosis !== null) return { answer, membership: listOf(answer) }
   const isMember = client.kind === 'report' && ['leader', 'follower', 'observer'].includes(client.report.mode)
   const read = isMember && place.client !== null ? await start.readMembership?.(addressText(place.client)) : null
   if (read == null) return { answer, membership: null }
   return { answer: { ...answer, place: { ...place, id: place.id ?? read.id } }, membership: read.membership }
 }
 
-function newest(memberships: readonly Membership[]): Membership | null {
-  return memberships.reduce<Membership | null>((best, next) => (best === null || next.version > best.version ? next : best), null)
+function listOf({ diagnosis }: MemberAnswer): Membership | null {
+  return diagnosis?.membership == null ? null : parseMembershipText(diagnosis.membership, true)
+}
+
+/** The newest list of the ensemble to which most named servers belong. */
+async function prevailing(lists: readonly Membership[]): Promise<Membership | null> {
+  const rated = lists.map(async (list) => {
+    const matches = await Promise.all(lists.map((other) => isSameEnsemble(list, other, null)))
+    return { list, count: matches.filter(Boolean).length }
+  })
+  const [best] = (await Promise.all(rated)).toSorted(
+    (one, other) => other.count - one.count || other.list.version - one.list.version,
+  )
+  return best?.list ?? null
+}
+
+/** Why the server that has answered is not the member that its id or address suggests. `own` is its list of members. */
+async function whyForeign(answer: MemberAnswer, own: Membership | null, membership: Membership): Promise<string | null> {
+  const { client, hasOtherId } = answer
+  const member = memberAt(answer, membership)
+  if (member === null) return null
+  if (hasOtherId === true) return 'it has another id'
+  if (client.kind === 'report' && client.report.mode === 'standalone' && membership.members.size > 1) return 'it runs standalone'
+  return own === null || (await isSameEnsemble(own, membership, member.id)) ? null : 'its list of members differs'
+}
+
+/**
+ * The lists of one ensemble differ while members come and go, so one common member is enough. That cannot be the server `id`
+ * itself, which may have moved to another ensemble. A line with 0.0.0.0, as servers have for themselves, has only ports to compare.
+ */
+async function isSameEnsemble(one: Membership, other: Membership, id: number | null): Promise<boolean> {
+  const pairs = [...one.members.values()].flatMap((member) =>
+    member.addresses.flatMap((left) =>
+      (other.members.get(member.id)?.addresses ?? []).map((right) => ({
+        hosts: [left.host, right.host],
+        hasSamePorts: left.quorumPort === right.quorumPort && left.electionPort === right.electionPort,
+        isTelling: member.id !== id && !isAnyAddress(left.host) && !isAnyAddress(right.host),
+      })),
+    ),
+  )
+  const telling = pairs.filter(({ isTelling }) => isTelling)
+  const candidates = (telling.length > 0 ? telling : pairs).filter(({ hasSamePorts }) => hasSamePorts)
+  if (candidates.some(({ hosts }) => hosts[0] === hosts[1] || hosts.some(isAnyAddress))) return true
+  const resolved = await Promise.all(candidates.map(({ hosts }) => Promise.all(hosts.map(addressesOf))))
+  return resolved.some(([left, right]) => left?.some((address) => right?.includes(address)))
 }
 
 /**
@@ -95,15 +172,17 @@ async function areAddressesValid(
   found: readonly MemberAnswer[],
   membership: Membership,
   known: readonly KnownPlace[],
+  connector: Connector,
 ): Promise<boolean> {
   const results = named.map(async (answer) => {
     const instance = answer.instance ?? answer.diagnosis?.instance
     if (found.length === 0 || found.some((each) => instance !== undefined && each.instance === instance)) return true
     const member = memberAt(answer, membership)
-    const client = member === null ? null : placeOfMember(member, known, true).client
+    const place = member === null ? null : placeOfMember(member, known, true)
+    const client = place?.client ?? (connector.hasTls ? place?.secure : null) ?? null
     if (client === null || answer.client.kind === 'silent' || found.some((each) => idOf(each) === member?.id)) return false
     if (answer.place.client !== null && addressText(client) === addressText(answer.place.client)) return true
-    return instance !== undefined && (await announcementAt(client))?.instance === instance
+    return instance !== undefined && (await announcementAt(client, connector))?.instance === instance
   })
   return (await Promise.all(results)).includes(true)
 }
@@ -112,12 +191,14 @@ function knownPlace(answer: MemberAnswer, { members }: Membership): KnownPlace[]
   const { place, diagnosis } = answer
   const id = idOf(answer)
   const host =
-    id === null ? undefined : (members.get(id)?.addresses[0]?.host ?? (place.admin === null ? undefined : hostOf(place.admin)))
+    id === null
+      ? undefined
+      : (members.get(id)?.addresses[0]?.host ?? (place.admin === null ? undefined : hostPortOf(place.admin).host))
   const plainPort = diagnosis?.client_port ?? place.client?.port
   if (id === null || host === undefined || plainPort === undefined || place.admin === null) return []
-  // If the server has no plain client port, the port in its `server.N` line is the TLS port.
-  const clientPort = plainPort < 0 ? (members.get(id)?.client?.port ?? plainPort) : plainPort
-  return [{ id, host, clientPort, adminPort: Number(place.admin.port || (place.admin.protocol === 'https:' ? 443 : 80)) }]
+  const adminPort = hostPortOf(place.admin).port
+  if (plainPort >= 0) return [{ id, host, clientPort: plainPort, adminPort }]
+  return [{ id, host, clientPort: diagnosis?.secure_client_port ?? -1, adminPort, isTlsOnly: true, admin: place.admin }]
 }
 
 function memberAt({ place, diagnosis }: MemberAnswer, { members }: Membership): Member | null {
@@ -139,9 +220,13 @@ async function withPorts(facts: MemberFacts, { members }: Membership): Promise<M
   return { ...facts, closedPorts: closed.flat() }
 }
 
+function addressOf({ client, admin }: Place): string | undefined {
+  return client === null ? admin?.host : addressText(client)
+}
+
 function memberFacts(answer: MemberAnswer, member: Member | null, isNamed: boolean): MemberFacts {
   const { place, diagnosis } = answer
   const id = member?.id ?? diagnosis?.server_id ?? null
-  const address = place.client !== null ? addressText(place.client) : (place.admin?.host ?? member?.addresses[0]?.host ?? '')
+  const address = addressOf(place) ?? member?.addresses[0]?.host ?? ''
   return { ...answer, name: id === null ? `the server at ${address}` : `server ${id}`, id, address, isNamed, closedPorts: [] }
 }

@@ -3,25 +3,26 @@
 import { connect } from 'node:net'
 import { addressText } from '@tskeeper/protocol/basics'
 import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/tools'
-import { askAdmin } from '../admin-client.ts'
+import { askAdmin, hostPortOf } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
-import { askServer } from '../server/ask-server.ts'
-import type { ClientPortAnswer, Diagnosis, MemberFacts } from './facts.ts'
+import type { Connector } from '../connector.ts'
+import { type ClientPortAnswer, type Diagnosis, isUnlocated, type MemberFacts, whyNot } from './facts.ts'
 import { type HostPort, type Place } from './member-places.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
 /** The releases that lack the word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
-const SAYS_NOTHING =
-  'it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass its admin port with --admin'
-const DROPS =
-  'it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass its admin port with --admin'
+const TLS_ADVICE = 'your TLS settings with --client-configuration FILE, or the admin ports with --admin'
+const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
+const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
 export type MemberAnswer = Pick<MemberFacts, 'place' | 'client' | 'isAdminVerified'> &
   Examination & {
     /** The instance that the client port has announced. */
     readonly instance?: string
+    /** That instance has another id than the member at this address should have. */
+    readonly hasOtherId?: boolean
   }
 type Examination = Pick<MemberFacts, 'diagnosis' | 'adminProblem' | 'clockAheadMs'>
 
@@ -32,37 +33,72 @@ interface Announcement {
 }
 
 /** With `isTlsRequired`, an admin port that the user has not named is used only over HTTPS. */
-export function askMember(place: Place, isTlsRequired: boolean): Promise<MemberAnswer> {
-  return place.client === null ? askByAdminPort(place) : askByClientPort(place, place.client, isTlsRequired)
+export async function askMember(place: Place, connector: Connector, isTlsRequired: boolean): Promise<MemberAnswer> {
+  const { client, secure } = place
+  if (client !== null) return askByClientPort(place, client, connector, isTlsRequired)
+  if (secure === undefined) return askByAdminPort(place, connector)
+  const overTls = connector.hasTls ? await askByClientPort({ ...place, client: secure }, secure, connector, isTlsRequired) : null
+  if (overTls !== null && (overTls.diagnosis !== null || overTls.client.kind !== 'silent')) return overTls
+  const answer = await askByAdminPort(place, connector)
+  if (answer.diagnosis !== null || place.isAdminConfigured) return answer
+  // The guess of the admin port may be wrong. So the member is down only if its TLS port is closed, and otherwise unknown.
+  const problem = await problemAt(secure.host, secure.port)
+  if (problem !== null) return { ...answer, place: { ...place, client: secure }, client: { kind: 'silent', problem } }
+  if (overTls?.client.kind === 'silent') connector.warn(`${addressText(secure)} cannot be asked: ${overTls.client.problem}`)
+  return { ...answer, adminProblem: null }
 }
 
-async function askByAdminPort(place: Place): Promise<MemberAnswer> {
+async function askByAdminPort(place: Place, connector: Connector): Promise<MemberAnswer> {
   const { id, admin } = place
-  const examined = await examine(admin, (diagnosis) => id === null || id === diagnosis.server_id)
+  const examined = await examine(admin, connector, (diagnosis) => id === null || id === diagnosis.server_id)
   const port = examined.diagnosis?.client_port ?? -1
-  const client = admin !== null && port > 0 ? { host: hostOf(admin), port } : null
-  const answer = client === null ? { kind: 'unasked' as const } : await askClientPort(client)
+  const client = admin !== null && port > 0 ? { host: hostPortOf(admin).host, port } : null
+  const answer = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
   // Without an id, the address can only come from the user.
-  return { ...examined, place: { ...place, client }, client: answer, isAdminVerified: id === null }
+  const isAdminVerified = id === null || isConfigured(place, examined)
+  return { ...examined, place: { ...place, client }, client: answer, isAdminVerified }
 }
 
-async function askByClientPort(place: Place, client: HostPort, isTlsRequired: boolean): Promise<MemberAnswer> {
+function isConfigured({ isAdminConfigured }: Place, { diagnosis }: Examination): boolean {
+  return isAdminConfigured === true && diagnosis !== null
+}
+
+async function askByClientPort(
+  place: Place,
+  client: HostPort,
+  connector: Connector,
+  isTlsRequired: boolean,
+): Promise<MemberAnswer> {
   const { id, admin: guess } = place
+  const seen: Diagnosis[] = []
+  const ask = (admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> =>
+    examine(admin, connector, (diagnosis) => {
+      seen.push(diagnosis)
+      return isWanted(diagnosis)
+    })
   const isPlausible = ({ server_id: serverId, client_port: plain, secure_client_port: secure }: Diagnosis): boolean =>
     id === null ? client.port === plain || client.port === secure : id === serverId
-  // A `server.N` line may name the TLS port, which does not answer four-letter words in plain text.
+  // A `server.N` line may name the TLS port, which answers four-letter words only over TLS.
   const byGuess = (examined: Examination, answer: ClientPortAnswer): MemberAnswer => {
     const isSecure = client.port === examined.diagnosis?.secure_client_port
-    return { ...examined, place, client: isSecure ? { kind: 'unasked' } : answer, isAdminVerified: false }
+    const isUnasked = isSecure && answer.kind === 'silent'
+    if (isUnasked && connector.hasTls) connector.warn(`${addressText(client)} cannot be asked: ${answer.problem}`)
+    return {
+      ...examined,
+      place,
+      client: isUnasked ? { kind: 'unasked' } : answer,
+      isAdminVerified: isConfigured(place, examined),
+    }
   }
   // The default port is asked first, to spare a TLS port the plain text. Other guesses may hit any service, so they come last.
-  const usual = guess?.port === USUAL_ADMIN_PORT ? await examine(guess, isPlausible) : null
-  if (usual !== null && client.port === usual.diagnosis?.secure_client_port) return byGuess(usual, { kind: 'unasked' })
-  const answer = await askClientPort(client)
+  const usual = guess?.port === USUAL_ADMIN_PORT ? await ask(guess, isPlausible) : null
+  const isSecure = client.port === usual?.diagnosis?.secure_client_port
+  if (isSecure && !connector.hasTls) return byGuess(usual, { kind: 'unasked' })
+  const answer = await askClientPort(isSecure ? { ...client, isSecure } : client, connector)
   const mayAnnounce =
     answer.kind === 'report' ? !WITHOUT_ANNOUNCEMENT.test(answer.report.software) : answer.kind === 'not serving'
-  const announced = mayAnnounce ? await announcementAt(client) : null
-  if (announced === null) return byGuess(usual ?? (await examine(guess, isPlausible)), answer)
+  const announced = mayAnnounce ? await announcementAt(client, connector) : null
+  if (announced === null) return byGuess(usual ?? (await ask(guess, isPlausible)), answer)
   const { instance } = announced
   if (announced.admin === null) return { ...byGuess(unexamined('its admin server is not running'), answer), instance }
 
@@ -73,12 +109,25 @@ async function askByClientPort(place: Place, client: HostPort, isTlsRequired: bo
   let problem: string | null = null
   for (const admin of guess === null || urls.some(({ href }) => href === guess.href) ? urls : [...urls, guess]) {
     const isAsked = usual !== null && admin.href === guess?.href && (usual.diagnosis === null || isSame(usual.diagnosis))
-    const examined = isAsked ? usual : await examine(admin, isSame)
-    if (examined.diagnosis !== null)
-      return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true, instance }
-    problem ??= examined.adminProblem
+    const examined = isAsked ? usual : await ask(admin, isSame)
+    if (examined.diagnosis === null) {
+      problem ??= examined.adminProblem
+      continue
+    }
+    if (admin.protocol === 'http:' && urls[0]?.protocol === 'https:')
+      connector.warn(`${admin.host} is asked over HTTP, in plain text, which --require-tls would forbid. ${problem}`)
+    return { ...examined, place: { ...place, admin }, client: answer, isAdminVerified: true, instance }
   }
-  return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer), instance }
+  const hasOtherId = seen.some((diagnosis) => diagnosis.instance === instance && !isSame(diagnosis))
+  return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer), instance, hasOtherId }
+}
+
+/** Like `whyNot`, but a member that could not be asked is not told to open a plain port. */
+export function whyAway(facts: MemberFacts): string {
+  if (!isUnlocated(facts)) return whyNot(facts)
+  return facts.place.secure === undefined
+    ? 'Its client port is unknown. Name all members, separated by commas, or add the port that it has to its server.N line.'
+    : `It has only a TLS port, and its admin port was not found. Pass ${TLS_ADVICE}.`
 }
 
 function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL[] {
@@ -93,8 +142,8 @@ function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL
 }
 
 /** Null if the server does not know the word. */
-export async function announcementAt(client: HostPort): Promise<Announcement | null> {
-  const { text } = await askServer({ ...client, isSecure: false }, 'admn')
+export async function announcementAt(client: HostPort, connector: Connector): Promise<Announcement | null> {
+  const { text } = await connector.askWord(client, 'admn')
   try {
     const { instance, admin } = JSON.parse(text) as Announcement
     return typeof instance === 'string' && (admin === null || (Number.isInteger(admin.port) && Array.isArray(admin.schemes)))
@@ -105,19 +154,24 @@ export async function announcementAt(client: HostPort): Promise<Announcement | n
   }
 }
 
-export async function askClientPort({ host, port }: HostPort): Promise<ClientPortAnswer> {
-  const problem = await problemAt(host, port)
+export async function askClientPort(client: HostPort, connector: Connector): Promise<ClientPortAnswer> {
+  const problem = await problemAt(client.host, client.port)
   if (problem !== null) return { kind: 'silent', problem }
-  const { text, isDropped } = await askServer({ host, port, isSecure: false }, 'srvr')
-  return text === '' ? { kind: 'silent', problem: isDropped ? DROPS : SAYS_NOTHING } : parseSrvrAnswer(text)
+  const { text, isDropped, tlsError } = await connector.askWord(client, 'srvr')
+  if (text !== '') return parseSrvrAnswer(text)
+  return { kind: 'silent', problem: tlsError?.kind === 'refused' ? tlsError.message : isDropped ? DROPS : SAYS_NOTHING }
 }
 
 /** `isWanted` tells the intended server from another one. */
-export async function examine(admin: URL | null, isWanted: (diagnosis: Diagnosis) => boolean): Promise<Examination> {
+export async function examine(
+  admin: URL | null,
+  { anonymous }: Connector,
+  isWanted: (diagnosis: Diagnosis) => boolean,
+): Promise<Examination> {
   if (admin === null) return unexamined(null)
   const askedMs = Date.now()
   try {
-    const { fields, error } = await askAdmin(admin, 'diagnosis', 'ip', null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
+    const { fields, error } = await askAdmin(admin, 'diagnosis', anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))
     const answeredMs = Date.now()
     if (error !== null || typeof fields['limits'] !== 'object')
       return unexamined(
@@ -133,9 +187,13 @@ export async function examine(admin: URL | null, isWanted: (diagnosis: Diagnosis
 }
 
 /** The answer to a command that needs no login; empty if there is none. */
-export async function askFields(admin: URL | null, command: string): Promise<Readonly<Record<string, unknown>>> {
+export async function askFields(
+  admin: URL | null,
+  command: string,
+  { anonymous }: Connector,
+): Promise<Readonly<Record<string, unknown>>> {
   try {
-    return admin === null ? {} : (await askAdmin(admin, command, 'ip', null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
+    return admin === null ? {} : (await askAdmin(admin, command, anonymous, null, AbortSignal.timeout(ADMIN_TIMEOUT_MS))).fields
   } catch (cause) {
     if (cause instanceof CommandError) return {}
     throw cause
@@ -143,13 +201,13 @@ export async function askFields(admin: URL | null, command: string): Promise<Rea
 }
 
 /** A leader's `synced_followers`; null if it does not tell. */
-export async function askFollowerCount({ diagnosis, place }: MemberFacts): Promise<number | null> {
+export async function askFollowerCount({ diagnosis, place }: MemberFacts, connector: Connector): Promise<number | null> {
   if (diagnosis !== null) {
-    const count = (await askFields(place.admin, 'monitor'))['synced_followers']
+    const count = (await askFields(place.admin, 'monitor', connector))['synced_followers']
     return typeof count === 'number' ? count : null
   }
   if (place.client === null) return null
-  const found = /^zk_synced_followers\t(\d+)/m.exec((await askServer({ ...place.client, isSecure: false }, 'mntr')).text)
+  const found = /^zk_synced_followers\t(\d+)/m.exec((await connector.askWord(place.client, 'mntr')).text)
   return found === null ? null : Number(found[1])
 }
 
@@ -164,10 +222,6 @@ function unexamined(adminProblem: string | null): Examination {
 function aheadMs(timeMs: number, askedMs: number, answeredMs: number): number {
   if (timeMs < askedMs) return timeMs - askedMs
   return Math.max(timeMs - answeredMs, 0)
-}
-
-export function hostOf({ hostname }: URL): string {
-  return hostname.replace(/^\[|\]$/g, '')
 }
 
 const TIMEOUT_MS = 3000

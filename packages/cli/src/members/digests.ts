@@ -3,6 +3,7 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/tools'
+import type { Connector } from '../connector.ts'
 import { askFields } from './ask-member.ts'
 import { type Diagnosis, type EnsembleFacts, isStranger, type MemberFacts } from './facts.ts'
 
@@ -17,10 +18,10 @@ export interface Difference {
 export const DIFFERENCE_ADVICE = 'See TskeeperDataDiffer in docs/operating/runbook.md.'
 
 /** Earlier releases report their digests only in the command `hash`. */
-export async function withDigests(facts: MemberFacts): Promise<MemberFacts> {
+export async function withDigests(facts: MemberFacts, connector: Connector): Promise<MemberFacts> {
   const { diagnosis, place } = facts
   if (diagnosis === null || diagnosis.digests !== undefined || diagnosis.serving_state !== 'serving') return facts
-  const { digests } = await askFields(place.admin, 'hash')
+  const { digests } = await askFields(place.admin, 'hash', connector)
   if (!Array.isArray(digests)) return facts
   const prints = (digests as NonNullable<Diagnosis['digests']>).map(({ zxid, digest }) => ({
     zxid,

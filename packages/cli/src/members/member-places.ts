@@ -1,13 +1,20 @@
-// Guesses the client and admin ports of the members, from the defaults or from members whose ports are known. The membership does
+// Reads the addresses that the user named, and guesses the client and admin ports of the members, from the defaults or from members whose ports are known. The membership does
 // not list admin ports, and only servers of this release announce theirs.
 
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
 import { COMMANDS_PREFIX } from '../admin-client.ts'
+import { withoutChroot } from '../admin-options.ts'
+import { CommandError } from '../command-error.ts'
+
+const CLIENT_PORT = 2181
+const SERVICE_PREFIX = 'dns-srv://'
 
 export interface HostPort {
   readonly host: string
   readonly port: number
+  /** The port is known to be a TLS port. */
+  readonly isSecure?: true
 }
 
 export interface Place {
@@ -15,8 +22,12 @@ export interface Place {
   readonly id: number | null
   /** The plain client port; null if there is none or it is unknown. */
   readonly client: HostPort | null
+  /** The TLS client port, if it is known. */
+  readonly secure?: HostPort
   /** Null if unknown. */
   readonly admin: URL | null
+  /** The admin port is from the local configuration file, and no guess. */
+  readonly isAdminConfigured?: true
 }
 
 /** The client and admin port of one server. */
@@ -24,10 +35,44 @@ export interface PortPair {
   readonly clientPort: number
   /** Null if the admin server is disabled. */
   readonly adminPort: number | null
+  /** The server has no plain port, so `clientPort` is its TLS port. */
+  readonly isTlsOnly?: boolean
+  /** The admin URL of such a server. Guesses take its scheme and path. */
+  readonly admin?: URL | null
 }
 
 /** The default ports. `npm start` and `tskeeper ensemble` keep the same offset between the two. */
-const USUAL_PORTS: PortPair = { clientPort: 2181, adminPort: 8080 }
+const USUAL_PORTS: PortPair = { clientPort: CLIENT_PORT, adminPort: 8080 }
+
+/** The servers of a connect string. */
+export async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
+  if (/^https?:/.test(text))
+    throw new CommandError(
+      `${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}. Pass an admin URL with --admin`,
+    )
+  if (!text.startsWith(SERVICE_PREFIX)) {
+    const items = withoutChroot(text)
+      .replaceAll('zk://', '')
+      .split(/[,;\s]+/)
+      .filter((item) => item !== '')
+    return (items.length === 0 ? [text] : items).map((item) => clientAddress(item, source))
+  }
+  const { resolveSrv } = await import('node:dns/promises')
+  const records = await resolveSrv(withoutChroot(text).slice(SERVICE_PREFIX.length)).catch((error: Error) => {
+    throw new CommandError(`Cannot look up ${text}: ${error.message}`)
+  })
+  return records.map(({ name, port }) => ({ host: name, port }))
+}
+
+/** Parses `host`, `host:port` or `[address]:port`. */
+function clientAddress(text: string, source: string): HostPort {
+  const [, inBrackets, name, portText] = /^(?:\[([^\]]+)\]|([^[\]:/\s]+))(?::(\d+))?$/.exec(text) ?? []
+  const host = inBrackets ?? name
+  const port = portText === undefined ? CLIENT_PORT : Number(portText)
+  if (host === undefined || port < 1 || port > 65_535)
+    throw new CommandError(`${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}`)
+  return { host, port }
+}
 
 /**
  * Assumes the default admin port. For servers on loopback or on a shared host, assumes the default offset from the client port.
@@ -56,9 +101,15 @@ export function placeOfMember(member: Member, known: readonly KnownPlace[], areA
   const self = known.find((place) => place.id === id)
   const neighbour = self ?? known.find(({ host }) => host === memberHost) ?? null
   const example = neighbour ?? known[0] ?? USUAL_PORTS
-  const client = clientOf(member, memberHost, neighbour === null || self !== undefined ? example.clientPort : null)
-  const port = client?.port ?? member.client?.port ?? null
-  return { id, client, admin: areAdminsNamed ? null : adminAt(client?.host ?? memberHost, port, neighbour, example) }
+  const usual = neighbour === null || self !== undefined ? { host: memberHost, port: example.clientPort } : null
+  const listed = member.client !== null || member.secureClient !== null ? null : usual
+  const client = reachable(member.client ?? (example.isTlsOnly ? null : listed), memberHost)
+  const secure = reachable(member.secureClient ?? (example.isTlsOnly ? listed : null), memberHost)
+  const port = (example.isTlsOnly ? secure?.port : null) ?? client?.port ?? member.client?.port ?? null
+  // A member with a plain port announces its admin port there.
+  const isGuessed = !areAdminsNamed || example.isTlsOnly === true || (client === null && secure !== null)
+  const admin = isGuessed ? adminAt(client?.host ?? memberHost, port, neighbour, example) : null
+  return { id, client, admin, ...(secure !== null && { secure: { ...secure, isSecure: true } }) }
 }
 
 /**
@@ -66,23 +117,34 @@ export function placeOfMember(member: Member, known: readonly KnownPlace[], areA
  * admin port. Otherwise assumes the admin port of `example`.
  */
 function adminAt(host: string, port: number | null, neighbour: PortPair | null, example: PortPair): URL | null {
-  const { adminPort, clientPort } = neighbour ?? example
+  const { adminPort, clientPort, admin } = neighbour ?? example
   if (adminPort === null || (neighbour !== null && port === null)) return null
   const ownPort = neighbour === null ? adminPort : (port ?? 0) + adminPort - clientPort
-  return ownPort > 0 && ownPort <= 65_535 ? URL.parse(`http://${addressText({ host, port: ownPort })}${COMMANDS_PREFIX}`) : null
+  const text = `${admin?.protocol ?? 'http:'}//${addressText({ host, port: ownPort })}${admin?.pathname ?? COMMANDS_PREFIX}`
+  return ownPort > 0 && ownPort <= 65_535 ? URL.parse(text) : null
 }
 
 function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || host.startsWith('127.')
+  return /^(localhost|::1|(::ffff:)?127(\.\d+){3})$/.test(host)
 }
 
-function clientOf({ client, secureClient }: Member, memberHost: string, usualPort: number | null): HostPort | null {
-  if (client !== null) {
-    const host = isAnyAddress(client.host) ? memberHost : client.host
-    // A remote member may bind its plain port to loopback. From this machine, that address would reach a different server.
-    return isLoopback(host) && !isLoopback(memberHost) ? null : { host, port: client.port }
-  }
-  return secureClient !== null || usualPort === null || usualPort <= 0 ? null : { host: memberHost, port: usualPort }
+/** Empty if the name cannot be resolved. */
+export async function addressesOf(host: string): Promise<string[]> {
+  const { lookup } = await import('node:dns/promises')
+  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
+}
+
+/** Whether a connection to this host cannot leave the machine. */
+export async function isOnLoopback(host: string): Promise<boolean> {
+  const addresses = await addressesOf(host)
+  return addresses.length > 0 && addresses.every(isLoopback)
+}
+
+function reachable(address: HostPort | null, memberHost: string): HostPort | null {
+  if (address === null || address.port <= 0) return null
+  const host = isAnyAddress(address.host) ? memberHost : address.host
+  // A remote member may bind a port to loopback. From this machine, that address would reach a different server.
+  return isLoopback(host) && !isLoopback(memberHost) ? null : { host, port: address.port }
 }
 
 /** The members that match none of the places. */
@@ -94,7 +156,7 @@ export function membersElsewhere(membership: Membership, places: readonly Pick<P
 
 /** Whether this is the member's client address. Host names are compared without resolving them. */
 export function isAt(member: Member, { host, port }: HostPort): boolean {
-  const { client, addresses } = member
-  const hosts = [client?.host, ...addresses.map((address) => address.host)]
-  return hosts.includes(host) && (client === null || client.port === port)
+  const { client, secureClient, addresses } = member
+  const hosts = [client?.host, secureClient?.host, ...addresses.map((address) => address.host)]
+  return hosts.includes(host) && (client === null || client.port === port || secureClient?.port === port)
 }

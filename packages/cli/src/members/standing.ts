@@ -1,6 +1,7 @@
 // Measures how the members stand: who leads, how far the others lag, and whether a quorum serves.
 
 import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/tools'
+import type { Connector } from '../connector.ts'
 import type { Ensemble } from './ask-ensemble.ts'
 import { askClientPort, askFollowerCount, examine } from './ask-member.ts'
 import { type Difference, differenceOf, differenceText, suspicionsOf, withDigests } from './digests.ts'
@@ -44,20 +45,22 @@ export interface Standing {
 
 type Reading = Omit<MemberStanding, 'lag' | 'isMember' | 'whyDetached' | 'isCompleteAt'>
 
-export async function measure({ members, membership }: Ensemble): Promise<Standing> {
+export async function measure({ members, membership }: Ensemble, connector: Connector): Promise<Standing> {
   // The leader is read before the others. Otherwise the writes between two answers would count as lag.
   const first = members.map(readingOf)
-  const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each) : each)))
-  const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each))))
-  const answers = await Promise.all(readings.map(({ facts }) => withDigests(facts)))
-  return standingOf({ members: answers, membership }, await followerCountOf(answers))
+  const leaders = await Promise.all(first.map(async (each) => (each.role === 'leader' ? readAgain(each, connector) : each)))
+  const readings = await Promise.all(leaders.map(async (each) => (each.role === 'leader' ? each : readAgain(each, connector))))
+  const answers = await Promise.all(readings.map(({ facts }) => withDigests(facts, connector)))
+  return standingOf({ members: answers, membership }, await followerCountOf(answers, connector))
 }
 
 /** Asks the newest leader for its number of followers. Null if it names them instead, or does not tell. */
-export async function followerCountOf(members: readonly MemberFacts[]): Promise<number | null> {
+export async function followerCountOf(members: readonly MemberFacts[], connector: Connector): Promise<number | null> {
   const leaders = members.map(readingOf).filter(({ role }) => role === 'leader')
   const [leader] = leaders.toSorted((one, other) => (other.zxid ?? 0) - (one.zxid ?? 0))
-  return leader === undefined || leader.facts.diagnosis?.learner_ids !== undefined ? null : askFollowerCount(leader.facts)
+  return leader === undefined || leader.facts.diagnosis?.learner_ids !== undefined
+    ? null
+    : askFollowerCount(leader.facts, connector)
 }
 
 /** `followerCount` comes from a leader that does not name its followers. */
@@ -102,13 +105,13 @@ function reportOf({ facts: { id, diagnosis }, role, zxid }: Reading, followerCou
   return { id, role, zxid, epoch, leaderId, masterId, learnerIds, followerCount }
 }
 
-async function readAgain(reading: Reading): Promise<Reading> {
+async function readAgain(reading: Reading, connector: Connector): Promise<Reading> {
   const { facts } = reading
   const { place, diagnosis } = facts
   if (reading.zxid === null) return reading
   if (diagnosis?.last_zxid === undefined)
-    return place.client === null ? reading : readingOf({ ...facts, client: await askClientPort(place.client) })
-  const examined = await examine(place.admin, ({ instance }) => instance === diagnosis.instance)
+    return place.client === null ? reading : readingOf({ ...facts, client: await askClientPort(place.client, connector) })
+  const examined = await examine(place.admin, connector, ({ instance }) => instance === diagnosis.instance)
   return readingOf({ ...facts, ...examined, client: { kind: 'unasked' } })
 }
 

@@ -3,12 +3,14 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { membershipLines, parseMembershipText } from '@tskeeper/server/tools'
-import { askAdmin, COMMANDS_PREFIX } from '../admin-client.ts'
+import { askAdmin, type Caller, COMMANDS_PREFIX } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
 import type { Report } from './decisions.ts'
 import { hostOf, type PodSettings } from './pod-settings.ts'
 
 const TIMEOUT_MS = 3000
+/** Pods report over HTTP, and need no login for it. */
+const PLAIN: Caller = { secure: () => Promise.resolve(null), authorization: () => 'ip' }
 
 /** Tells other pods that this pod's disk is empty, until the result is disposed. Health probes fail meanwhile. */
 export async function reportEmptyDisk(pod: PodSettings): Promise<AsyncDisposable> {
@@ -32,7 +34,7 @@ export async function readReports(pod: PodSettings, ids: readonly number[]): Pro
 
 async function readReport(pod: PodSettings, id: number): Promise<Report | null> {
   const origin = `http://${id === pod.id ? '127.0.0.1' : hostOf(pod, id)}:${pod.adminPort}`
-  const ask = (path: string, name: string) => askAdmin(new URL(path, origin), name, 'ip', null, AbortSignal.timeout(TIMEOUT_MS))
+  const ask = (path: string, name: string) => askAdmin(new URL(path, origin), name, PLAIN, null, AbortSignal.timeout(TIMEOUT_MS))
   try {
     const answer = await ask('/health', 'member')
     // Release 0.2.0 reports the same fields, except for the intent, in its diagnosis.

@@ -25,17 +25,17 @@ export async function comparisonOf(
   let comparison: Comparison = { text: '', isEqual: false }
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await forecastOf(server, given.authorization)
+    const forecast = await forecastOf(server, given.connector)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     if (isComplete || attempt === ATTEMPTS - 1) comparison = compare(forecast, await digestsOf(given, server, forecast))
   }
   return comparison
 }
 
-async function digestsOf({ servers, authorization }: RestoreArguments, server: URL, forecast: Forecast): Promise<string[]> {
-  const named = servers.map((url) => digestAt(url, forecast.restored_at, authorization))
+async function digestsOf({ servers, connector }: RestoreArguments, server: URL, forecast: Forecast): Promise<string[]> {
+  const named = servers.map((url) => digestAt(url, forecast.restored_at, connector))
   // Other members probably use the same admin port. Credentials are sent only to servers that the user named.
-  const guessed = othersOf(forecast, server, servers).map((url) => digestAt(url, forecast.restored_at, 'ip'))
+  const guessed = othersOf(forecast, server, servers).map((url) => digestAt(url, forecast.restored_at, connector.anonymous))
   return (await Promise.all([...named, ...guessed])).filter((digest) => digest !== null)
 }
 

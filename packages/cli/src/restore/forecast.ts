@@ -1,6 +1,6 @@
 // Reads a member's view of the ensemble, before and after a restore.
 
-import { askAdmin } from '../admin-client.ts'
+import { askAdmin, type Caller } from '../admin-client.ts'
 import { RIGHTS_ADVICE } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 
@@ -31,8 +31,8 @@ export interface Forecast {
 }
 
 /** Throws a `CommandError` with advice if the server cannot restore the ensemble. */
-export async function forecastOf(server: URL, authorization: string): Promise<Forecast> {
-  const { status, error, fields } = await askAdmin(server, 'restore?forecast=true', authorization)
+export async function forecastOf(server: URL, caller: Caller): Promise<Forecast> {
+  const { status, error, fields } = await askAdmin(server, 'restore?forecast=true', caller)
   if (error === null && Array.isArray(fields['members'])) return fields as unknown as Forecast
   if (status === 401 || status === 403) {
     throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)
@@ -44,9 +44,9 @@ export async function forecastOf(server: URL, authorization: string): Promise<Fo
 }
 
 /** The digest of the tree that was restored at `zxid`; null if the server does not report it. */
-export async function digestAt(server: URL, zxid: number, authorization: string): Promise<string | null> {
+export async function digestAt(server: URL, zxid: number, caller: Caller): Promise<string | null> {
   try {
-    const { fields } = await askAdmin(server, 'hash', authorization)
+    const { fields } = await askAdmin(server, 'hash', caller)
     const digests = (fields['digests'] ?? []) as readonly { readonly zxid: number; readonly digest: string | number }[]
     const found = digests.find((digest) => digest.zxid === zxid)
     return found === undefined ? null : String(found.digest)

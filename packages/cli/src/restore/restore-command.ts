@@ -71,7 +71,7 @@ async function restore(
   backup: Backup,
   environment: Environment,
 ): Promise<'restored' | 'declined' | 'members differ'> {
-  const { authorization, isAgreed } = given
+  const { connector, isAgreed } = given
   environment.out(backupText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${pointText(backup.moment)}\n`)
   if (backup.moment?.missing) environment.error(missingText(backup.moment))
@@ -82,7 +82,7 @@ async function restore(
   environment.out(replacedText(forecast, backup))
   checkRestorable(forecast)
   const places = given.servers.map((admin) => ({ id: null, client: null, admin }))
-  const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true })
+  const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
   if (backup.isRootOpen && forecast.is_root_open === false) environment.error(OPENS_ROOT)
   if (!isAgreed && !(await isAgreedTo(QUESTION, environment))) {
@@ -92,7 +92,7 @@ async function restore(
   if (backup.sizeBytes > LARGE_BYTES)
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
   const pieces = withProgress(backup.read(), { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }, environment)
-  const { error } = await askAdmin(server, 'restore?anew=true', authorization, pieces)
+  const { error } = await askAdmin(server, 'restore?anew=true', connector, pieces)
   if (error !== null) throw new CommandError(`The backup was not restored: ${error}`)
   environment.progress?.('Comparing the members')
   const { text, isEqual } = await comparisonOf(given, server, forecast, environment)
@@ -102,14 +102,14 @@ async function restore(
 
 /** Prefers the leader among the named servers, because another member would have to forward the backup to it. */
 async function chooseServer(
-  { servers, authorization }: RestoreArguments,
+  { servers, connector }: RestoreArguments,
   environment: Environment,
 ): Promise<{ readonly server: URL; readonly forecast: Forecast }> {
   const failures: Error[] = []
   const found: { readonly server: URL; readonly forecast: Forecast }[] = []
   for (const server of servers) {
     try {
-      found.push({ server, forecast: await forecastOf(server, authorization) })
+      found.push({ server, forecast: await forecastOf(server, connector) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
       failures.push(error)

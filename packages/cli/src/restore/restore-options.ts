@@ -44,7 +44,7 @@ export async function readRestoreArguments(args: readonly string[], environment:
   if (backup === undefined) throw new CommandError(`BACKUP is missing. ${helpText(SYNTAX)}`)
   if (more.some((word) => !/:\d/.test(word))) throw new CommandError(`Expected one backup, but also got ${more.join(' ')}`)
   const admins = [...(values.admin ?? []), ...(values.server ?? [])]
-  const target = { server: more, admin: admins.length === 0 ? undefined : admins, auth: values.auth }
+  const target = { ...values, server: more, admin: admins.length === 0 ? undefined : admins }
   return {
     backup: resolve(workingDirectory, backup),
     moment: values.at === undefined ? null : parseMoment('--at', values.at, Date.now()),

@@ -3,12 +3,20 @@
 import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
-import { DEFAULT_CLIENT_ADDRESS, serverVariable, withoutChroot } from '../admin-options.ts'
-import { CLIENT_CONFIGURATION_OPTION, clientOptions } from '../client-session.ts'
+import { DEFAULT_CLIENT_ADDRESS, sessionServers, withoutChroot } from '../admin-options.ts'
+import { clientOptions, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
-import { type Environment, withTextOnStderr } from '../environment.ts'
-import { type HistoryPlace, hasOwnData, onlyPath, PLACE_OPTIONS, placeAt, serversToAsk } from '../history/history-place.ts'
+import { type Environment, mentionsSecureFlag, withTextOnStderr } from '../environment.ts'
+import {
+  connectorOf,
+  type HistoryPlace,
+  hasOwnData,
+  onlyPath,
+  PLACE_OPTIONS,
+  placeAt,
+  serversToAsk,
+} from '../history/history-place.ts'
 import { CLOCK_SKEW_MS, MOMENT_HELP, parseMoment, timeText } from '../history/moment-text.ts'
 import { isAgreedTo } from '../question.ts'
 import { ShellError } from '../shell/shell-error.ts'
@@ -39,7 +47,6 @@ const SYNTAX = {
     `confirmation.\nMOMENT is ${MOMENT_HELP}.`,
   options: {
     to: { value: 'MOMENT', isRequired: true, help: 'the moment to return to' },
-    'client-configuration': CLIENT_CONFIGURATION_OPTION,
     json: { help: 'print the steps and the result as JSON, and all other text to stderr' },
     yes: { help: 'do not ask for confirmation' },
     counters: { value: 'all|none', help: COUNTERS_HELP },
@@ -66,7 +73,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
   const { values } = given
   const typed = onlyPath(given.positionals, SYNTAX)
   const moment = parseMoment('--to', values.to, Date.now())
-  const servers = values.server ?? serverVariable(environment) ?? DEFAULT_CLIENT_ADDRESS
+  const servers = sessionServers(values.server, environment)
   const options = await clientOptions(values, environment)
   let client: ZooKeeper | null = null
   try {
@@ -75,7 +82,8 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const path = placedPath(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
-    client = new ZooKeeper(withoutChroot(servers), options)
+    const session = await settleTls({ servers: withoutChroot(servers), options }, plainPlaces(values, environment), environment)
+    client = new ZooKeeper(session.servers, session.options)
     await client.connect({ deadlineMs: CONNECT_DEADLINE_MS })
     const forText = values.json ? withTextOnStderr(environment) : environment
     const request = { client, path, moment, isTrusted: values['trust-history'] === true, environment: forText }
@@ -93,6 +101,15 @@ export async function runRevert(args: readonly string[], environment: Environmen
   }
 }
 
+/**
+ * Release 0.3.0 ignored the TLS flags in Java's variables, so scripts that have them name a plain port. And `--ca` alone may be
+ * meant for the admin port, which has the history.
+ */
+function plainPlaces(values: Values<typeof SYNTAX.options>, environment: Environment): Parameters<typeof settleTls>[1] {
+  if (values['require-tls'] || values['client-configuration'] !== undefined) return 'nowhere'
+  return mentionsSecureFlag(environment) ? 'on loopback' : 'anywhere'
+}
+
 /** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */
 async function historyPlace(
   values: Values<typeof SYNTAX.options>,
@@ -100,6 +117,8 @@ async function historyPlace(
   environment: Environment,
 ): Promise<HistoryPlace> {
   const place = { ...values, auth: values.auth?.at(-1), server: undefined }
+  // One connector serves all queries, and warns even during those whose own warnings are left out.
+  if (place.admin !== undefined) return { ...place, connector: await connectorOf(place, environment) }
   const isOwn = values.server !== undefined && hasOwnData(environment)
   return isOwn || (await serversToAsk(place, environment)) === null ? place : placeAt(servers, place, environment)
 }

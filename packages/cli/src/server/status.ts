@@ -88,7 +88,5 @@ function secureHint(port: number): string {
     'The server may refuse the certificates that this command tried: those in ssl.client.keyStore, ssl.keyStore and CLIENT_JVMFLAGS, for example',
     '',
     '  CLIENT_JVMFLAGS="-Dzookeeper.client.secure=true -Dzookeeper.ssl.keyStore.location=client.pem" zkServer.sh status',
-    '',
-    'Alternatively, add a plain port for local use, which needs no certificate: clientPort=2181 and clientPortAddress=127.0.0.1',
   ].join('\n')
 }

@@ -7,7 +7,8 @@ import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } fr
 import { messageOf, nearestName } from '@tskeeper/protocol/basics'
 import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import type { Environment } from '../environment.ts'
+import type { TlsValues } from '../admin-options.ts'
+import { type Environment, SCRIPT_VARIABLES } from '../environment.ts'
 import { ShellError } from './shell-error.ts'
 
 /** The exit code for invalid settings. */
@@ -15,19 +16,16 @@ export const EXIT_BAD_CONFIGURATION = 2
 
 type Properties = ReadonlyMap<string, string>
 
-/** Returns the client options for TLS, SASL, the maximum packet size and the request timeout. */
-export async function readClientConfiguration(file: string | null, environment: Environment): Promise<ClientOptions> {
-  const properties = new Map(systemProperties(environment.variables))
-  let unclear = findUnclearFlag(environment.variables)
-  if (file !== null) {
-    readFile(file, '', environment, (bytes) => {
-      for (const [key, value] of parseProperties(bytes, file)) properties.set(key, value)
-      unclear ??= findUnclearLine(bytes, file)
-    })
-  }
+/** Returns the client options for TLS, SASL, the maximum packet size and the request timeout. `ca` replaces the trust store. */
+export async function readClientConfiguration(
+  file: string | null,
+  environment: Environment,
+  ca?: string,
+): Promise<ClientOptions> {
+  const { properties, unclear } = readProperties(file, environment)
   const maxPacketBytes = wholeNumber(properties, 'jute.maxbuffer')
   const requestTimeoutMs = wholeNumber(properties, 'zookeeper.request.timeout')
-  const tls = isSecure(properties, unclear, environment) ? await readTls(properties, environment) : null
+  const tls = isSecure(properties, unclear, environment) ? await readTls(properties, environment, ca) : null
   const sasl = await readSasl(properties, environment)
   return {
     ...(maxPacketBytes === null ? {} : { maxPacketBytes }),
@@ -36,6 +34,24 @@ export async function readClientConfiguration(file: string | null, environment: 
     ...(tls === null ? {} : { tls }),
     ...(sasl === null ? {} : { sasl }),
   }
+}
+
+/** The settings for a connection that uses TLS, whether or not `zookeeper.client.secure` is set. */
+export function readTlsSettings(values: TlsValues, environment: Environment): Promise<TlsOptions> {
+  return readTls(readProperties(values['client-configuration'] ?? null, environment).properties, environment, values.ca)
+}
+
+/** `unclear` is the place of a failed attempt to enable TLS. */
+function readProperties(file: string | null, environment: Environment): { properties: Properties; unclear: string | null } {
+  const properties = new Map(systemProperties(environment.variables))
+  let unclear = findUnclearFlag(environment.variables)
+  if (file !== null) {
+    readFile(file, '', environment, (bytes) => {
+      for (const [key, value] of parseProperties(bytes, file)) properties.set(key, value)
+      unclear ??= findUnclearLine(bytes, file)
+    })
+  }
+  return { properties, unclear }
 }
 
 /** The shell reads the same variables as the server, with CLIENT_JVMFLAGS in place of SERVER_JVMFLAGS. */
@@ -62,7 +78,7 @@ function mayAskForTls(text: string): boolean {
 
 function findUnclearFlag(variables: Environment['variables']): string | null {
   const isUnclear = (word: string): boolean => !word.startsWith(`-D${SECURE}=`) && mayAskForTls(word)
-  return ['CLIENT_JVMFLAGS', 'JVMFLAGS'].find((name) => variables[name]?.split(/\s+/).some(isUnclear)) ?? null
+  return SCRIPT_VARIABLES.find((name) => variables[name]?.split(/\s+/).some(isUnclear)) ?? null
 }
 
 function findUnclearLine(bytes: Uint8Array, file: string): string | null {
@@ -99,9 +115,9 @@ function isSecure(properties: Properties, unclear: string | null, environment: E
 
 const SSL = 'zookeeper.ssl.'
 
-async function readTls(properties: Properties, environment: Environment): Promise<TlsOptions> {
+async function readTls(properties: Properties, environment: Environment, ca: string | undefined): Promise<TlsOptions> {
   return {
-    ...(await readTrust(properties, environment)),
+    ...(await readTrust(properties, environment, ca)),
     ...(await readIdentity(properties, environment)),
     ...(await readProtocols(properties, environment)),
     verifyHostName: properties.get(`${SSL}hostnameVerification`)?.toLowerCase() !== 'false',
@@ -125,9 +141,14 @@ async function readIdentity(properties: Properties, environment: Environment): P
 }
 
 /** Verifies certificates by Java's rules, because existing trust stores rely on Java accepting more than OpenSSL does. */
-async function readTrust(properties: Properties, environment: Environment): Promise<TlsOptions> {
+async function readTrust(properties: Properties, environment: Environment, ca: string | undefined): Promise<TlsOptions> {
   const isOn = (key: string): boolean => properties.get(`${SSL}${key}`)?.toLowerCase() === 'true'
-  const store = await readStore(withJavaTrustStore(properties, environment), `${SSL}trustStore`, 'trustStore', environment)
+  const store =
+    ca === undefined
+      ? await readStore(withJavaTrustStore(properties, environment), `${SSL}trustStore`, 'trustStore', environment)
+      : readFile(ca, '--ca: ', environment, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, ca)))
+  if (ca !== undefined && !store?.includes('-----BEGIN CERTIFICATE-----'))
+    throw configurationError(`--ca: ${ca} has no certificate in PEM. Name other stores in ${SSL}trustStore.location`, null)
   const lists = `lists of revoked certificates (X509 CRL) in the PEM file of ${SSL}trustStore.location`
   if (isOn('ocsp')) throw configurationError(`${SSL}ocsp is not supported: use ${SSL}crl=true with ${lists}`, null)
   if (isOn('crl') && !store?.includes('-----BEGIN X509 CRL-----'))

@@ -1,5 +1,6 @@
 // Parses the arguments of `zkCli.sh`: options, optionally followed by one command.
 
+import { sessionServers } from '../admin-options.ts'
 import type { Environment } from '../environment.ts'
 
 /** How the shell was called. */
@@ -12,6 +13,9 @@ export interface ShellArguments {
   readonly waitsForConnection: boolean
   /** A properties file with the TLS settings. */
   readonly configurationFile: string | null
+  /** The file of `--ca`. */
+  readonly authorityFile: string | null
+  readonly isTlsRequired: boolean
   readonly isJson: boolean
   /** Whether to print the prompt even if the input is not a terminal. */
   readonly hasPrompt: boolean
@@ -24,15 +28,16 @@ export interface ShellArguments {
   readonly complaints: readonly string[]
 }
 
-const DEFAULT_SERVERS = 'localhost:2181'
 const DEFAULT_SESSION_TIMEOUT_MS = 30_000
 
 const AUTH = '--auth'
 /** Also accepted, because most of the shell's options have one dash. */
 const AUTH_ONE_DASH = '-auth'
 
-const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help'])
-const valued: ReadonlySet<string> = new Set(['-server', '--server', '-timeout', '-client-configuration', AUTH, AUTH_ONE_DASH])
+const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help', '--require-tls'])
+const valued: ReadonlySet<string> = new Set(['-server', '-timeout', '-client-configuration', '-ca', AUTH, AUTH_ONE_DASH])
+/** The options that other commands have, too, and spell with two dashes. Ignoring one could send a login in plain text. */
+const SHARED = /^-(-(?:server|client-configuration|ca))(?:=(.*))?$/s
 
 /** Unknown options are ignored, as in Apache's shell. */
 export function readShellArguments(args: readonly string[], variables: Environment['variables'] = {}): ShellArguments {
@@ -41,26 +46,28 @@ export function readShellArguments(args: readonly string[], variables: Environme
   const complaints: string[] = []
   let at = 0
   for (; at < args.length; at++) {
-    const word = args[at] ?? ''
+    const [, shared, attached] = SHARED.exec(args[at] ?? '') ?? []
+    const word = shared ?? args[at] ?? ''
     if (!word.startsWith('-')) break
     if (flags.has(word)) values.set(word, '')
-    else if (word.startsWith('--server=')) values.set('-server', word.slice('--server='.length))
     else if (valued.has(word)) {
-      const value = args[++at]
-      if (value === undefined) complaints.push(`Error: no argument found for option ${word}`)
+      const value = attached ?? args[++at]
+      if (value === undefined) complaints.push(`Error: no argument found for option ${args[at - 1]}`)
       else if (word === AUTH || word === AUTH_ONE_DASH) auth.push(value)
-      else values.set(word === '--server' ? '-server' : word, value)
+      else values.set(word, value)
     }
   }
   const timeout = values.get('-timeout')
   const hasTimeout = timeout !== undefined && /^\d{1,9}$/.test(timeout)
   if (timeout !== undefined && !hasTimeout) complaints.push(`Error: -timeout must be a number of milliseconds, not ${timeout}`)
   return {
-    servers: values.get('-server') ?? (variables['TSKEEPER_SERVER']?.trim() || DEFAULT_SERVERS),
+    servers: sessionServers(values.get('-server'), { variables }),
     sessionTimeoutMs: hasTimeout ? Number(timeout) : DEFAULT_SESSION_TIMEOUT_MS,
     isReadOnlyAllowed: values.has('-r'),
     waitsForConnection: values.has('-waitforconnection'),
     configurationFile: values.get('-client-configuration') ?? null,
+    authorityFile: values.get('-ca') ?? null,
+    isTlsRequired: values.has('--require-tls'),
     isJson: values.has('--json'),
     hasPrompt: values.has('--prompt'),
     isHelpWanted: values.has('--help'),

@@ -3,11 +3,12 @@
 import { isatty } from 'node:tty'
 import type { ClientOptions } from '@tskeeper/client'
 import { TextError } from '@tskeeper/storage/disk/text-file'
-import { type Environment, mentionsSecureFlag } from '../environment.ts'
+import { clientOptions, settleTls } from '../client-session.ts'
+import { CommandError } from '../command-error.ts'
+import { type Environment, mentionsSecureFlag, SCRIPT_VARIABLES } from '../environment.ts'
 import { commandNames, isExtraCommand } from './builtins.ts'
 import { Shell } from './shell.ts'
 import { readShellArguments, type ShellArguments } from './shell-arguments.ts'
-import { readCredentials } from './shell-credentials.ts'
 import { ShellError } from './shell-error.ts'
 import { ShellSession } from './shell-session.ts'
 import { completeLine, InteractiveTerminal, PlainTerminal, type Terminal, type TerminalOptions } from './terminal.ts'
@@ -22,7 +23,8 @@ const STDERR = 2
 const COMPLETION_TIMEOUT_MS = 2_000
 
 const HELP = `tskeeper shell [-server host:port,...[/path]] [-timeout ms] [-r] [-waitforconnection]
-               [-client-configuration file] [--auth 'scheme data'] [--json] [--prompt] [command words...]
+               [-client-configuration file] [--ca file] [--require-tls] [--auth 'scheme data'] [--json] [--prompt]
+               [command words...]
 
 Runs the command and exits with its exit code. Without a command, reads commands from standard input.
 
@@ -31,6 +33,8 @@ Runs the command and exits with its exit code. Without a command, reads commands
   -r                     allow connecting to a read-only server
   -waitforconnection     wait for a connection before running any command
   -client-configuration  a properties file with zookeeper.client.secure and zookeeper.ssl.*
+  --ca                   use TLS, and trust this authority of the servers' certificates
+  --require-tls          fail instead of connecting without TLS
   --auth                 a login, such as 'digest user:password'. May be repeated (default: TSKEEPER_AUTH, which other users
                          of the machine cannot see)
   --json                 print results and events as JSON, one value per line. It can also follow an individual command
@@ -46,7 +50,7 @@ export async function runShell(args: readonly string[], environment: Environment
   }
   for (const complaint of parsed.complaints) environment.error(`${complaint}\n`)
   try {
-    const client = await clientOptions(parsed, environment)
+    const client = await shellOptions(parsed, environment)
     return await new ShellRun(parsed, client, environment).run()
   } catch (error) {
     if (!(error instanceof ShellError || error instanceof TextError)) throw error
@@ -56,19 +60,22 @@ export async function runShell(args: readonly string[], environment: Environment
   }
 }
 
-async function clientOptions(parsed: ShellArguments, environment: Environment): Promise<ClientOptions> {
-  const base: ClientOptions = {
-    sessionTimeoutMs: parsed.sessionTimeoutMs,
-    readOnly: parsed.isReadOnlyAllowed,
-    ...readCredentials(parsed.auth, environment.variables),
+async function shellOptions(parsed: ShellArguments, environment: Environment): Promise<ClientOptions> {
+  const { auth, configurationFile, authorityFile, isTlsRequired, sessionTimeoutMs } = parsed
+  const values = {
+    auth,
+    'client-configuration': configurationFile ?? undefined,
+    ca: authorityFile ?? undefined,
+    'require-tls': isTlsRequired,
   }
-  const { CLIENT_JVMFLAGS: clientFlags, JVMFLAGS: flags } = environment.variables
   // Java's own variables are shared with other programs, so they count alone only if they turn TLS on.
-  const hasSettings =
-    parsed.configurationFile !== null || `${clientFlags} ${flags}`.includes('-D') || mentionsSecureFlag(environment)
-  if (!hasSettings) return base
-  const { readClientConfiguration } = await import('./client-configuration.ts')
-  return { ...(await readClientConfiguration(parsed.configurationFile, environment)), ...base }
+  const hasFlags = SCRIPT_VARIABLES.some((name) => environment.variables[name]?.includes('-D'))
+  return { ...(await clientOptions(values, environment, hasFlags)), sessionTimeoutMs, readOnly: parsed.isReadOnlyAllowed }
+}
+
+/** Release 0.3.0 ignored the TLS flags in Java's own variables, so scripts that have them only there name a plain port. */
+function mayBePlain({ configurationFile, authorityFile, isTlsRequired }: ShellArguments, environment: Environment): boolean {
+  return (configurationFile ?? authorityFile) === null && !isTlsRequired && !mentionsSecureFlag(environment, SCRIPT_VARIABLES)
 }
 
 /** One run of the program, from its first line of output to its exit code. */
@@ -90,6 +97,12 @@ class ShellRun {
     this.session = new ShellSession({
       servers: parsed.servers,
       client,
+      settle: async (target) => {
+        if (!mayBePlain(parsed, environment)) return target
+        return settleTls(target, 'on loopback', environment).catch((cause: unknown) => {
+          throw cause instanceof CommandError ? new ShellError(cause.message, { code: 'CONNECTION_LOSS', cause }) : cause
+        })
+      },
       patienceMs: parsed.sessionTimeoutMs,
       onEvent: (event) => this.shell.showEvent(event),
       onChange: () => this.terminal.refreshPrompt(),

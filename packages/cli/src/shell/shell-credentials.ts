@@ -1,19 +1,15 @@
 import { type ClientOptions, digestMd5 } from '@tskeeper/client'
+import { loginsOf } from '../admin-options.ts'
 import type { Environment } from '../environment.ts'
 import { ShellError } from './shell-error.ts'
 import { refuseGarbled } from './word-checks.ts'
-
-/** The admin commands read this variable, too. For them, the value `ip` means authentication by address. */
-const VARIABLE = 'TSKEEPER_AUTH'
-const ADDRESS_ALONE = 'ip'
 
 /** Returns the logins from the command line, or else from the environment. Throws if one is malformed. */
 export function readCredentials(
   texts: readonly string[],
   variables: Environment['variables'],
 ): Pick<ClientOptions, 'auth' | 'sasl'> {
-  const inherited = [variables[VARIABLE] ?? ''].filter((text) => text !== '' && text !== ADDRESS_ALONE)
-  const [given, source] = texts.length > 0 ? [texts, '--auth'] : [inherited, VARIABLE]
+  const { logins: given, source } = loginsOf(texts, variables)
   const logins = given.flatMap(splitLogins).map((text) => readOne(text, source))
   const auth = logins.filter(({ scheme }) => scheme !== 'sasl')
   const [sasl, ...others] = logins.filter(({ scheme }) => scheme === 'sasl')

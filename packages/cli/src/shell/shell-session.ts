@@ -12,6 +12,7 @@ import {
   ZooKeeper,
 } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
+import type { SessionTarget } from '../client-session.ts'
 import { serverCount } from './shell-arguments.ts'
 import { ShellError } from './shell-error.ts'
 import { keeperErrorText } from './text/error-text.ts'
@@ -31,6 +32,8 @@ export interface ShownEvent {
 export interface ShellSessionOptions {
   readonly servers: string
   readonly client: ClientOptions
+  /** Decides on TLS anew for each connect string. */
+  readonly settle?: (target: SessionTarget) => Promise<SessionTarget>
   /** How long a command waits for a connection. */
   readonly patienceMs: number
   readonly onEvent: (event: ShownEvent) => void
@@ -130,7 +133,7 @@ export class ShellSession {
       this.lastFailure = failure
       this.wake()
     })
-    const client = this.make(servers, logger)
+    const client = await this.make(servers, logger)
     await this.close()
     this.stopListening()
     this.connectString = servers
@@ -180,7 +183,7 @@ export class ShellSession {
       failedAttempts++
       if (failedAttempts >= serverCount(servers)) refused.abort()
     })
-    const client = this.make(servers, logger, this.added)
+    const client = await this.make(servers, logger, this.added)
     try {
       return await client.connect({ signal: AbortSignal.any([signal, refused.signal]), deadlineMs: this.options.patienceMs })
     } catch (error) {
@@ -190,8 +193,9 @@ export class ShellSession {
     }
   }
 
-  private make(servers: string, logger: Logger, added: readonly AuthCredentials[] = []): ZooKeeper {
-    const { client } = this.options
+  private async make(named: string, logger: Logger, added: readonly AuthCredentials[] = []): Promise<ZooKeeper> {
+    const target = { servers: named, options: this.options.client }
+    const { servers, options: client } = (await this.options.settle?.(target)) ?? target
     try {
       return new ZooKeeper(servers, { ...client, auth: [...(client.auth ?? []), ...added], logger, retryWrites: true })
     } catch (error) {

@@ -3,9 +3,10 @@
 import { shownText } from '@tskeeper/protocol/basics'
 import { type TopReport, TopViewer } from '@tskeeper/server/console-api'
 import { askAdmin } from '../admin-client.ts'
-import { authorizationOf, SERVER_OPTIONS, targetOf } from '../admin-options.ts'
+import { SERVER_OPTIONS, targetOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
+import { Connector } from '../connector.ts'
 import type { Environment } from '../environment.ts'
 import { adminOf, findEnsemble, whyNoAdmin } from '../find-ensemble.ts'
 import type { MemberFacts } from '../members/facts.ts'
@@ -37,9 +38,9 @@ export async function runTop(args: readonly string[], environment: Environment):
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const { once = false, json = false } = given.values
-  const target = targetOf(given.values, given.positionals)
-  const find = async (): Promise<readonly MemberFacts[]> => (await findEnsemble(target, environment)).members
-  const meter = new EnsembleMeter(await find(), authorizationOf(target, environment))
+  const connector = await Connector.open(targetOf(given.values, given.positionals), environment)
+  const find = async (): Promise<readonly MemberFacts[]> => (await findEnsemble(connector)).members
+  const meter = new EnsembleMeter(await find(), connector)
   // `hasTerminal` is also true for /dev/null.
   if (!once && !json && environment.hasTerminal === true && process.stdout.isTTY) {
     await refresh(meter, find, environment)
@@ -59,12 +60,12 @@ class NoReportError extends CommandError {
 
 class EnsembleMeter {
   members: readonly MemberFacts[]
-  private readonly authorization: string
+  private readonly connector: Connector
   private readonly viewer = new TopViewer()
 
-  constructor(members: readonly MemberFacts[], authorization: string) {
+  constructor(members: readonly MemberFacts[], connector: Connector) {
     this.members = members
-    this.authorization = authorization
+    this.connector = connector
   }
 
   async measure(stopped?: AbortSignal): Promise<Top> {
@@ -96,7 +97,7 @@ class EnsembleMeter {
     const timeout = AbortSignal.timeout(TIMEOUT_MS)
     try {
       const signal = stopped === undefined ? timeout : AbortSignal.any([timeout, stopped])
-      const { status, error, fields } = await askAdmin(admin, 'top', this.authorization, null, signal)
+      const { status, error, fields } = await askAdmin(admin, 'top', this.connector, null, signal)
       if (error === null && Array.isArray(fields['clients'])) return { report: fields as TopReport }
       if (REFUSED_LOGIN.includes(status)) {
         const advice = error?.includes('TSKEEPER_AUTH')

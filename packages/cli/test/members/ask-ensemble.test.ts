@@ -2,7 +2,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
+import { Connector } from '../../src/connector.ts'
 import { askEnsemble } from '../../src/members/ask-ensemble.ts'
+import { FakeEnvironment } from '../fake-environment.ts'
 
 test('a member named by its TLS port is queried only on its admin port', async () => {
   const diagnosis = { error: null, server_id: 1, limits: {}, time: 0, client_port: -1, secure_client_port: 2281 }
@@ -11,6 +13,9 @@ test('a member named by its TLS port is queried only on its admin port', async (
   await once(admin, 'listening')
   const url = new URL(`http://127.0.0.1:${(admin.address() as AddressInfo).port}/commands`)
   const places = [{ id: null, client: { host: '127.0.0.1', port: 2281 }, admin: url }]
-  const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: false })
+  const { members } = await askEnsemble(
+    { places, membership: null, known: [], areAdminsNamed: false },
+    await Connector.open({}, new FakeEnvironment()),
+  )
   expect(members).toMatchObject([{ id: 1, adminProblem: null, client: { kind: 'unasked' } }])
 })

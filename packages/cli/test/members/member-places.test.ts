@@ -1,6 +1,13 @@
 import { parseMembershipText } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
-import { type KnownPlace, membersElsewhere, type Place, placeOfMember, placesOf } from '../../src/members/member-places.ts'
+import {
+  isOnLoopback,
+  type KnownPlace,
+  membersElsewhere,
+  type Place,
+  placeOfMember,
+  placesOf,
+} from '../../src/members/member-places.ts'
 
 function shown({ client, admin }: Place): string {
   return `${client === null ? 'unknown' : `${client.host}:${client.port}`} ${admin?.host ?? 'unknown'}`
@@ -46,4 +53,9 @@ test('a queried server is matched to a member by its id, or by its address if th
     { id: null, client: { host: 'zk3', port: 2181 } },
   ]
   expect(membersElsewhere(membership, asked).map(({ id }) => id)).toEqual([2])
+})
+
+test('only an address that cannot leave the machine counts as loopback', async () => {
+  const hosts = ['localhost', '127.0.0.2', '::1', '192.0.2.1', '2001:db8::1']
+  expect(await Promise.all(hosts.map(isOnLoopback))).toEqual([true, true, true, false, false])
 })

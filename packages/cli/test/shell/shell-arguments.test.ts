@@ -8,6 +8,8 @@ test('without arguments, the shell connects to localhost', () => {
     isReadOnlyAllowed: false,
     waitsForConnection: false,
     configurationFile: null,
+    authorityFile: null,
+    isTlsRequired: false,
     isJson: false,
     hasPrompt: false,
     isHelpWanted: false,
@@ -65,4 +67,15 @@ test.each([
   [['--server=c:3', 'ls', '/'], 'a:1', 'c:3'],
 ])('%j with TSKEEPER_SERVER=%j connects to %s', (args, variable, servers) => {
   expect(readShellArguments(args, { TSKEEPER_SERVER: variable })).toMatchObject({ servers, command: ['ls', '/'] })
+})
+
+test.each([
+  [['--ca', 'a.pem', '--client-configuration', 'tls.properties']],
+  [['--ca=a.pem', '--client-configuration=tls.properties']],
+])('the TLS options are read as other commands spell them: %j', (args) => {
+  expect(readShellArguments([...args, 'ls', '/'])).toMatchObject({
+    authorityFile: 'a.pem',
+    configurationFile: 'tls.properties',
+    command: ['ls', '/'],
+  })
 })

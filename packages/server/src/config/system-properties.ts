@@ -2,6 +2,7 @@
 // server's arguments, or in the environment variables that Apache's scripts and Java read.
 
 import type { Logger } from '@tskeeper/protocol/basics'
+import { type LogLevel, parseLogLevel } from '../runtime/node/console-logger.ts'
 import { PROMETHEUS_PROVIDER } from './admin-settings.ts'
 import type { ServerConfig } from './server-config.ts'
 
@@ -80,6 +81,21 @@ function unquote(value: string): string {
  */
 export function warnOfJavaAgents(agents: readonly string[], config: ServerConfig, logger: Logger): void {
   for (const agent of agents) logger.warn(`${agent} has no effect: this server has no JVM and no JMX. ${metricsAdvice(config)}`)
+}
+
+/** Null if no valid level is set. */
+export function logLevelOf(
+  { properties }: LaunchArguments,
+  environment: Readonly<Record<string, string | undefined>>,
+  warn: (message: string) => void = () => undefined,
+): LogLevel | null {
+  const wanted =
+    environment['ZOO_LOG_LEVEL'] ??
+    properties.get('zookeeper.root.logger')?.split(',')[0] ??
+    properties.get('zookeeper.console.threshold')
+  const level = wanted === undefined ? null : parseLogLevel(wanted)
+  if (wanted !== undefined && level === null) warn(`There is no log level ${wanted}: use TRACE, DEBUG, INFO, WARN, ERROR or OFF`)
+  return level
 }
 
 /** The properties that name a configuration of Java's logging libraries. */

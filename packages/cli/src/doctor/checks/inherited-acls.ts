@@ -1,7 +1,7 @@
 // The checks of `acl.inherit`, and the search for open nodes below protected ones.
 
 import { shownText } from '@tskeeper/protocol/basics'
-import { askAdmin } from '../../admin-client.ts'
+import { askAdmin, type Caller } from '../../admin-client.ts'
 import { CommandError } from '../../command-error.ts'
 import { diagnosed, type EnsembleFacts, isServing, isStranger, type MemberFacts, softwareOf } from '../../members/facts.ts'
 import type { Check, Finding } from '../finding.ts'
@@ -52,12 +52,11 @@ interface OpenNodes {
 }
 
 /** Has one member search its tree. Returns no check if no member can. */
-export async function openNodeChecks(facts: EnsembleFacts, authorization: string): Promise<readonly Check[]> {
+export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Promise<readonly Check[]> {
   const able = diagnosed(facts).filter((each) => each.diagnosis.acl_inherit !== undefined && isServing(each))
   const member = able.find(({ isAdminVerified }) => isAdminVerified) ?? able[0]
   if (member === undefined || member.place.admin === null) return []
-  const login = member.isAdminVerified ? authorization : 'ip'
-  const answer = await askAdmin(member.place.admin, 'open_nodes', login, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
+  const answer = await askAdmin(member.place.admin, 'open_nodes', caller, null, AbortSignal.timeout(SEARCH_TIMEOUT_MS)).catch(
     (error: unknown) => {
       if (error instanceof CommandError) return { fields: {}, error: error.message }
       throw error

@@ -94,23 +94,29 @@ function lagBehind(leaderZxid: number, zxid: number): number | null {
 
 // --- one member ----------------------------------------------------------------------------------
 
+const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
+
 async function ask(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
   const place = placeOf(view, ensemble, member)
   const address = place === null ? (member.addresses[0]?.host ?? '') : addressText(place)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
+  // A server without a plain port must not be told to open one.
+  const isTlsOnly = member.secureClient !== null || view.clientPort < 0
   if (place === null) {
-    const problem = `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
+    const problem = isTlsOnly
+      ? `the configuration names no plain client port for it. ${TLS_ADVICE}`
+      : `the configuration does not name its client port: append the port to the line server.${member.id}, for example ;2181`
     return { member, address, state: 'unknown', problem, report: null }
   }
   const answer = await askOther(place, outside)
   // A TLS port does not answer a plain-text word. If this server's own line names its TLS port, the other lines probably do too.
   if (answer.isHanging === true && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
-    const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. The console needs a plain client port in the line server.${member.id}`
+    const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. ${TLS_ADVICE}`
     return { member, address, state: 'unknown', problem, report: null }
   }
   // If the port was guessed, silence does not prove that the member is down.
   if (answer.state !== 'silent' || !place.isGuess) return { member, address, ...answer }
-  const problem = `no answer at the guessed address ${address}: append the client port to the line server.${member.id}, for example ;2181`
+  const problem = `no answer at the guessed address ${address}${isTlsOnly ? `. ${TLS_ADVICE}` : `: append the client port to the line server.${member.id}, for example ;2181`}`
   return { member, address, state: 'unknown', problem, report: null }
 }
 

@@ -83,7 +83,7 @@ export class Admission {
   /** Ignores a failed login. Scripts and proxies may send unrelated credentials to these commands, and must keep working. */
   private logInIfPossible(request: HttpRequest): Access {
     const address = clientAddress(request, this.context)
-    const header = request.header('authorization')?.trim() ?? ''
+    const header = loginsIn(request)
     const proven = /^(digest|sasl) /.test(header) ? this.identitiesIn(header, address, this.wrongOptionalPasswords) : []
     return this.accessOf('error' in proven ? [] : proven, address)
   }
@@ -91,7 +91,7 @@ export class Admission {
   private logIn(request: HttpRequest, rule: 'reader' | 'administrator'): Access | Refusal {
     const { accessControl } = this.context
     const address = clientAddress(request, this.context)
-    const header = request.header('authorization')?.trim() ?? ''
+    const header = loginsIn(request)
     if (header === '') return { status: 401, error: 'Auth info is missing for the command' }
     const proven = this.identitiesIn(header, address, this.wrongPasswords)
     if ('error' in proven) return proven
@@ -135,6 +135,13 @@ export class Admission {
     wrongPasswords.record(address)
     this.context.logger.warn(`A wrong password for the admin server came from ${address}`)
   }
+}
+
+/** HTTP gives a header one character for each byte. Most tools send UTF-8, and some send Latin-1, which is rarely valid UTF-8. */
+function loginsIn(request: HttpRequest): string {
+  const header = request.header('authorization') ?? ''
+  const text = Buffer.from(header, 'latin1').toString('utf8')
+  return (text.includes('\uFFFD') ? header : text).trim()
 }
 
 function loginAdvice(missingLogin: string): string {

@@ -309,22 +309,30 @@ function postBatch(to: ThreadState): void {
 /** The statistics lag by up to this time. Each report costs the main thread a microsecond per busy client. */
 const REPORT_INTERVAL_MAX_MS = 500
 
+function threadProgram(): URL {
+  return new URL('./io-thread-main.js', import.meta.url)
+}
+
+/** Null, with a warning, if the runtime does not support I/O threads. */
+export async function threadLauncherOf(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<ThreadLauncher | null> {
+  const launcher = (await runtime.clientThreads?.(threadProgram())) ?? null
+  if (launcher === null)
+    logger.warn(
+      `ioThreads=${config.ioThreads} has no effect: it needs Linux, Node 22.12 or newer, the permission to start workers, and the installed package instead of a single file`,
+    )
+  return launcher
+}
+
 /** Starts the configured I/O threads; null if the runtime does not support them. */
 export async function openIoThreads(config: ServerConfig, runtime: Runtime, logger: Logger): Promise<IoThreads | null> {
-  const program = new URL('./io-thread-main.js', import.meta.url)
-  const launcher = (await runtime.clientThreads?.(program)) ?? null
+  const launcher = await threadLauncherOf(config, runtime, logger)
+  if (launcher === null) return null
   const count = config.ioThreads ?? 0
-  if (launcher === null) {
-    logger.warn(
-      `ioThreads=${count} has no effect: it needs Linux, Node 22.12 or newer, the permission to start workers, and the installed package instead of a single file`,
-    )
-    return null
-  }
   logger.info(`${count} threads have the client connections`)
   const { network, clock, timers } = runtime
   const tls = runtime.tls ?? { secure: () => Promise.reject(new Error('this runtime has no TLS')) }
   return new IoThreads({
-    ...{ launcher, program, count, network, tls, clock, timers },
+    ...{ launcher, program: threadProgram(), count, network, tls, clock, timers },
     frameLengthMax: config.juteMaxBuffer,
     hasKeeperExtensions: config.hasKeeperExtensions,
     childrenCacheSize: config.maxGetChildrenResponseCacheSize,

@@ -21,7 +21,7 @@ export interface TlsPurpose {
 }
 
 /** Loads the TLS options of a listener. Throws a `StartupError` if a file is unusable or there is no private key. */
-export function readOwnKeys(settings: TlsSettings, { need }: TlsPurpose, disk: Disk): TlsOptions {
+export function readOwnKeys(settings: TlsSettings, { need }: Pick<TlsPurpose, 'need'>, disk: Disk): TlsOptions {
   const options = loadTlsOptions(settings, disk)
   if (options.identity !== null) return options
   throw new StartupError(

@@ -1,0 +1,312 @@
+// Where the commands send a login, and when they use TLS. A relay in front of a port records what a command sends to it.
+
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { type AddressInfo, connect as connectSocket, createServer } from 'node:net'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream'
+import { fileURLToPath } from 'node:url'
+import { silentLogger } from '@tskeeper/protocol/basics'
+import { nodeRuntime, startServer } from '@tskeeper/server'
+import { loadConfig } from '@tskeeper/server/config'
+import { generateDigest } from '@tskeeper/server/tools'
+import { expect, onTestFinished, test } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { createServerDirectory, freePort, freePortPair, removeServerDirectory } from '../support/server-process.ts'
+import { standIn } from '../support/stand-in.ts'
+import { ADMIN } from './admin-properties.ts'
+import { ServerFixture } from './server-fixture.ts'
+
+const file = (name: string): string =>
+  fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url)).replaceAll('\\', '/')
+
+const CA = ['--ca', file('authority.pem')]
+const LOGIN = { TSKEEPER_AUTH: 'digest super:a-secret' }
+const superUser = (password: string) => ({
+  'DigestAuthenticationProvider.superDigest': generateDigest(`super:${password}`, 'SHA1'),
+})
+const HTTPS = { ...ADMIN, ...superUser('a-secret'), 'ssl.quorum.keyStore.location': file('server.pem') }
+const STORES = { 'ssl.keyStore.location': file('server.pem'), 'ssl.trustStore.location': file('authority.pem') }
+const SETTINGS = [
+  'zookeeper.client.secure=true',
+  `zookeeper.ssl.keyStore.location=${file('client.pem')}`,
+  `zookeeper.ssl.trustStore.location=${file('authority.pem')}`,
+]
+const FLAGS = SETTINGS.map((setting) => `-D${setting}`).join(' ')
+
+function temporary(): string {
+  const directory = createServerDirectory('command-logins')
+  onTestFinished(() => removeServerDirectory(directory))
+  return directory
+}
+
+function writeConfig(directory: string, settings: Record<string, unknown>): string {
+  const lines = Object.entries({ ...settings, dataDir: directory.replaceAll('\\', '/') }).map((pair) => pair.join('='))
+  writeFileSync(join(directory, 'zoo.cfg'), lines.join('\n'))
+  return join(directory, 'zoo.cfg')
+}
+
+async function run(port: number | string | null, variables: Record<string, string>, ...words: string[]) {
+  const directory = temporary()
+  writeFileSync(join(directory, 'tls.properties'), SETTINGS.join('\n'))
+  const named = port === null ? {} : { TSKEEPER_SERVER: `127.0.0.1:${port}` }
+  const environment = new FakeEnvironment({ ZOOCFGDIR: directory, ...named, ...variables }, directory)
+  const code = await runCommand(words, environment)
+  return { code, out: environment.stdout, error: environment.stderr }
+}
+
+async function relay(port: number | string): Promise<{ port: number; sent: string }> {
+  const record = { port: 0, sent: '' }
+  const server = createServer((socket) => {
+    socket.on('data', (piece) => (record.sent += piece.toString('latin1')))
+    pipeline(socket, connectSocket(Number(port), '127.0.0.1'), socket, () => undefined)
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => void server.close())
+  await once(server, 'listening')
+  return Object.assign(record, { port: (server.address() as AddressInfo).port })
+}
+
+test('after a refused certificate, commands use HTTP only with a warning, and never if TLS is required', async () => {
+  await using server = await ServerFixture.start({ ...HTTPS, 'admin.portUnification': true })
+  for (const words of [['backup', 'file'], ['why', '/'], ['status']]) {
+    const { code, error } = await run(server.port, LOGIN, ...words)
+    expect([code, error]).toEqual([
+      words[0] === 'why' ? expect.any(Number) : 0,
+      expect.stringMatching(/^Warning: .* over HTTP.*certificate.*--ca FILE\n/),
+    ])
+  }
+  const admin = await relay(new URL(server.adminUrl).port)
+  const named = `127.0.0.1:${admin.port}`
+  for (const words of [
+    ['--admin', `https://${named}`],
+    ['--admin', named, '--require-tls'],
+    ['--admin', named, '--ca', file('stranger.pem')],
+    ['--require-tls'],
+  ])
+    for (const command of [['backup', 'file'], ['history', '/'], ['move-leader'], ['top']])
+      expect(await run(server.port, LOGIN, ...command, ...words)).toMatchObject({
+        code: 1,
+        error: expect.stringContaining('--ca FILE'),
+      })
+  expect(await run(null, LOGIN, 'backup', 'file', '--admin', named, ...CA)).toMatchObject({ code: 0, error: '' })
+  expect(admin.sent).not.toMatch(/a-secret|GET/)
+})
+
+test("every command takes an authority, and Java's variables supply one without requiring TLS", async () => {
+  await using server = await ServerFixture.start({ ...HTTPS, 'admin.forceHttps': true })
+  await (await server.connect()).create('/a', 'old')
+  const backup = join(temporary(), 'file')
+  for (const words of [
+    ['backup', backup],
+    ['history', '/a'],
+    ['why', '/a'],
+    ['diff', '/a', '--from', '0x2'],
+    ['get', '/a', '--at', '0x2'],
+    ['status'],
+    ['restore', backup, '--yes'],
+  ])
+    expect([words, await run(server.port, LOGIN, ...words, ...CA)]).toMatchObject([words, { code: 0, error: '' }])
+  expect(JSON.parse((await run(server.port, {}, 'doctor', '--json', ...CA)).out).members).toMatchObject([{ isExamined: true }])
+  for (const [variables, words] of [
+    [{ CLIENT_JVMFLAGS: FLAGS }, []],
+    [{}, ['--client-configuration', 'tls.properties']],
+  ] as const)
+    expect(await run(server.port, { ...LOGIN, ...variables }, 'backup', 'file', ...words)).toMatchObject({ code: 0, error: '' })
+  expect((await run(server.port, LOGIN, 'backup', 'file')).error).toContain('--ca FILE')
+  expect((await run(server.port, LOGIN, 'status', '--ca', 'tls.properties')).error).toContain(
+    '--ca: tls.properties has no certificate',
+  )
+})
+
+test("Java's variables do not stop the commands that ignored them, even if they name a missing file", async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  for (const CLIENT_JVMFLAGS of [FLAGS, FLAGS.replace('client.pem', 'absent.pem')])
+    expect(await run(server.port, { CLIENT_JVMFLAGS }, 'backup', 'file')).toMatchObject({ code: 0, error: '' })
+  expect(await run(server.port, LOGIN, 'backup', 'file', ...CA)).toMatchObject({
+    code: 0,
+    error: expect.stringContaining('in plain text'),
+  })
+  expect(await run(server.port, LOGIN, 'backup', 'file', '--require-tls')).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('No HTTPS with'),
+  })
+})
+
+test('an ensemble with only TLS ports is found from one address, and a guessed port gets no login', async () => {
+  const ports = [await freePortPair(), await freePortPair(), await freePortPair()]
+  const settings: Record<string, unknown> = {
+    ...ADMIN,
+    ...STORES,
+    ...superUser('a-secret'),
+    tickTime: 2000,
+    initLimit: 10,
+    syncLimit: 5,
+  }
+  for (const [index, port] of ports.entries())
+    settings[`server.${index + 1}`] = `127.0.0.1:${await freePort()}:${await freePort()};;127.0.0.1:${port}`
+  const start = async (id: number, adminPort: number, dataDir = temporary()) => {
+    writeFileSync(join(dataDir, 'myid'), String(id))
+    const path = writeConfig(dataDir, { ...settings, 'admin.serverPort': adminPort })
+    const [runtime, logger] = [nodeRuntime(), silentLogger]
+    const config = loadConfig(path, { disk: runtime.disk, logger, workingDirectory: dataDir, properties: new Map() })
+    const server = await startServer(config, { runtime, logger })
+    onTestFinished(() => server.stop())
+    return { server, dataDir }
+  }
+  const [, , third] = await Promise.all(ports.map((port, index) => start(index + 1, port + 1)))
+  const [port = 0] = ports
+  const admin = ['--admin', `127.0.0.1:${port + 1}`]
+  const whole = { code: 0, out: expect.stringContaining('3 of 3 voters are up') }
+  expect(await run(null, {}, 'status', '--wait', ...admin)).toMatchObject(whole)
+  expect(await run(port, { CLIENT_JVMFLAGS: FLAGS }, 'status', '--wait')).toMatchObject({ ...whole, error: '' })
+  const [guessed, proved] = await Promise.all([
+    run(null, LOGIN, 'top', '--json', ...admin),
+    run(port, LOGIN, 'top', '--json', '--client-configuration', 'tls.properties'),
+  ])
+  // Members without a plain port show their load only to a caller with a login.
+  expect([guessed, proved].map(({ out }) => JSON.parse(out).members.length)).toEqual([1, 3])
+  expect([guessed, proved].map(({ error }) => error.match(/without your login/g)?.length)).toEqual([2, undefined])
+  expect(proved.error).toContain('in plain text')
+
+  await third?.server.stop()
+  expect((await run(null, {}, 'status', ...admin)).out).toContain('Server 3: Its client port does not answer: connection refused')
+  await start(3, 0, third?.dataDir)
+  expect((await run(null, {}, 'status', ...admin)).out).toContain('Server 3: It has only a TLS port, and its admin port was not')
+}, 30_000)
+
+const membership = (port: number, peers: number, host = '127.0.0.1') =>
+  `server.1=${host}:${peers}:3881:participant\nserver.2=127.0.0.1:2882:3882:participant;127.0.0.1:${port}\nversion=0`
+
+test.each([
+  ['another list of members', 2, 2999, '127.0.0.1', 'its list of members differs'],
+  ['another id', 7, 2881, '127.0.0.1', 'it has another id'],
+  ['another name for the same host', 2, 2881, 'localhost', null],
+])("a server at a member's address with %s", async (_name, id, peers, host, reason) => {
+  const state = { phase: 'broadcast', last_zxid: 1, time: 0 }
+  await using other = await standIn(
+    (port) => ({ ...state, server_id: id, server_state: 'follower', membership: membership(port, peers, host) }),
+    undefined,
+    { instance: 'other', mode: 'follower' },
+  )
+  await using named = await standIn(
+    () => ({ ...state, server_id: 1, server_state: 'leader', membership: membership(other.clientPort, 2881) }),
+    undefined,
+    { mode: 'leader' },
+  )
+  const { members } = JSON.parse((await run(named.clientPort, {}, 'status', '--json')).out)
+  const foreign = { isUp: false, problem: expect.stringContaining(`belongs to another ensemble: ${reason}`) }
+  expect(members).toMatchObject([{ id: 1, isUp: true }, reason === null ? { isUp: true } : foreign])
+  for (const words of [['top'], ['history', '/'], ['backup', 'file']]) await run(named.clientPort, LOGIN, ...words)
+  expect([named, other].map(({ requests }) => requests.join().includes('a-secret'))).toEqual([true, reason === null])
+})
+
+test.each(['a-secret', 'grün', 'Ã©', 'пароль€à'])(
+  'the password %s works from a file with Windows line ends',
+  async (password) => {
+    await using server = await ServerFixture.start({ ...ADMIN, ...superUser(password) })
+    const variables = { TSKEEPER_AUTH: `digest super:${password}\r` }
+    const port = `${server.port}\r`
+    expect(await run(port, {}, 'shell', 'setAcl', '/', 'ip:10.9.9.9:r')).toMatchObject({ code: 0 })
+    expect(await run(port, { TSKEEPER_AUTH: 'ip\r' }, 'ls', '/')).toMatchObject({
+      code: 1,
+      error: expect.stringContaining('permission'),
+    })
+    for (const words of [
+      ['backup', 'file'],
+      ['ls', '/'],
+      ['history', '/'],
+      ['shell', '-server', `127.0.0.1:${port}`, 'ls', '/'],
+    ])
+      expect([words, await run(port, variables, ...words)]).toMatchObject([words, { code: 0 }])
+    expect(await run(port, {}, 'backup', 'file', '--auth', variables.TSKEEPER_AUTH)).toMatchObject({ code: 0 })
+  },
+)
+
+test.each([
+  ['two\nlines', 'has a line break'],
+  ['gr\uFFFDn', 'is not UTF-8'],
+  ['two words', 'has a space'],
+])('the password %j cannot work at the admin port, and the message says why', async (password, cause) => {
+  await using server = await ServerFixture.start(ADMIN)
+  const { code, error } = await run(server.port, { TSKEEPER_AUTH: `digest super:${password}` }, 'backup', 'file')
+  expect([code, error]).toEqual([1, expect.stringContaining(`TSKEEPER_AUTH ${cause}`)])
+  expect(error).not.toContain(password)
+})
+
+test('only revert and the shell go on without TLS, for the flags that 0.3.0 ignored', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await (await server.connect()).create('/a', 'old')
+  const revert = ['revert', '/a', '--to', '0x2', '--yes']
+  const warned = { code: 0, error: expect.stringContaining('has no TLS, so the session is in plain text') }
+  expect(await run(server.port, { CLIENT_JVMFLAGS: FLAGS }, ...revert)).toMatchObject(warned)
+  expect(await run(server.port, {}, ...revert, ...CA)).toMatchObject(warned)
+  expect(await run(`${server.port}/a`, { JAVA_TOOL_OPTIONS: FLAGS }, 'shell', 'get', '/')).toMatchObject({
+    ...warned,
+    out: expect.stringContaining('old'),
+  })
+  const plain = await relay(server.port)
+  for (const [variables, words] of [
+    [{ CLIENT_JVMFLAGS: FLAGS }, ['shell', 'get', '/a']],
+    [{ JAVA_TOOL_OPTIONS: FLAGS }, ['shell', '--require-tls', 'get', '/a']],
+    [{}, ['shell', ...CA, 'get', '/a']],
+    [{ JAVA_TOOL_OPTIONS: FLAGS }, ['get', '/a']],
+    [{}, [...revert, '--client-configuration', 'tls.properties']],
+    [{}, [...revert, '--require-tls']],
+  ] as const)
+    expect([words, await run(plain.port, { ...LOGIN, ...variables }, ...words)]).toMatchObject([words, { code: 1 }])
+  expect(plain.sent).not.toContain('a-secret')
+})
+
+test('revert and the shell fail with the cause after a refused certificate, and at a port that is no server', async () => {
+  await using server = await ServerFixture.start({ ...STORES, 'client.portUnification': true })
+  const mute = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  onTestFinished(() => void mute.close())
+  await once(mute, 'listening')
+  for (const words of [
+    ['revert', '/a', '--to', '0x1'],
+    ['shell', 'ls', '/'],
+  ])
+    for (const [port, flags, cause] of [
+      [server.port, FLAGS.replace('authority.pem', 'stranger.pem'), 'its certificate is refused'],
+      [server.port, FLAGS.replace('client.pem', 'unknown.pem'), 'It may need a client certificate'],
+      [(mute.address() as AddressInfo).port, FLAGS, 'it answers neither TLS nor srvr'],
+    ] as const)
+      expect(await run(port, { JAVA_TOOL_OPTIONS: flags }, ...words)).toMatchObject({
+        code: 1,
+        error: expect.stringContaining(cause),
+      })
+  expect(await run(server.port, { JAVA_TOOL_OPTIONS: FLAGS }, 'shell', 'whoami')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('x509'),
+  })
+})
+
+test('doctor --config reports the warnings that a start would log', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const directory = temporary().replaceAll('\\', '/')
+  const findings = async (keyStore: string) => {
+    const settings = {
+      ...STORES,
+      secureClientPort: 2281,
+      'ssl.keyStore.location': keyStore,
+      'ssl.ciphersuites': 'TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384',
+      skipACL: 'yes',
+    }
+    const path = writeConfig(directory, settings)
+    const variables = { SERVER_JVMFLAGS: '-javaagent:jmx.jar', ZOO_LOG_LEVEL: 'LOUD' }
+    const { out } = await run(null, variables, 'doctor', '--json', '--config', path, `127.0.0.1:${server.port}`)
+    const all: { check: string; severity: string; problem: string }[] = JSON.parse(out).findings
+    return all.filter(({ check }) => check === 'next start').map(({ severity, problem }) => `${severity}: ${problem}`)
+  }
+  expect(await findings(file('server.pem'))).toEqual(
+    [
+      /^warning: There is no log level LOUD/,
+      /^warning: -javaagent:jmx.jar in SERVER_JVMFLAGS has no effect/,
+      /^warning: skipACL=yes/,
+      /^warning: ssl.ciphersuites has no suite of TLS 1.3/,
+      /^note: .* standalone mode/,
+    ].map((pattern) => expect.stringMatching(pattern)),
+  )
+  expect((await findings(`${directory}/absent.pem`))[0]).toMatch(/^error: ssl.keyStore.location=.*absent.pem/)
+})
