@@ -29,7 +29,8 @@ export async function logStartWarnings(
     try {
       check()
     } catch (error) {
-      errors.add(messageOf(error))
+      const cause = error instanceof Error ? error.cause : undefined
+      errors.add(messageOf(error) + (cause === undefined ? '' : ` (${messageOf(cause)})`))
     }
   }
   logLevelOf(launch, variables, (message) => logger.warn(message))
