@@ -308,5 +308,7 @@ test('doctor --config reports the warnings that a start would log', async () => 
       /^note: .* standalone mode/,
     ].map((pattern) => expect.stringMatching(pattern)),
   )
-  expect((await findings(`${directory}/absent.pem`))[0]).toMatch(/^error: ssl.keyStore.location=.*absent.pem/)
+  expect((await findings(`${directory}/absent.pem`)).join('\n')).toMatch(
+    /^error: ssl.keyStore.location=.*absent.pem[^]*warning: ssl.ciphersuites/,
+  )
 })

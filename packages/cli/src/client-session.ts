@@ -2,7 +2,7 @@
 
 import { type ClientOptions, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { addressText } from '@tskeeper/protocol/basics'
-import { pathOnServer, TLS_OPTIONS, type TlsValues } from './admin-options.ts'
+import { pathOnServer, type TlsValues } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { type Environment, mentionsSecureFlag } from './environment.ts'
 import type { HostPort } from './members/member-places.ts'
@@ -11,8 +11,6 @@ import { readCredentials } from './shell/shell-credentials.ts'
 const SESSION_TIMEOUT_MS = 30_000
 const CONNECT_DEADLINE_MS = 15_000
 const TLS_PORT_ADVICE = 'Name the TLS port, or take TLS out of the settings for this command'
-
-export const CLIENT_CONFIGURATION_OPTION: (typeof TLS_OPTIONS)['client-configuration'] = TLS_OPTIONS['client-configuration']
 
 export interface SessionValues extends TlsValues {
   readonly auth?: string | readonly string[] | undefined

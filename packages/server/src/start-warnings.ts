@@ -12,6 +12,7 @@ import { nodeRuntime } from './runtime/node/node-runtime.ts'
 import { readAuthOptions } from './security/auth/auth-options.ts'
 import { Authentication } from './security/auth/authentication.ts'
 import { type CertificateUse, CertificateWatch } from './security/tls/certificate-watch.ts'
+import { loadTlsOptions } from './security/tls/key-material.ts'
 import { readOwnKeys } from './security/tls/open-network.ts'
 import { SecurityMetrics } from './telemetry/metrics/server-metrics.ts'
 
@@ -25,12 +26,13 @@ export async function logStartWarnings(
   const metrics = new SecurityMetrics()
   const launch = parseLaunchArguments([], variables)
   const errors = new Set<string>()
-  const attempt = (check: () => unknown): void => {
+  const attempt = <Result>(check: () => Result): Result | null => {
     try {
-      check()
+      return check()
     } catch (error) {
       const cause = error instanceof Error ? error.cause : undefined
       errors.add(messageOf(error) + (cause === undefined ? '' : ` (${messageOf(cause)})`))
+      return null
     }
   }
   logLevelOf(launch, variables, (message) => logger.warn(message))
@@ -43,7 +45,13 @@ export async function logStartWarnings(
   for (const [use, settings] of tlsUses(config)) {
     if (settings === null) continue
     const watch = new CertificateWatch({ use, settings, ...runtime, logger, metrics })
-    attempt(() => watch.watch(readOwnKeys(settings, { need: `TLS is on (${use})` }, runtime.disk)))
+    const options = attempt(() => readOwnKeys(settings, { need: `TLS is on (${use})` }, runtime.disk))
+    // The suites can be judged without the stores, which only the server's user may be able to read.
+    const [keyStore, trustStore] = [
+      { ...settings.keyStore, path: null },
+      { ...settings.trustStore, path: null },
+    ]
+    watch.watch(options ?? loadTlsOptions({ ...settings, keyStore, trustStore, isRevocationChecked: false }, runtime.disk))
     watch.stop()
   }
   return [...errors]
