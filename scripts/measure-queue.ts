@@ -1,52 +1,179 @@
-// Measures the figures of the queue in docs/using/recipes.md.
+// Measures the figures of the queue in docs/using/recipes.md. Each worker is a process that runs this file.
 
+import { type ChildProcess, fork, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { createRequire } from 'node:module'
 import { loadavg } from 'node:os'
+import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
-import { readCommandLine } from '../packages/bench/src/command-line.ts'
-import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
+import { numberOption, readCommandLine, wholeFrom } from '../packages/bench/src/command-line.ts'
+import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
+import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
 
-const USAGE = `usage: bench:queue
+const USAGE = `usage: bench:queue [options]
 
-Starts three servers that sync their logs, and measures a queue with jobs of 100 bytes at several backlogs. There are no options.`
+Starts one server that syncs its log, and measures a queue with jobs of 100 bytes, an empty handler and a concurrency of 32.
 
-const BACKLOGS = [100, 1_000, 10_000]
-const MEASURE_MS = 5_000
-const JOB = new Uint8Array(100)
+  --backlogs N,...   the numbers of waiting jobs (2000,100000)
+  --repeat N         runs for each figure, of which the median counts (5)
+  --bullmq FOLDER    also measures BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server`
 
-readCommandLine(USAGE, {}, () => undefined)
-await using ensemble = await ProcessEnsemble.start([{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }])
-await using zk = await connect(ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(','))
+const JOB = 'x'.repeat(100)
+const CONCURRENCY = 32
+/** The jobs of one run. The backlog is filled up before each run, so it falls by at most this many. */
+const RUN_JOBS = 2_000
+const WARM_UP_RUNS = 5
+const WORKERS = 10
 
-/** Repeats a step, which returns its number of jobs, and returns the jobs per second. `restore` runs in between, and is not timed. */
-async function rate(step: () => Promise<number>, restore: () => Promise<unknown>): Promise<number> {
-  let [count, spentMs] = [0, 0]
-  while (spentMs < MEASURE_MS) {
-    const beganMs = performance.now()
-    count += await step()
-    spentMs += performance.now() - beganMs
-    await restore()
-  }
-  return Math.round((count / spentMs) * 1_000)
+interface Place {
+  readonly port: number
+  readonly name: string
+  /** The folder of BullMQ, or null for tskeeper. */
+  readonly bullmq: string | null
 }
 
-console.log('| waiting jobs | `put`, 64 at once | `put` with a key, one at a time | `process` |\n|---|---|---|---|')
-for (const backlog of BACKLOGS) {
-  const queue = new FifoQueue(zk, `/queue-${backlog}`)
+interface Bullmq {
+  Queue: new (name: string, options: object) => { addBulk(jobs: object[]): Promise<unknown>; close(): Promise<void> }
+  Worker: new (name: string, handler: () => Promise<void>, options: object) => { close(): Promise<void> }
+}
+
+const loadBullmq = (folder: string): Bullmq => createRequire(join(resolve(folder), 'index.js'))('bullmq')
+const redisOf = ({ port }: Place): object => ({ connection: { host: '127.0.0.1', port } })
+
+/** Works between the messages `start` and `stop`. Reports every 20th job, and answers `stop` with the number of jobs. */
+async function work(place: Place): Promise<void> {
+  const zk = place.bullmq === null ? await connect(`127.0.0.1:${place.port}`) : null
+  process.send?.(0)
+  for (;;) {
+    await once(process, 'message')
+    let count = 0
+    const handler = async (): Promise<void> => void (++count % 20 === 0 && process.send?.('progress'))
+    if (zk === null) {
+      const options = { ...redisOf(place), concurrency: CONCURRENCY, removeOnComplete: { count: 0 } }
+      const worker = new (loadBullmq(place.bullmq ?? '').Worker)(place.name, handler, options)
+      await once(process, 'message')
+      await worker.close()
+    } else {
+      const stop = new AbortController()
+      process.once('message', () => stop.abort())
+      await new FifoQueue(zk, `/${place.name}`).process(handler, { concurrency: CONCURRENCY, signal: stop.signal })
+    }
+    process.send?.(count)
+  }
+}
+
+function answerOf(worker: ChildProcess): Promise<number> {
+  return new Promise((settle) => {
+    const listener = (message: unknown): void => {
+      if (typeof message !== 'number') return
+      worker.off('message', listener)
+      settle(message)
+    }
+    worker.on('message', listener)
+  })
+}
+
+/** The median of `run`, after some runs in which V8 compiles the code and the client lists the queue. */
+async function median(repeats: number, run: () => Promise<number>): Promise<number> {
+  const rates: number[] = []
+  for (let count = 0; count < WARM_UP_RUNS + repeats; count++) rates.push(await run())
+  return spreadOf(rates.slice(WARM_UP_RUNS))?.median ?? 0
+}
+
+/** Jobs per second. The clock starts at the 200th job, which leaves out the start of the workers. */
+async function processRate(
+  place: Place,
+  count: number,
+  repeats: number,
+  fill: (count: number) => Promise<unknown>,
+): Promise<number> {
+  const workers = Array.from({ length: count }, () => fork(process.argv[1] ?? '', [JSON.stringify(place)]))
+  try {
+    await Promise.all(workers.map(answerOf))
+    return await median(repeats, async () => {
+      await fill(RUN_JOBS)
+      const times: number[] = []
+      let finish = (): void => {}
+      const promise = new Promise<void>((settle) => (finish = settle))
+      const onProgress = (): void => void (times.push(performance.now()) === 10 + RUN_JOBS / 20 && finish())
+      for (const worker of workers) worker.on('message', onProgress).send('start')
+      await promise
+      for (const worker of workers) worker.off('message', onProgress).send('stop')
+      const done = (await Promise.all(workers.map(answerOf))).reduce((sum, each) => sum + each)
+      await fill(done - RUN_JOBS)
+      return (RUN_JOBS * 1_000) / ((times[9 + RUN_JOBS / 20] ?? 0) - (times[9] ?? 0))
+    })
+  } finally {
+    for (const worker of workers) worker.kill()
+  }
+}
+
+async function ourRates(port: number, backlog: number, repeats: number): Promise<number[]> {
+  await using zk = await connect(`127.0.0.1:${port}`)
+  const place = { port, name: `queue-${backlog}`, bullmq: null }
+  const queue = new FifoQueue(zk, `/${place.name}`)
   const fill = (length: number) => Promise.all(Array.from({ length }, () => queue.put(JOB)))
-  let added: (string | null)[] = []
-  const remove = () => Promise.all(added.map((path) => zk.delete(path ?? '')))
   await fill(backlog)
-  const plain = await rate(async () => (added = await fill(64)).length, remove)
-  const keyed = await rate(async () => (added = [await queue.put(JOB, { deduplicationKey: 'key' })]).length, remove)
-  let done = 0
-  const process = async (): Promise<number> => {
-    const stop = new AbortController()
-    done = 0
-    await queue.process(() => ++done === 20 && stop.abort(), { concurrency: 8, signal: stop.signal })
-    return done
-  }
-  const figures = [backlog, plain, keyed, await rate(process, () => fill(done))]
-  console.log(`| ${figures.map((figure) => figure.toLocaleString('en')).join(' | ')} |`)
+  let key = 0
+  const putRate = (hasKeys: boolean) =>
+    median(repeats, async () => {
+      const [beganMs, paths] = [performance.now(), [] as (string | null)[]]
+      const produce = async (): Promise<void> => {
+        while (paths.length < RUN_JOBS) paths.push(await queue.put(JOB, hasKeys ? { deduplicationKey: String(key++) } : {}))
+      }
+      await Promise.all(Array.from({ length: CONCURRENCY }, produce))
+      const rate = (paths.length * 1_000) / (performance.now() - beganMs)
+      await Promise.all(paths.map((path) => zk.delete(path ?? '')))
+      return rate
+    })
+  const rates = [await putRate(false), await putRate(true)]
+  // This client would otherwise follow the workers.
+  await zk.removeWatches(`${queue.path}/entries`).catch(() => undefined)
+  for (const count of [1, WORKERS]) rates.push(await processRate(place, count, repeats, fill))
+  if ((await queue.size()) !== backlog) throw new Error(`${await queue.size()} jobs are left instead of ${backlog}`)
+  return rates
 }
-console.log(`load average: ${loadavg()[0]}`)
+
+async function bullmqRate(bullmq: string, backlog: number, repeats: number): Promise<number> {
+  const [place, directory] = [{ port: await freePort(), name: 'queue', bullmq }, createServerDirectory('redis')]
+  const settings = `--bind 127.0.0.1 --port ${place.port} --appendonly yes --appendfsync always`.split(' ')
+  const redis = spawn('redis-server', [...settings, '--save', '', '--dir', directory], { stdio: ['ignore', 'pipe', 'inherit'] })
+  await new Promise((ready) => redis.stdout.on('data', (text) => String(text).includes('Ready to accept') && ready(null)))
+  const queue = new (loadBullmq(bullmq).Queue)(place.name, redisOf(place))
+  const fill = (length: number) => queue.addBulk(Array.from({ length }, () => ({ name: 'job', data: JOB })))
+  try {
+    await fill(backlog)
+    return await processRate(place, 1, repeats, fill)
+  } finally {
+    await queue.close()
+    redis.kill()
+    await once(redis, 'exit')
+    removeServerDirectory(directory)
+  }
+}
+
+if (process.send !== undefined) await work(JSON.parse(process.argv[2] ?? ''))
+const text = { type: 'string' } as const
+const options = { backlogs: text, repeat: text, bullmq: text }
+const { backlogs, repeats, bullmq } = readCommandLine(USAGE, { options }, ({ values }) => ({
+  backlogs: (values.backlogs ?? '2000,100000')
+    .split(',')
+    .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, wholeFrom(1_000))),
+  repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
+  bullmq: values.bullmq,
+}))
+const server = await startServer({ target: 'ours' })
+try {
+  const heads = ['waiting jobs', '`put`', '`put` with a key', '`process`', `${WORKERS} workers`, ...(bullmq ? ['BullMQ'] : [])]
+  console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
+  for (const backlog of backlogs) {
+    const figures = [backlog, ...(await ourRates(server.port, backlog, repeats))]
+    if (bullmq !== undefined) figures.push(await bullmqRate(bullmq, backlog, repeats))
+    console.log(`| ${figures.map((figure) => Math.round(figure).toLocaleString('en')).join(' | ')} |`)
+  }
+  console.log(`load average: ${loadavg()[0]}`)
+} finally {
+  await server.stop()
+  removeServerDirectory(server.directory)
+}

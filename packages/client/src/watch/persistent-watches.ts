@@ -74,13 +74,13 @@ export class PersistentWatches {
 
   /**
    * Asks the server to remove a persistent watch. Servers before 3.9 cannot remove one by kind, so the fallback removes all
-   * watches on the path, provided that the client has no other watch there.
+   * watches on the path, provided that the client has no other watch there, and is setting none.
    */
   async #requestRemoval(path: string, serverPath: string, mode: PersistentWatchMode): Promise<void> {
     try {
       await this.#session.request<WatchKind, undefined>(removeWatches, path, serverPath, mode)
     } catch (error) {
-      if (!isZooKeeperError(error, 'MARSHALLING_ERROR') || this.#session.watches.table.has(serverPath)) throw error
+      if (!isZooKeeperError(error, 'MARSHALLING_ERROR') || !this.#session.canRemoveWatches(serverPath)) throw error
       await this.#session.request<WatchKind, undefined>(removeWatches, path, serverPath, 'any')
     }
   }

@@ -23,6 +23,11 @@ export function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/'))
 }
 
+/** The client that owns the session of a client from `at`. */
+export function rootOf(zk: ZooKeeper): ZooKeeper {
+  return zk.parent?.sessionId === zk.sessionId ? rootOf(zk.parent) : zk
+}
+
 /** Validates a recipe's path, so that the error surfaces in its constructor. */
 export function checkDirectory(path: string): string {
   if (/^(?:\/[^/]+)+$/.test(path)) return path

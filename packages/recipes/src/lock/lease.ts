@@ -65,7 +65,7 @@ export async function withLease<T, L extends Lease>(acquiring: Promise<L>, task:
 }
 
 /** Waits for a cleanup such as a release, but returns without an error when the signal is aborted. */
-export async function untilGivenBack(signal: AbortSignal, work: Promise<void>): Promise<void> {
+export async function untilGivenBack(signal: AbortSignal, work: Promise<unknown>): Promise<void> {
   try {
     await unlessAborted(signal, work)
   } catch (error) {
@@ -93,14 +93,17 @@ export class NodeLease implements Lease {
     this.#place = place
   }
 
-  /** Creates the lease for a place that is no longer blocked. Its signal starts out aborted if the session may have expired. */
-  static hold(place: Place, fencingToken: bigint = place.czxid): NodeLease {
+  /**
+   * Creates the lease for a place that is no longer blocked. Its signal starts out aborted if the session may have expired.
+   * `changed` comes from a `watchNode` that has found the place's node, and saves that read.
+   */
+  static hold(place: Place, fencingToken: bigint = place.czxid, changed: Promise<void> | null = null): NodeLease {
     const lease = new NodeLease(place, fencingToken)
     lease.#session = watchSession(place.zk, place.sessionId, {
       onDoubt: (reason) => lease.#lose(reason),
       onEnd: (reason) => lease.#lose(reason),
     })
-    lease.#guard().catch((error: unknown) => lease.#lose(asLoss(error, place)))
+    lease.#guard(changed).catch((error: unknown) => lease.#lose(asLoss(error, place)))
     return lease
   }
 
@@ -181,7 +184,8 @@ export class NodeLease implements Lease {
   }
 
   /** Watches the lease's node, because an operator may delete it. */
-  async #guard(): Promise<void> {
+  async #guard(changed: Promise<void> | null): Promise<void> {
+    if (changed !== null) await changed
     while (!this.signal.aborted) {
       const watched = await watchNode(this.#place.zk, this.path, this.signal)
       if (watched?.value.stat.czxid !== this.#place.czxid) {

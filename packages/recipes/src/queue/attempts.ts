@@ -26,6 +26,11 @@ export interface Attempt {
   readonly undo: () => Promise<void>
 }
 
+/** The claims that the servers have counted under an entry's present name. */
+export function claimsOf(stat: Stat): number {
+  return (stat.cversion >> 1) - stat.aversion
+}
+
 /** Counts a claim. `stat` is the entry's Stat after the claim. `isCounted` says whether the claim created the temporary child. */
 export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted: boolean): Attempt {
   const counts = countsOfClient.get(zk) ?? new Map<string, number>()
@@ -34,7 +39,7 @@ export function countAttempt(zk: ZooKeeper, path: string, stat: Stat, isCounted:
   const before = counts.get(key) ?? 0
   // An administrator's change of the ACL also raises `aversion` and so looks like an undone claim. Keep the difference from going
   // negative.
-  const count = before + 1 + Math.max(0, (stat.cversion >> 1) - stat.aversion - (isCounted ? 1 : 0))
+  const count = before + 1 + Math.max(0, claimsOf(stat) - (isCounted ? 1 : 0))
   if (isCounted) return { count, undo: () => rewriteAcl(zk, path, stat.aversion) }
   counts.delete(key)
   counts.set(key, before + 1)

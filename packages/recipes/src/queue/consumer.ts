@@ -2,11 +2,14 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
+import { nameOf } from '../line/directory.ts'
+import { untilGivenBack } from '../lock/lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
+import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { mayLackNodes } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -22,7 +25,12 @@ export type JobHandler<T> = (job: T, context: JobContext) => unknown
 
 /** Options of `process`. */
 export interface ProcessOptions {
-  /** How many jobs run at once. 1 by default. */
+  /**
+   * How many jobs run at once. 1 by default.
+   *
+   * If the queue has `attemptsMax`, a job whose last attempt had no result, as after a crash, runs alone in this call. It waits for
+   * the running jobs, and the next jobs wait for it. Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
+   */
   readonly concurrency?: number
   /**
    * The milliseconds before the next attempt, or a function that returns them. If it returns null, the job moves to `failed` at
@@ -38,10 +46,26 @@ export interface ProcessOptions {
   readonly signal?: AbortSignal
 }
 
+/** What a consumer can take at this moment. */
+export interface Slots {
+  readonly free: number
+  /** Whether suspects must run alone: the entries whose last attempt may have crashed its process. */
+  readonly isolates: boolean
+  /** Whether a suspect would run alone now. */
+  readonly isIdle: boolean
+}
+
+/** Entries in the queue's order. A suspect is alone in its batch, and the batch is empty if the consumer is not idle yet. */
+export interface Batch {
+  readonly entries: readonly TakenEntry[]
+  readonly isSuspect: boolean
+}
+
 /** The queue of a consumer. */
 interface Source<T> {
   readonly path: string
-  take(signal: AbortSignal): Promise<TakenEntry>
+  readonly attemptsMax: number
+  take(slots: Slots, signal: AbortSignal): Promise<Batch>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and takes only others for a while. */
@@ -49,8 +73,10 @@ interface Source<T> {
   decode(data: Uint8Array): T
 }
 
-/** The time that a handler gets to clean up after its time limit. */
-const GRACE_MS = 2_000
+/** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
+const ALONE_MS_MAX = 300_000
+/** How often a consumer that waits to run a suspect checks whether another one has taken it. */
+const LOOK_AGAIN_MS = 1_000
 
 const isDelay = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= RANK_MAX
 
@@ -61,7 +87,7 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
       'a number of milliseconds, or a function such as (attempt) => 1000 * attempt',
       (value) => isDelay(value) || typeof value === 'function',
     ),
-    timeoutMs: rules.numeric(rules.number('a number of milliseconds above 0', 1)),
+    timeoutMs: TIME_LIMIT,
     signal: checks.signal,
   },
   {
@@ -73,17 +99,19 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
   },
 )
 
+type Tasks = Map<Promise<void>, number>
+
 /** One call of `process`. */
-export class Consumer<T> {
+export class Consumer<T> implements Slots {
   readonly #zk: ZooKeeper
   readonly #source: Source<T>
   readonly #handler: JobHandler<T>
   readonly #options: ProcessOptions
   /** Aborted when the consumer stops taking entries. */
   readonly #stop = new AbortController()
-  /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
-  readonly #running = new Set<Promise<void>>()
-  readonly #held = new Set<Promise<void>>()
+  /** The jobs that occupy a slot, and the entries that are held back, with their start times. These promises never reject. */
+  readonly #running: Tasks = new Map()
+  readonly #held: Tasks = new Map()
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
 
@@ -94,6 +122,21 @@ export class Consumer<T> {
     this.#options = options
   }
 
+  get free(): number {
+    return (this.#options.concurrency ?? 1) - this.#running.size
+  }
+
+  /** Without `attemptsMax`, a crash costs the other jobs nothing, and a suspect that ran alone would block them forever. */
+  get isolates(): boolean {
+    return Number.isFinite(this.#source.attemptsMax) && (this.#options.concurrency ?? 1) > 1
+  }
+
+  get isIdle(): boolean {
+    if (Number.isFinite(this.#options.timeoutMs)) return this.#running.size === 0
+    const nowMs = this.#zk.runtime.clock.monotonicMs()
+    return [...this.#running.values()].every((startMs) => nowMs - startMs >= ALONE_MS_MAX)
+  }
+
   async run(): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
     using stopping = eitherSignal(shutdown.signal, this.#stop.signal)
@@ -101,22 +144,31 @@ export class Consumer<T> {
       await keepRunning(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      await Promise.all(this.#running)
-      await Promise.all(this.#held)
+      await Promise.all(this.#running.keys())
+      await Promise.all(this.#held.keys())
     }
     if (this.#fatal !== null) throw this.#fatal
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    if (this.#running.size >= (this.#options.concurrency ?? 1)) {
-      await unlessAborted(signal, new Promise<void>((resolve) => (this.#onFreeSlot = resolve)))
+    if (this.free <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    const { entries, isSuspect } = await this.#source.take(this, signal)
+    for (const entry of entries) {
+      this.#track(this.#running, signal.aborted ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry))
     }
-    const entry = await this.#source.take(signal)
-    this.#track(this.#running, signal.aborted ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry))
+    while (isSuspect && !this.isIdle && !signal.aborted) {
+      using patience = new Cancellation(this.#zk, 'waiting for the running jobs', { signal, deadlineMs: LOOK_AGAIN_MS })
+      await untilGivenBack(patience.signal, this.#untilJobEnds())
+      if (entries.length === 0) break
+    }
     return true
   }
 
-  #track(tasks: Set<Promise<void>>, task: Promise<void>): void {
+  #untilJobEnds(): Promise<void> {
+    return new Promise((resolve) => (this.#onFreeSlot = resolve))
+  }
+
+  #track(tasks: Tasks, task: Promise<void>): void {
     const tracked = task
       .catch((error: unknown) => {
         if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
@@ -126,7 +178,7 @@ export class Consumer<T> {
         tasks.delete(tracked)
         if (tasks === this.#running) this.#onFreeSlot()
       })
-    tasks.add(tracked)
+    tasks.set(tracked, this.#zk.runtime.clock.monotonicMs())
   }
 
   /** Without servers, the work continues in the background, so that a shutdown does not wait for them forever. */
@@ -135,41 +187,39 @@ export class Consumer<T> {
   }
 
   async #work(entry: TakenEntry): Promise<void> {
+    const { path, attempt, fencingToken } = entry
     let job: T
     try {
       job = this.#source.decode(entry.data)
     } catch (error) {
-      loggerOf(this.#zk).error('a job cannot be decoded, and moves to the queue "failed"', { path: entry.path, error })
+      loggerOf(this.#zk).error(`the job ${path} cannot be decoded, and moves to ${this.#source.path}/failed`, { path, error })
       return this.#withinSession(this.#putBack(entry, `the job cannot be decoded: ${reasonOf(error)}`, null))
     }
     try {
-      await this.#attempt(entry, job)
+      const run = (signal: AbortSignal): unknown => this.#handler(job, { path, attempt, fencingToken, signal })
+      await runLimited(this.#zk, entry.signal, this.#options.timeoutMs, run)
     } catch (error) {
-      if (!isConsequence(error, entry.signal)) {
-        loggerOf(this.#zk).error(`attempt ${entry.attempt} at a job of ${this.#source.path} failed`, { path: entry.path, error })
-      }
-      return entry.signal.aborted
-        ? entry.release()
-        : this.#withinSession(this.#putBack(entry, error, this.#delayMs(entry, error)))
+      return this.#afterFailure(entry, error)
     }
     return this.#withinSession(this.#acknowledge(entry))
   }
 
-  /** Runs the handler. Rejects unless the job is certainly done. */
-  async #attempt(entry: TakenEntry, job: T): Promise<void> {
-    const { path, attempt, fencingToken } = entry
-    const { timeoutMs = Number.POSITIVE_INFINITY } = this.#options
-    using limit = new Cancellation(this.#zk, `the job, limited to ${timeoutMs} ms,`, { deadlineMs: timeoutMs })
-    using patience = new Cancellation(this.#zk, 'the job, which ignored its signal,', { deadlineMs: timeoutMs + GRACE_MS })
-    using ending = eitherSignal(entry.signal, limit.signal)
-    const { signal } = ending
-    try {
-      await unlessAborted(patience.signal, Promise.resolve(this.#handler(job, { path, attempt, fencingToken, signal })))
-    } catch (error) {
-      if (error === patience.signal.reason || !isConsequence(error, signal)) throw error
+  #afterFailure(entry: TakenEntry, error: unknown): Promise<void> {
+    const { path, attempt, signal } = entry
+    const report = (next: string): void =>
+      loggerOf(this.#zk).error(`attempt ${attempt} at a job of ${this.#source.path} failed: ${nameOf(path)} ${next}`, {
+        path,
+        error,
+      })
+    if (signal.aborted) {
+      if (!isConsequence(error, signal)) report('has lost its claim, and returns to the queue')
+      return entry.release()
     }
-    // A handler may react to its signal by returning early.
-    signal.throwIfAborted()
+    const { delayMs, reportFault } = this.#backoff(entry, error)
+    const isLast = delayMs === null || attempt >= this.#source.attemptsMax
+    report(isLast ? `moves to ${this.#source.path}/failed` : `runs again in ${Math.ceil(delayMs)} ms`)
+    reportFault?.()
+    return this.#withinSession(this.#putBack(entry, error, delayMs))
   }
 
   /** A refusal ends the consumer, which would otherwise do the same jobs again and again. */
@@ -177,20 +227,20 @@ export class Consumer<T> {
     await using _ = entry
     await entry.acknowledge().catch((error: unknown) => {
       if (!isSessionOver(error)) throw error
-      loggerOf(this.#zk).warn('a job is done, but its claim was lost, so it may run again', { path: entry.path })
+      loggerOf(this.#zk).warn(`the job ${entry.path} is done, but its claim was lost, so it may run again`, { path: entry.path })
     })
   }
 
-  #delayMs({ attempt, path }: TakenEntry, cause: unknown): number | null {
+  #backoff({ attempt, path }: TakenEntry, cause: unknown): { delayMs: number | null; reportFault?: () => void } {
     const { backoff = backoffMs(this.#zk, attempt) } = this.#options
     try {
       const delayMs = typeof backoff === 'function' ? backoff(attempt, cause) : backoff
-      if (delayMs === null || isDelay(delayMs)) return delayMs
+      if (delayMs === null || isDelay(delayMs)) return { delayMs }
       if (rules.isPromise(delayMs)) Promise.resolve(delayMs).catch(() => undefined)
       throw new ZooKeeperError('BAD_ARGUMENTS', `its result ${rules.mustBe('a number of milliseconds or null', delayMs).message}`)
     } catch (error) {
-      loggerOf(this.#zk).error('the function backoff failed, so the default delay applies', { path, error })
-      return backoffMs(this.#zk, attempt)
+      const message = `the function backoff failed for the job ${path}, so the default delay applies`
+      return { delayMs: backoffMs(this.#zk, attempt), reportFault: () => loggerOf(this.#zk).error(message, { path, error }) }
     }
   }
 
@@ -200,10 +250,10 @@ export class Consumer<T> {
       await (delayMs === null ? entry.fail({ reason }) : entry.retry({ delayMs, reason }))
     } catch (error) {
       if (isSessionOver(error) || isZooKeeperError(error, 'CLOSED')) return entry.release()
-      loggerOf(this.#zk).error('a failed job could not be moved, so this consumer holds it for a while', {
-        path: entry.path,
-        error,
-      })
+      loggerOf(this.#zk).error(
+        `the job ${entry.path} could not be moved after attempt ${entry.attempt}, so this consumer holds it for a while`,
+        { path: entry.path, error },
+      )
       const pauseMs = Math.max(delayMs ?? 0, backoffMs(this.#zk, entry.attempt))
       // Near a count quota, other jobs need the room of the claim.
       const isCrowded = isOutOfRoom(error) && (await mayLackNodes(this.#zk, this.#source.path))

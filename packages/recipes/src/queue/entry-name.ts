@@ -49,7 +49,7 @@ export function nameBeforeFailure({ firstName }: EntryName): string | null {
 }
 
 /** Three digits match the entries of kazoo's LockingQueue, which uses the same directories for entries and claims. */
-const KIND = /entry-(\d{15}|\d{3})-/g
+const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
 
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
@@ -63,17 +63,20 @@ export function retryName(entry: Pick<EntryName, 'firstName' | 'retryAtMs'>, att
 
 /** Returns null if `name` is not an entry's name. */
 export function parseEntryName(name: string): EntryName | null {
-  const kind = [...name.matchAll(KIND)].at(-1)
-  if (kind === undefined) return null
-  const sequence = parseSequence(name, kind[0])
+  const [, kind, rank] = KIND.exec(name) ?? []
+  const sequence = kind === undefined ? null : parseSequence(name, kind)
   if (sequence === null) return null
   const [prefix = '', attempts = 0, retryAtMs = 0] = RETRY.exec(name) ?? []
   const firstName = name.slice(prefix.length)
-  return { name, rank: Number(kind[1]), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs) }
+  return { name, rank: Number(rank), sequence, firstName, attempts: Number(attempts), retryAtMs: Number(retryAtMs) }
 }
 
 /** The order in which entries are taken. The name breaks ties once the directory's sequence counter is exhausted. */
 export function compareEntries(left: EntryName, right: EntryName): number {
   const byAge = left.rank - right.rank || compareSequence(left.sequence, right.sequence)
-  return byAge || (left.firstName < right.firstName ? -1 : 1)
+  return byAge || compareText(left.firstName, right.firstName) || compareText(left.name, right.name)
+}
+
+function compareText(left: string, right: string): number {
+  return left === right ? 0 : left < right ? -1 : 1
 }

@@ -6,8 +6,8 @@
 //
 // The receipt allows only one transaction at a time. Entries that are put meanwhile are batched into the next one.
 //
-// An entry with a deduplication key is added only if a list of the entries lacks that key. The transaction raises the version of the
-// receipts' directory, so it fails if another client has added a key since the list. The client's own receipt keeps that directory
+// An entry with a deduplication key is added only if the queue's entries lack that key. The transaction raises the version of the
+// receipts' directory, so it fails if another client has added a key since they were read. The client's own receipt keeps that directory
 // from being deleted and created again with the same version.
 
 import {
@@ -16,17 +16,18 @@ import {
   isZooKeeperError,
   makeUuid,
   retries,
+  type Stat,
   TransactionError,
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
+import { childPath, ensureDirectory } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
-import { keyMarkOf } from './entry-name.ts'
+import { readBacklog, warnIfTooLong } from './queue-view.ts'
 import { refusalOfPut, roomBelow, spareNodes } from './room.ts'
 
 /** A new entry. */
@@ -53,7 +54,7 @@ interface PendingEntry extends NewEntry {
 /** The entries that a transaction adds. */
 interface Plan {
   readonly added: readonly PendingEntry[]
-  /** The paths of the queue's entries, by their keys. */
+  /** The paths of the queue's entries that have one of the batch's keys. */
   readonly present: ReadonlyMap<string | null, string>
   /** The version of the receipts' directory before the entries were listed. Null for a batch without keys. */
   readonly keysVersion: number | null
@@ -152,12 +153,19 @@ export class EntryWriter {
       try {
         const paths = await (refusal === null ? this.#write(batch) : this.#refuse(batch, refusal))
         for (const [index, entry] of batch.entries()) entry.resolve(paths[index] ?? null)
+        // One entry in 10,000 has such a number, however many producers there are.
+        if (paths.some((path) => path?.endsWith('9999'))) this.#checkLength()
       } catch (error) {
         for (const entry of batch) entry.reject(error)
       }
       this.#room = await reading
     }
     this.#isWriting = false
+  }
+
+  #checkLength(): void {
+    const check = (stat: Stat | null): void => warnIfTooLong(this.#zk, this.#entries, stat?.numChildren ?? 0)
+    this.#zk.exists(this.#entries).then(check, () => undefined)
   }
 
   async #refusal(room: number): Promise<unknown> {
@@ -230,8 +238,12 @@ export class EntryWriter {
     const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
       Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
     )
-    const names = await listDirectory(this.#zk, this.#entries, null)
-    const present = new Map(names.map((name) => [keyMarkOf(name), childPath(this.#entries, name)]))
+    const backlog = await readBacklog(this.#zk, this.#entries, null)
+    const present = new Map<string | null, string>()
+    for (const { key } of batch) {
+      const name = backlog.withKey(key ?? '')
+      if (name !== undefined) present.set(key, childPath(this.#entries, name))
+    }
     const added = batch.filter((entry) => !present.has(entry.key) && entry === batch.find(({ key }) => key === entry.key))
     return { added, present, keysVersion: stat?.version ?? 0 }
   }

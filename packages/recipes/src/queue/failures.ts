@@ -4,7 +4,6 @@
 import { decodeText, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
 import { childPath, listDirectory, readNode } from '../line/directory.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
 import { type EntryName, nameBeforeFailure, parseEntryName } from './entry-name.ts'
 
 /** The last failure of a job. */
@@ -15,15 +14,7 @@ export interface Failure {
   readonly failedAtMs: number
 }
 
-/** A job in the queue `failed`. */
-export interface FailedJob extends Failure {
-  readonly path: string
-  readonly data: Uint8Array
-  /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
-  requeue(options?: WaitOptions): Promise<boolean>
-}
-
-/** A sweep lists all failed entries. So it follows only one failure in this many, on average. */
+/** A sweep lists all failed entries. So it follows at most one failure in this many, on average. */
 const FAILURES_PER_SWEEP = 16
 
 /** The node with the reason of an entry. Null unless the entry has failed and `queuePath` is a dead-letter queue. */
@@ -43,9 +34,16 @@ function unlessForbidden(error: unknown): null {
   throw error
 }
 
-/** Sweeps now and then. Only failures add reasons, so calling this after each of them bounds the leftovers. */
+/**
+ * Sweeps now and then, if there are more reasons than entries. Only failures add reasons, so calling this after each of them bounds
+ * the leftovers.
+ */
 export async function sweepSometimes(zk: ZooKeeper, failedPath: string): Promise<void> {
-  if (zk.runtime.random.next() * FAILURES_PER_SWEEP < 1) await sweepReasons(zk, failedPath)
+  if (zk.runtime.random.next() * FAILURES_PER_SWEEP >= 1) return
+  const count = async (name: string): Promise<number> =>
+    (await zk.exists(`${failedPath}/${name}`).catch(() => null))?.numChildren ?? 0
+  const [reasons, entries] = await Promise.all([count('reasons'), count('entries')])
+  if (reasons > entries) await sweepReasons(zk, failedPath)
 }
 
 /** Deletes the reasons whose entries are gone: earlier releases and kazoo leave them behind. Never rejects. */

@@ -1,10 +1,21 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS_TABLE, ASKS, BLOCKING, checkRecipe, checks, count, type Rule, rules, waitingWith } from '../arguments.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
+import {
+  ACCESS_TABLE,
+  ASKS,
+  BLOCKING,
+  checkRecipe,
+  checks,
+  count,
+  ITERATES_WITH_OPTIONS,
+  type Rule,
+  rules,
+  waitingWith,
+} from '../arguments.ts'
+import { type WaitOptions, within } from '../session/cancellation.ts'
 import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
-import type { FailedJob } from './failures.ts'
+import { allFailures, countJobs, type FailedJob, type JobCounts, oldestFailures } from './inspection.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -51,6 +62,8 @@ const TAKE_METHODS = {
   size: ASKS,
   process: { rejects: { handler: rules.callback, options: PROCESS_OPTIONS } },
   failures: ASKS,
+  allFailures: ITERATES_WITH_OPTIONS,
+  jobCounts: ASKS,
 }
 
 /** The hint for an option that belongs to another kind of queue. A value of 0 is harmless and gets none. */
@@ -62,7 +75,7 @@ const NO_PRIORITY = needs('PriorityQueue', 'priority')
 const NO_DELAY = { ...needs('DelayQueue', 'delayMs'), ...needs('DelayQueue', 'dueMs') }
 const TIME = rules.numeric(rules.rule('a number of milliseconds', (value) => typeof value === 'number'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-/** Keys are part of the entries' names, and every `take` lists those. */
+/** Keys are part of the entries' names, and consumers keep those in memory. */
 const KEY_LENGTH_MAX = 200
 const KEY = {
   deduplicationKey: rules.rule(
@@ -125,9 +138,22 @@ abstract class Queue<T> implements TakeSide {
     return this.#entries.process(handler, options)
   }
 
-  /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time and `requeue`. */
+  /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time, `requeue` and `discard`. */
   failures(options?: PollOptions): Promise<FailedJob[]> {
-    return this.#entries.failures(options)
+    return oldestFailures(this.#entries, options)
+  }
+
+  /**
+   * Iterates over all jobs that are in `failed` when the iteration begins, the oldest first. It reads a few at a time, and rejects
+   * with `ABORTED` if the signal is aborted.
+   */
+  allFailures(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<FailedJob> {
+    return allFailures(this.#entries, options.signal)
+  }
+
+  /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
+  jobCounts(options?: PollOptions): Promise<JobCounts> {
+    return within(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) => countJobs(this.#entries, signal))
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {
@@ -161,8 +187,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * or how else the session ended). Put it again if the work is idempotent. Work may be done twice in any case, if a consumer loses
  * its session between the work and the acknowledgement. Make the work idempotent, or let the resource that it writes to check
  * `entry.fencingToken`. With several consumers, entries are finished in any order. A paused consumer learns that it lost its
- * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits thousands of entries, not millions, because each `take`
- * lists all of them.
+ * entry from `entry.signal`, or when `acknowledge` rejects. A queue suits backlogs of up to 200,000 entries, and warns beyond that.
  *
  * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
  *

@@ -13,7 +13,7 @@ import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
 import { hasRoomForReason, makeRoom, mayLackNodes, withRemedy } from './room.ts'
 
 /** The queue of an entry. */
-interface Origin {
+export interface Origin {
   readonly path: string
   readonly acl: readonly Acl[]
   readonly attemptsMax: number

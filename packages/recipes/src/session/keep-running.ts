@@ -55,8 +55,12 @@ export function idle(zk: ZooKeeper, delayMs: number, signal: AbortSignal): Promi
  * ACL fires none, and servers drop the events of nodes that the client may not read.
  */
 export async function untilRecheck(zk: ZooKeeper, signal: AbortSignal): Promise<void> {
-  await idle(zk, Math.max(RECHECK_MS_MIN, zk.negotiatedTimeoutMs / 3), signal)
+  await idle(zk, recheckMs(zk), signal)
   signal.throwIfAborted()
+}
+
+export function recheckMs(zk: ZooKeeper): number {
+  return Math.max(RECHECK_MS_MIN, zk.negotiatedTimeoutMs / 3)
 }
 
 /** The default delay after a handler has failed. Jitter shortens it by up to half, which spreads jobs that failed together. */

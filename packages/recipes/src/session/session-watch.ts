@@ -46,11 +46,11 @@ export function watchSession(zk: ZooKeeper, sessionId: bigint, listener: Session
  * Waits for `work`, which deletes ephemeral nodes, but resolves early if the session may have expired, since the nodes then
  * disappear anyway. The work continues in the background.
  */
-export function withinSession(zk: ZooKeeper, sessionId: bigint, work: Promise<void>): Promise<void> {
+export function withinSession(zk: ZooKeeper, sessionId: bigint, work: Promise<unknown>): Promise<void> {
   return new Promise((resolve, reject) => {
     // Without a session there are no ephemeral nodes.
     if (sessionId === 0n) resolve()
     const watch = watchSession(zk, sessionId, { onDoubt: () => resolve(), onEnd: () => resolve() })
-    work.then(resolve, reject).finally(() => watch.stop())
+    work.then(() => resolve(), reject).finally(() => watch.stop())
   })
 }

@@ -1,0 +1,69 @@
+import { compareEntries, type EntryName, keyMarkOf, parseEntryName } from './entry-name.ts'
+import { SortedList } from './sorted-list.ts'
+
+/** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
+export class Backlog {
+  readonly #byName = new Map<string, EntryName>()
+  /** `requeue` ignores keys, so several entries can have the same one. */
+  readonly #byKey = new Map<string, readonly string[]>()
+  readonly #ready = new SortedList(compareEntries)
+  /** Retries that were not due when a consumer last looked. They are apart, so that consumers need not step over them. */
+  readonly #retries = new SortedList<EntryName>((left, right) => left.retryAtMs - right.retryAtMs || compareEntries(left, right))
+
+  get size(): number {
+    return this.#byName.size
+  }
+
+  /** When the next retry that `inOrder` has left out is due. */
+  get nextRetryMs(): number {
+    return this.#retries.first?.retryAtMs ?? Number.POSITIVE_INFINITY
+  }
+
+  /** All entries, in no particular order. */
+  all(): Iterable<EntryName> {
+    return this.#byName.values()
+  }
+
+  /** The entries in the order in which consumers take them, without the retries that have never been due. */
+  inOrder(nowMs: number): Iterable<EntryName> {
+    for (let retry = this.#retries.first; retry !== undefined && retry.retryAtMs <= nowMs; retry = this.#retries.first) {
+      this.#retries.delete(retry)
+      this.#ready.add(retry)
+    }
+    return this.#ready
+  }
+
+  /** The name of an entry with this `keyMark`. */
+  withKey(key: string): string | undefined {
+    return this.#byKey.get(key)?.[0]
+  }
+
+  /** Makes the backlog equal to a list of the directory. */
+  replace(names: readonly string[]): void {
+    const listed = new Set(names)
+    for (const name of this.#byName.keys()) if (!listed.has(name)) this.delete(name)
+    for (const name of names) this.add(name)
+  }
+
+  /** Ignores a name that is not an entry's. */
+  add(name: string): void {
+    const entry = this.#byName.has(name) ? null : parseEntryName(name)
+    if (entry === null) return
+    this.#byName.set(name, entry)
+    ;(entry.retryAtMs === 0 ? this.#ready : this.#retries).add(entry)
+    const key = keyMarkOf(name)
+    if (key !== null) this.#byKey.set(key, this.#byKey.get(key)?.concat(name) ?? [name])
+  }
+
+  delete(name: string): void {
+    const entry = this.#byName.get(name)
+    if (entry === undefined) return
+    this.#byName.delete(name)
+    if (!this.#ready.delete(entry)) this.#retries.delete(entry)
+    const key = keyMarkOf(name)
+    if (key === null) return
+    const others = this.#byKey.get(key)?.filter((other) => other !== name) ?? []
+    if (others.length === 0) this.#byKey.delete(key)
+    else this.#byKey.set(key, others)
+  }
+}

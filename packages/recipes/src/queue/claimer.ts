@@ -1,0 +1,264 @@
+// Claims given entries of a queue. A claim is an ephemeral node with the entry's name in `<path>/taken`.
+
+import { decodeText, isZooKeeperError, makeUuid, retries, TransactionError, type ZooKeeper } from '@tskeeper/client'
+import { loggerOf } from '../arguments.ts'
+import { childPath, ensureDirectory, nameOf, readNode, rootOf } from '../line/directory.ts'
+import { NodeLease, untilGivenBack } from '../lock/lease.ts'
+import { Cancellation, unlessAborted } from '../session/cancellation.ts'
+import { backoffMs } from '../session/keep-running.ts'
+import { isOutOfRoom, isSessionOver, isTransient, persevereAcrossSessions, recover } from '../session/persevere.ts'
+import { withinSession } from '../session/session-watch.ts'
+import { watchNode } from '../session/shared-watch.ts'
+import { ATTEMPT, claimsOf, countAttempt } from './attempts.ts'
+import type { EntryName } from './entry-name.ts'
+import { readFailure, reasonPathOf } from './failures.ts'
+import { makeRoom, withRemedy } from './room.ts'
+import { type Origin, TakenEntry } from './taken-entry.ts'
+
+/** How long a cancelled call waits for its claim to be released. The limit covers a hung server. */
+const GIVE_BACK_MS_MAX = 1_000
+/** The refusals of a claim after which the consumer makes room. Before that, another one may just be making some. */
+const LAST_RESORT_FROM = 3
+const REFUSALS_MAX = 6
+
+/**
+ * The claims without a mark that are being made, by session and path. Such a claim needs no bytes of a quota. It is recognised
+ * by its owner, so a session makes only one at a time for each entry.
+ */
+const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
+
+export class Claimer {
+  /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
+  readonly passedOver: Map<string, number> = new Map()
+  readonly #zk: ZooKeeper
+  readonly #queue: Origin
+  readonly #entries: string
+  readonly #claims: string
+  #hasWarned = false
+
+  constructor(zk: ZooKeeper, queue: Origin) {
+    this.#zk = zk
+    this.#queue = queue
+    this.#entries = `${queue.path}/entries`
+    this.#claims = `${queue.path}/taken`
+  }
+
+  /** Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none. */
+  async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<TakenEntry[]> {
+    const takings = names.map((name, index) => this.#claim(name, index === 0).then((taken) => this.#unlessExhausted(taken)))
+    const giveBack = (index: number): Promise<void> =>
+      this.giveBack(childPath(this.#entries, (names[index] as EntryName).name), takings[index] ?? null)
+    const outcomes = await unlessAborted(signal, Promise.allSettled(takings)).catch(async (error: unknown) => {
+      const givingBack = Promise.all([...names.keys()].map(giveBack))
+      // Wait briefly until the claims are released. If the caller closed the client before that, these undelivered claims would
+      // count toward their entries' `attemptsMax`.
+      using timeout = new Cancellation(this.#zk, 'giving a claim back', { deadlineMs: GIVE_BACK_MS_MAX })
+      if (this.#zk.state === 'connected') await untilGivenBack(timeout.signal, givingBack)
+      throw error
+    })
+    const entries: TakenEntry[] = []
+    const errors: unknown[] = []
+    for (const [index, outcome] of outcomes.entries()) {
+      if (outcome.status === 'rejected') {
+        errors.push(outcome.reason)
+        void giveBack(index)
+      } else if (outcome.value !== null) entries.push(outcome.value)
+    }
+    if (entries.length === 0 && errors.length > 0) throw errors[0]
+    return entries
+  }
+
+  /** Leaves out the entries whose claims are lost. Those claims are not counted, because no caller has received the entries. */
+  async stillHeld(entries: readonly TakenEntry[], signal: AbortSignal): Promise<TakenEntry[]> {
+    const lost = entries.filter((entry) => entry.signal.aborted)
+    if (lost.length === 0) return [...entries]
+    const givingBack = Promise.all(lost.map((entry) => this.giveBack(entry.path, entry)))
+    await untilGivenBack(signal, withinSession(this.#zk, this.#zk.sessionId, givingBack))
+    const others = entries.filter((entry) => !lost.includes(entry))
+    return await this.stillHeld(others, signal)
+  }
+
+  /** Whether the entry's last attempt ended without a result, as it does if the job crashes its process. */
+  async isSuspect({ name }: EntryName, signal: AbortSignal): Promise<boolean> {
+    // A claim reports a missing permission.
+    const statOf = (directory: string) =>
+      persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
+        isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
+      )
+    const stat = await statOf(this.#entries)
+    if (stat === null || claimsOf(stat) <= 0) return false
+    // Another consumer may have made that attempt just now.
+    const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
+    return claim === null && entry !== null
+  }
+
+  /** Releases an entry, and takes only others for a while. */
+  passOver(entry: TakenEntry, delayMs: number): Promise<void> {
+    const nowMs = this.#zk.runtime.clock.nowMs()
+    for (const [name, untilMs] of this.passedOver) if (untilMs <= nowMs) this.passedOver.delete(name)
+    this.passedOver.set(nameOf(entry.path), nowMs + delayMs)
+    return entry.release()
+  }
+
+  /** Releases a claim that was never delivered to a caller, and subtracts it from the entry's attempt count. Never rejects. */
+  async giveBack(path: string, taking: TakenEntry | null | Promise<TakenEntry | null>): Promise<void> {
+    let entry: TakenEntry | null = null
+    try {
+      entry = await taking
+      await entry?.giveBackUnseen()
+    } catch (error) {
+      if (!Number.isFinite(this.#queue.attemptsMax) || (entry === null && !isZooKeeperError(error, 'CLOSED'))) return
+      const advice = 'before close(), cancel take() and await it'
+      loggerOf(this.#zk).warn(`an attempt may have been counted for an entry that was never delivered; ${advice}`, {
+        path,
+        error,
+      })
+    }
+  }
+
+  /**
+   * Returns the entry, unless it has exceeded `attemptsMax`. Then moves it to `failed` and returns null. This happens if the last
+   * allowed attempt ended with `release` or with an expired session.
+   */
+  async #unlessExhausted(entry: TakenEntry | null): Promise<TakenEntry | null> {
+    if (entry === null || entry.attempt <= this.#queue.attemptsMax) return entry
+    const { path } = entry
+    const reason = `attempt ${entry.attempt - 1} had no result: its consumer released the job or lost its session`
+    try {
+      await entry.fail({ reason })
+      loggerOf(this.#zk).error(`the job ${path} has moved to ${this.#queue.path}/failed, because ${reason}`, { path })
+    } catch (error) {
+      if (entry.signal.aborted) await entry.release()
+      else loggerOf(this.#zk).error(`the job ${path} keeps failing but could not be moved, and is skipped`, { path, error })
+      // After other errors the claim stays until the session ends, so that the entry does not block the others.
+      if (isOutOfRoom(error)) await this.passOver(entry, backoffMs(this.#zk, entry.attempt))
+    }
+    return null
+  }
+
+  /**
+   * Creates the claim node, provided that the entry still exists. Returns null if another client was faster. Without room, only
+   * the first entry of a batch tries further.
+   */
+  async #claim(name: EntryName, isFirst: boolean): Promise<TakenEntry | null> {
+    const claim: Claim = {
+      name,
+      isCounted: true,
+      path: childPath(this.#entries, name.name),
+      claimPath: childPath(this.#claims, name.name),
+      mark: makeUuid(this.#zk.runtime.random),
+    }
+    try {
+      return await this.#claimSurely(claim)
+    } catch (error) {
+      if (!isOutOfRoom(error)) throw error
+      return isFirst ? await this.#claimAtLimit({ ...claim, mark: '' }) : null
+    }
+  }
+
+  /** Claims an entry at a hard quota or with a full memory. */
+  async #claimAtLimit(claim: Claim): Promise<TakenEntry | null> {
+    const running = unmarkedClaims.get(rootOf(this.#zk)) ?? new Set<string>()
+    unmarkedClaims.set(rootOf(this.#zk), running)
+    const key = this.#zk.chroot + claim.claimPath
+    if (running.has(key)) return null
+    running.add(key)
+    try {
+      if ((await readNode(this.#zk, claim.claimPath, null)) !== null) return null
+      for (let refusals = 1; ; refusals += 1) {
+        try {
+          return await this.#claimSurely(claim)
+        } catch (error) {
+          if (!isOutOfRoom(error)) throw error
+          const isWorthRetrying = refusals < LAST_RESORT_FROM || (await makeRoom(this.#zk, this.#queue.path, 0))
+          if (!isWorthRetrying || refusals === REFUSALS_MAX) throw withRemedy(error, this.#queue.path, 'claim an entry')
+        }
+      }
+    } finally {
+      running.delete(key)
+    }
+  }
+
+  async #claimSurely(claim: Claim): Promise<TakenEntry | null> {
+    for (let failures = 1, isAmbiguous = false; ; failures += 1) {
+      try {
+        return await this.#claimOnce(claim, isAmbiguous)
+      } catch (error) {
+        if (!isTransient(error)) throw error
+        isAmbiguous ||= isZooKeeperError(error) && error.mayHaveBeenApplied
+        await recover(this.#zk, null, failures)
+      }
+    }
+  }
+
+  async #claimOnce(claim: Claim, isAmbiguous: boolean): Promise<TakenEntry | null> {
+    const { path, claimPath, mark } = claim
+    for (;;) {
+      try {
+        const transaction = this.#zk.transaction().create(claimPath, mark, { mode: 'ephemeral', acl: this.#queue.acl })
+        if (claim.isCounted) transaction.create(childPath(path, ATTEMPT)).delete(childPath(path, ATTEMPT))
+        else transaction.check(path, -1)
+        await transaction.commit({ retry: retries.none })
+        return await this.#hold(claim)
+      } catch (error) {
+        // If an ACL or a quota refuses the counting child, claim the entry without counting on the server.
+        if (claim.isCounted && error instanceof TransactionError && error.failedIndex > 0 && error.code !== 'NO_NODE') {
+          claim.isCounted = false
+          this.#warnUncounted(path, error)
+          continue
+        }
+        const isTaken = isZooKeeperError(error, 'NODE_EXISTS')
+        if (!isTaken && !isZooKeeperError(error, 'NO_NODE')) throw error
+        if (isAmbiguous) return await this.#hold(claim)
+        if (isTaken || (error instanceof TransactionError && error.failedIndex > 0)) return null
+        await ensureDirectory(this.#zk, this.#claims, this.#queue.acl, null)
+      }
+    }
+  }
+
+  #warnUncounted(path: string, error: TransactionError): void {
+    if (this.#hasWarned || !Number.isFinite(this.#queue.attemptsMax)) return
+    this.#hasWarned = true
+    loggerOf(this.#zk).warn('the servers refuse to count attempts, so this client counts its own attempts in memory', {
+      path,
+      error,
+    })
+  }
+
+  /** Returns the claimed entry, or null if the claim is not this attempt's or the entry is gone. */
+  async #hold({ name, isCounted, path, claimPath, mark }: Claim): Promise<TakenEntry | null> {
+    const [watching, reading] = [watchNode(this.#zk, claimPath, null), readNode(this.#zk, path, null)]
+    reading.catch(() => undefined)
+    const watched = await watching.catch((error: unknown) => (isSessionOver(error) ? null : Promise.reject(error)))
+    if (watched === null) return null
+    const { data, stat } = watched.value
+    if (decodeText(data) !== mark || stat.ephemeralOwner !== this.#zk.sessionId) return null
+    const options = { kind: 'taken', kinds: ['taken'], data: '', directory: this.#claims, acl: this.#queue.acl }
+    const place = { zk: this.#zk, path: claimPath, name: name.name, options, sessionId: stat.ephemeralOwner, czxid: stat.czxid }
+    const lease = NodeLease.hold(place, place.czxid, watched.changed)
+    const entry = await reading.catch(async (error: unknown) => {
+      await lease.release()
+      throw error
+    })
+    if (entry !== null) {
+      const { count, undo } = countAttempt(this.#zk, path, entry.stat, isCounted)
+      const reasonPath = reasonPathOf(this.#queue.path, name)
+      const failure = reasonPath === null ? null : await readFailure(this.#zk, reasonPath, entry.stat)
+      const attempt = name.attempts + count
+      return new TakenEntry(this.#zk, this.#queue, { name, path, data: entry.data, attempt, failure, undo }, lease)
+    }
+    await lease.release()
+    return null
+  }
+}
+
+interface Claim {
+  readonly name: EntryName
+  /** Whether the transaction of the claim counts the attempt. */
+  isCounted: boolean
+  /** The entry's path. */
+  readonly path: string
+  readonly claimPath: string
+  /** A unique id stored in the claim node. It distinguishes this attempt from others, including this client's. Empty at a limit. */
+  readonly mark: string
+}

@@ -1,0 +1,119 @@
+// Shows and mends a queue without taking its jobs: the counts, and the jobs in `failed`.
+
+import { isZooKeeperError } from '@tskeeper/client'
+import { childPath, readNode } from '../line/directory.ts'
+import { forThisBlock } from '../lock/lease.ts'
+import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { persevereAcrossSessions } from '../session/persevere.ts'
+import { compareEntries, type EntryName } from './entry-name.ts'
+import { EntryQueue } from './entry-queue.ts'
+import { type Failure, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
+import { readBacklog } from './queue-view.ts'
+import type { TakenEntry } from './taken-entry.ts'
+
+/** The jobs of a queue, by state. */
+export interface JobCounts {
+  /** Jobs that a consumer can take now. */
+  readonly waiting: number
+  /** Jobs that a consumer has claimed. */
+  readonly running: number
+  /** Jobs that are not due yet, including retries. */
+  readonly delayed: number
+  /** Jobs in the queue `failed`. */
+  readonly failed: number
+  /** How long the oldest waiting job has been due. Null if no job waits, or this client may not read it. */
+  readonly oldestWaitingMs: number | null
+}
+
+/** A job in the queue `failed`. */
+export interface FailedJob extends Failure {
+  readonly path: string
+  readonly data: Uint8Array
+  /** Puts the job back, as `TakenEntry.requeue` does. Returns false if another client has taken it meanwhile. */
+  requeue(options?: WaitOptions): Promise<boolean>
+  /** Deletes the job and its reason. Returns false if another client has taken it meanwhile. */
+  discard(options?: WaitOptions): Promise<boolean>
+}
+
+/** The most jobs that `failures` returns, because it reads their data. */
+const FAILURES_MAX = 1_000
+/** How many jobs `allFailures` reads at a time. */
+const PAGE = 32
+
+export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): Promise<JobCounts> {
+  const { zk, path } = queue
+  const [[backlog, claims], failed] = await Promise.all([queue.look(signal), readBacklog(zk, `${path}/failed/entries`, signal)])
+  const [claimed, nowMs] = [new Set(claims), zk.runtime.clock.nowMs()]
+  const open = [...backlog.all()].filter(({ name }) => !claimed.has(name))
+  const waiting = open.filter((entry) => queue.dueMs(entry) <= nowMs)
+  const counts = { waiting: waiting.length, running: backlog.size - open.length, delayed: open.length - waiting.length }
+  const ageOf = async (entry: EntryName | undefined): Promise<number[]> => {
+    if (entry === undefined) return []
+    const stat = await persevereAcrossSessions(zk, signal, () => zk.exists(childPath(`${path}/entries`, entry.name))).catch(
+      (error: unknown) => (isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error)),
+    )
+    // A consumer may have finished the job meanwhile.
+    return stat === null ? [] : [Math.max(0, nowMs - Math.max(stat.ctime, queue.dueMs(entry)))]
+  }
+  // A name tells the order of creation or the time that is due, but not how the two compare.
+  const ages = await Promise.all([
+    ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
+    ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),
+  ])
+  return { ...counts, failed: failed.size, oldestWaitingMs: ages.flat().length === 0 ? null : Math.max(...ages.flat()) }
+}
+
+function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => number): EntryName | undefined {
+  return entries.reduce((best, entry) => (best === undefined || valueOf(entry) < valueOf(best) ? entry : best), entries[0])
+}
+
+/** The oldest jobs of the queue `failed`. */
+export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJob[]> {
+  const failed = new EntryQueue(...queue.failed)
+  return within(failed.zk, `reading ${failed.path}`, options, async (signal) =>
+    readJobs(failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
+  )
+}
+
+/** The jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
+export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJob> {
+  const failed = new EntryQueue(...queue.failed)
+  const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
+    within(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
+  const names = await step((signal) => failedNames(failed, signal))
+  for (let start = 0; start < names.length; start += PAGE) {
+    yield* await step((signal) => readJobs(failed, names.slice(start, start + PAGE), signal))
+  }
+}
+
+async function failedNames({ zk, path }: EntryQueue, signal: AbortSignal): Promise<EntryName[]> {
+  await unlessAborted(signal, sweepReasons(zk, path))
+  return [...(await readBacklog(zk, `${path}/entries`, signal)).all()].sort(compareEntries)
+}
+
+async function readJobs(failed: EntryQueue, names: readonly EntryName[], signal: AbortSignal): Promise<FailedJob[]> {
+  const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readJob(failed, name))))
+  return jobs.filter((job) => job !== null)
+}
+
+async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
+  const { zk } = failed
+  const path = childPath(`${failed.path}/entries`, name.name)
+  const node = await readNode(zk, path, null)
+  if (node === null) return null
+  const ending =
+    (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
+    (options?: WaitOptions): Promise<boolean> =>
+      within(zk, `${what} ${path}`, options, async (signal) => {
+        const entry = await failed.takeNamed(name, signal)
+        if (entry === null) return false
+        await using _ = forThisBlock(entry, signal)
+        await end(entry, signal)
+        return true
+      })
+  const failure = await readFailure(zk, reasonPathOf(failed.path, name), node.stat)
+  const job = { path, data: node.data, ...failure, requeue: ending('requeuing', (entry, signal) => entry.requeue({ signal })) }
+  // Not enumerable, so that test snapshots written with earlier releases still match.
+  const discard = { value: ending('discarding', (entry, signal) => entry.acknowledge({ signal })) }
+  return Object.defineProperty(job, 'discard', discard) as FailedJob
+}

@@ -1,0 +1,203 @@
+// Gives a client the entries of a queue, at a cost that does not grow with their number.
+//
+// A short queue is listed each time. A long one is listed once, and then followed with a persistent watch. Its events are only
+// collected. `read` asks for the Stat of the directory, and applies the events that arrived before the reply. A server sends events
+// before the replies that show their changes, so the result is what a list would have shown in place of that reply. In particular,
+// it never shows half of a transaction, such as a retry that has deleted its entry and not yet created the successor.
+//
+// Events can be missing: servers drop those of unreadable nodes, and Apache's lose watches in a restore. But `cversion` counts the
+// children that were created or deleted. If the events do not add up to the Stat, the view lists the directory again.
+
+import { isZooKeeperError, retries, type Stat, type WatchEvent, type WatchHandle, type ZooKeeper } from '@tskeeper/client'
+import { checks } from '../arguments.ts'
+import { listDirectory, nameOf, parentOf, rootOf } from '../line/directory.ts'
+import { unlessAborted } from '../session/cancellation.ts'
+import { idle } from '../session/keep-running.ts'
+import { isSessionOver, isTransient, persevereAcrossSessions } from '../session/persevere.ts'
+import { watchChildren } from '../session/shared-watch.ts'
+import { Backlog } from './backlog.ts'
+
+/** A list of fewer entries costs less than the events of other consumers' claims. */
+const LONG_FROM = 100
+/** The largest backlog that has been measured. */
+const BACKLOG_TESTED_MAX = 200_000
+/** An unused view ends after one or two of these periods. */
+const UNUSED_MS = 120_000
+/** A view drops its watch when it has this many more events than entries, because a new list then costs less. */
+const EVENTS_SPARE = 1_000
+
+/** The views of long queues, by client and by path on the server. */
+const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
+/** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
+const clientsWithoutWatches = new WeakSet<ZooKeeper>()
+
+/** A retry would wrap the request's promise, which would then settle after later events. */
+const AT_THE_REPLY = { retry: retries.none }
+
+/** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
+export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<Backlog> {
+  const view = viewOf(zk, directory)
+  if (view !== undefined) return await unlessAborted(signal, view.read())
+  return backlogOf(zk, directory, await listDirectory(zk, directory, signal))
+}
+
+/** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */
+export async function watchBacklog(
+  zk: ZooKeeper,
+  directory: string,
+  signal: AbortSignal,
+): Promise<{ readonly value: Backlog; readonly changed: Promise<void>; readonly mayMissChanges: boolean } | null> {
+  const view = viewOf(zk, directory)
+  if (view !== undefined) {
+    const { changed } = view
+    return { value: await unlessAborted(signal, view.read()), changed, mayMissChanges: true }
+  }
+  const list = await watchChildren(zk, directory, signal)
+  return list === null ? null : { value: backlogOf(zk, directory, list.value), changed: list.changed, mayMissChanges: false }
+}
+
+export function warnIfTooLong(zk: ZooKeeper, directory: string, count: number): void {
+  if (count <= BACKLOG_TESTED_MAX) return
+  const advice = 'add consumers, or slow the producers down: a client cannot list more entries than fit in maxReplyBytes'
+  checks.warn(`${parentOf(directory)} has more than ${BACKLOG_TESTED_MAX} entries, the largest tested backlog; ${advice}`, zk)
+}
+
+function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
+  return viewsOfClient.get(rootOf(zk))?.get(zk.chroot + directory)
+}
+
+/** Makes a backlog from a list, and keeps a long one for the next call. */
+function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): Backlog {
+  const backlog = new Backlog()
+  backlog.replace(names)
+  warnIfTooLong(zk, directory, backlog.size)
+  const root = rootOf(zk)
+  if (backlog.size < LONG_FROM || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined) return backlog
+  const views = viewsOfClient.get(root) ?? new Map<string, QueueView>()
+  const key = zk.chroot + directory
+  viewsOfClient.set(root, views.set(key, new QueueView(zk, directory, backlog, () => views.delete(key))))
+  return backlog
+}
+
+/** A long queue's entries. The first `read` sets the watch, so a single call, such as a `size`, causes no events. */
+class QueueView {
+  readonly #zk: ZooKeeper
+  readonly #directory: string
+  readonly #backlog: Backlog
+  readonly #end = new AbortController()
+  #watch: WatchHandle | null = null
+  /** The directory that `#backlog` shows: null if it is missing, and undefined unless all later events are in `#events`. */
+  #stat: Stat | null | undefined
+  #events: WatchEvent[] = []
+  #isUsed = true
+  /** The update that is under way, and the one that later callers share. */
+  #updating: Promise<unknown> = Promise.resolve()
+  #next: Promise<Backlog> | null = null
+  #changed: Promise<void> | null = null
+  #wake: () => void = () => {}
+
+  constructor(zk: ZooKeeper, directory: string, backlog: Backlog, onEnd: () => void) {
+    this.#zk = zk
+    this.#directory = directory
+    this.#backlog = backlog
+    void this.#untilUnused().then(() => {
+      onEnd()
+      this.#end.abort()
+      this.#unwatch()
+    })
+  }
+
+  /** Settles at the next change, or when the view can no longer tell. */
+  get changed(): Promise<void> {
+    return (this.#changed ??= new Promise((resolve) => (this.#wake = resolve)))
+  }
+
+  read(): Promise<Backlog> {
+    this.#isUsed = true
+    this.#next ??= this.#updating.then(async () => {
+      this.#next = null
+      await persevereAcrossSessions(this.#zk, null, () => this.#update())
+      warnIfTooLong(this.#zk, this.#directory, this.#backlog.size)
+      if (this.#backlog.size === 0) this.#end.abort()
+      return this.#backlog
+    })
+    this.#updating = this.#next.catch(() => undefined)
+    return this.#next
+  }
+
+  async #untilUnused(): Promise<void> {
+    while (this.#isUsed && !this.#end.signal.aborted) {
+      this.#isUsed = false
+      await idle(this.#zk, UNUSED_MS, this.#end.signal)
+    }
+  }
+
+  async #update(): Promise<void> {
+    const [zk, directory] = [this.#zk, this.#directory]
+    if (this.#stat !== undefined && (await zk.exists(directory, AT_THE_REPLY).then((stat) => this.#catchUp(stat)))) return
+    this.#unwatch()
+    await this.#addWatch()
+    await zk.childrenWithStat(directory, AT_THE_REPLY).then(
+      ({ children, stat }) => this.#load(children, stat),
+      (error: unknown) => (isZooKeeperError(error, 'NO_NODE') ? this.#load([], null) : Promise.reject(error)),
+    )
+  }
+
+  /** Without a watch, the view ends, and the client lists the queue each time. */
+  async #addWatch(): Promise<void> {
+    if (this.#end.signal.aborted) return
+    try {
+      this.#watch = await this.#zk.addWatch(this.#directory, 'persistent-recursive', (event) => this.#onEvent(event))
+      if (this.#end.signal.aborted) this.#unwatch()
+    } catch (error) {
+      if (isTransient(error) || isSessionOver(error)) throw error
+      if (isZooKeeperError(error, 'UNIMPLEMENTED')) clientsWithoutWatches.add(rootOf(this.#zk))
+      this.#end.abort()
+    }
+  }
+
+  #load(names: readonly string[], stat: Stat | null): void {
+    this.#backlog.replace(names)
+    this.#events = []
+    if (this.#watch !== null) this.#stat = stat
+  }
+
+  /** Applies the events if they explain the Stat. */
+  #catchUp(stat: Stat | null): boolean {
+    const [before, events] = [this.#stat, this.#events]
+    if (before === undefined || before?.czxid !== stat?.czxid) return false
+    if (before === null || stat === null) return true
+    // Servers before 3.9 send no zxid with an event.
+    const pzxid = events.length === 0 ? before.pzxid : (events.at(-1)?.zxid ?? stat.pzxid)
+    if (stat.cversion !== ((before.cversion + events.length) | 0) || stat.pzxid !== pzxid) return false
+    for (const { type, path } of events) this.#backlog[type === 'created' ? 'add' : 'delete'](nameOf(path))
+    this.#stat = stat
+    this.#events = []
+    return true
+  }
+
+  #onEvent(event: WatchEvent): void {
+    const { type, path } = event
+    if (type === 'changed' || type === 'children') return
+    // A gap, the end of the watch, and the directory's creation and deletion all have the directory's path.
+    if (path === this.#directory) return this.#unwatch()
+    if (path.lastIndexOf('/') !== this.#directory.length) return
+    if (this.#events.push(event) > this.#backlog.size + EVENTS_SPARE) this.#unwatch()
+    else this.#notify()
+  }
+
+  /** The next update starts again from a list. */
+  #unwatch(): void {
+    // A failure is harmless: the server drops the watch with the connection.
+    this.#watch?.remove().catch(() => undefined)
+    this.#watch = null
+    this.#stat = undefined
+    this.#events = []
+    this.#notify()
+  }
+
+  #notify(): void {
+    this.#wake()
+    this.#changed = null
+  }
+}
