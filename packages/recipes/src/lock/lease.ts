@@ -87,6 +87,8 @@ export class NodeLease implements Lease {
   #session: SessionWatch | null = null
   #released: Promise<void> | null = null
   #exchanging: Promise<unknown> | null = null
+  /** Whether the holder's latest transaction that deletes the node has succeeded. */
+  #deleting: Promise<boolean> | null = null
 
   private constructor(place: Place, fencingToken: bigint) {
     this.#fencingToken = fencingToken
@@ -147,6 +149,15 @@ export class NodeLease implements Lease {
     forgetPlace(this.#place)
   }
 
+  /** Announces a transaction that deletes the node, and whose success the holder follows with `release`. */
+  deletedBy<T>(transaction: Promise<T>): Promise<T> {
+    this.#deleting = transaction.then(
+      () => true,
+      () => false,
+    )
+    return transaction
+  }
+
   toJSON(key?: string): object {
     return leaseAsJson(this, key)
   }
@@ -187,6 +198,8 @@ export class NodeLease implements Lease {
   async #guard(changed: Promise<void> | null): Promise<void> {
     if (changed !== null) await changed
     while (!this.signal.aborted) {
+      // The event of the holder's own deletion precedes its reply. A read would wait for that reply, too.
+      if (this.#deleting !== null && (await this.#deleting)) return
       const watched = await watchNode(this.#place.zk, this.path, this.signal)
       if (watched?.value.stat.czxid !== this.#place.czxid) {
         this.noteDeleted()

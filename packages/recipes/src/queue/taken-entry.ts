@@ -62,7 +62,7 @@ const NO_DELAY: Rule = rules.lenient(
  * release such entries instead if others need the room, and pass over them for a while.
  *
  * Give producers and consumers the same option `acl`: a consumer without the permission `admin` needs it to move entries whose
- * ACL has password hashes. At a hard count quota, or without the permissions `create` and `delete` on an entry, each client
+ * ACL has password hashes, unless the servers let them inherit it (`acl.inherit`). At a hard count quota, or without the permissions `create` and `delete` on an entry, each client
  * counts its own attempts in memory.
  */
 export class TakenEntry implements AsyncDisposable {
@@ -279,7 +279,10 @@ export class TakenEntry implements AsyncDisposable {
     const transaction = this.#zk.transaction().delete(this.#claim.path).delete(this.path)
     this.#checkClaim()
     if (successor !== null) {
-      const [[data, options], leftover] = await Promise.all([this.#copy(successor), reason && this.#zk.exists(reason.path)])
+      const [[data, options], leftover] = await Promise.all([
+        this.#copy(successor, reason),
+        reason && this.#zk.exists(reason.path),
+      ])
       transaction.create(successor.path, data, options)
       if (reason !== undefined && leftover !== null) transaction.delete(reason.path)
       // The reason may quote the data, so it gets the same ACL.
@@ -289,7 +292,7 @@ export class TakenEntry implements AsyncDisposable {
     const ownReason = hasReasons ? reasonPathOf(this.#queue.path, this.#name) : null
     const staysInQueue = successor !== null && parentOf(successor.path) === parentOf(this.path)
     if (ownReason !== null && !staysInQueue) transaction.delete(ownReason)
-    if (await claim.attempt((once) => changes.track(transaction.commit(once)))) return
+    if (await claim.attempt((once) => changes.track(this.#claim.deletedBy(transaction.commit(once))))) return
     this.#checkClaim()
     throw new ZooKeeperError('NO_NODE', `${this.#claim.path} was deleted`, { path: this.#claim.path })
   }
@@ -298,8 +301,11 @@ export class TakenEntry implements AsyncDisposable {
    * Reads the entry's data and ACL from the server: the program may have modified `data`, and the producer's ACL may differ from
    * ours.
    */
-  async #copy({ mode }: Successor): Promise<[DataInput, { readonly mode: Successor['mode']; readonly acl: readonly Acl[] }]> {
-    const [{ data, isNull }, acl] = await Promise.all([this.#zk.get(this.path), this.#copyAcl(this.path)])
+  async #copy(
+    { mode, path }: Successor,
+    reason: Successor['reason'],
+  ): Promise<[DataInput, { readonly mode: Successor['mode']; readonly acl: readonly Acl[] }]> {
+    const [{ data, isNull }, acl] = await Promise.all([this.#zk.get(this.path), this.#copyAcl(this.path, path, reason?.path)])
     return [isNull ? null : data, { mode, acl }]
   }
 
@@ -308,19 +314,24 @@ export class TakenEntry implements AsyncDisposable {
    * same clients may delete entries.
    */
   async #createDirectory(path: string): Promise<void> {
-    const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentOf(this.path)) : this.#queue.acl
+    const acl = this.#queue.acl === OPEN_ACL ? await this.#copyAcl(parentOf(this.path), path) : this.#queue.acl
     await ensureDirectory(this.#zk, parentOf(path), acl, null)
   }
 
-  async #copyAcl(path: string): Promise<readonly Acl[]> {
+  /** The ACL with which the new nodes at `targets` get that of `path`. */
+  async #copyAcl(path: string, ...targets: readonly (string | undefined)[]): Promise<readonly Acl[]> {
     const { acl } = await this.#zk.getAcl(path)
     // Servers hide the hashes of passwords from clients without the permission `admin`.
-    const isMasked = acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))
-    if (isMasked && this.#queue.acl === OPEN_ACL) {
-      const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
-      throw new ZooKeeperError('NO_AUTH', message, { path })
-    }
-    return isMasked ? this.#queue.acl : acl
+    if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return acl
+    if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
+    // The claim was created with the open ACL. If it has another one, the servers let new nodes inherit (`acl.inherit`).
+    const inherited = await Promise.all([
+      this.#zk.getAcl(this.#claim.path).then((claim) => claim.acl),
+      ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentOf(target)))),
+    ])
+    if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
+    const message = `the ACL of ${path} cannot be copied without the permission admin: give the queue the option acl`
+    throw new ZooKeeperError('NO_AUTH', message, { path })
   }
 
   #putBack(attempts: number, delayMs: number): Successor {
@@ -349,6 +360,16 @@ export class TakenEntry implements AsyncDisposable {
     const stat = await persevere(this.#zk, null, () => this.#zk.exists(this.path))
     // A node that is younger than the claim is the same job after a `requeue`.
     return stat === null || stat.czxid > this.fencingToken
+  }
+}
+
+/** The ACL of a node, or of its nearest existing ancestor. */
+async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
+  try {
+    return (await zk.getAcl(path || '/')).acl
+  } catch (error) {
+    if (path === '' || !isZooKeeperError(error, 'NO_NODE')) throw error
+    return await nearestAcl(zk, parentOf(path))
   }
 }
 

@@ -8,27 +8,37 @@ import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning, logEnd } from '../session/keep-running.ts'
 import { persevere } from '../session/persevere.ts'
+import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 
 /** Options of a scheduled job. */
 export interface ScheduledJobOptions extends AccessOptions {
   /**
    * An interval in milliseconds, whose periods begin at its multiples since 1970 (UTC). Or a function that returns the first time
-   * later than `after`, and null if there is none.
+   * later than `after`, and null if there is none. It may add a random delay that is shorter than the period.
    */
   readonly schedule: number | ((after: Date) => Date | number | null)
   /**
    * What becomes of periods that were missed or interrupted, or whose handler threw. With `'skip'`, the default, a period starts at
    * most once. It is missed when the next one is due, or after a minute plus the session timeout. With `'make-up'`, all periods
-   * run in order, each until it succeeds. The delay after an error doubles from a second up to a minute.
+   * run in order, each until it succeeds. The delay after an error doubles from a second up to a minute. Each skipped
+   * period is logged as an error, up to 100 in a row.
    */
   readonly missed?: 'skip' | 'make-up'
+  /**
+   * The time limit of a run, after which it has failed. None by default. A handler that still runs 2 s after the limit is
+   * abandoned, and may overlap with the next run.
+   */
+  readonly timeoutMs?: number
 }
 
 /** One run of a scheduled job. */
 export interface Period {
   /** The time at which the period was due. It identifies the period in all instances. */
   readonly time: Date
-  /** Aborted when the lock is lost. The period then counts as interrupted, even if the handler returns. A shutdown does not abort it. */
+  /**
+   * Aborted when the lock is lost, and with `TIMEOUT` when the time is up. The period then counts as interrupted, even if the handler
+   * returns. A shutdown does not abort it.
+   */
   readonly signal: AbortSignal
   /** The token of the lock. It grows whenever the lock changes hands. */
   readonly fencingToken: bigint
@@ -46,6 +56,10 @@ interface PeriodRecord {
 const LOOK_AGAIN_MS = 60_000
 /** How late a period may start with `'skip'`, in addition to the session timeout that a takeover needs. */
 const LATE_MS = 60_000
+/** After a long stop, a short interval has millions of missed periods. One more line stands for those beyond this number. */
+const LOGGED_SKIPS_MAX = 100
+/** How often a schedule must give the same answer to count as free of jitter. */
+const DRAWS = 32
 
 const OPTIONS = rules.options<ScheduledJobOptions>(
   {
@@ -56,11 +70,15 @@ const OPTIONS = rules.options<ScheduledJobOptions>(
       ),
     ),
     missed: rules.vital(rules.oneOf('skip', 'make-up')),
+    timeoutMs: rules.lenient('timeoutMs', TIME_LIMIT),
     ...ACCESS_TABLE,
   },
   { example: '{ schedule: 60_000 }', instead: rules.each('makeUp catchUp', "missed: 'make-up'") },
 )
-const RUN = rules.options({ signal: checks.signal }, ONLY_SIGNAL)
+const RUN = rules.options(
+  { signal: checks.signal },
+  { instead: { ...ONLY_SIGNAL.instead, timeoutMs: "pass { timeoutMs } to the job's constructor" } },
+)
 
 /**
  * A job that runs on one instance of a program for each period of a schedule.
@@ -72,7 +90,7 @@ const RUN = rules.options({ signal: checks.signal }, ONLY_SIGNAL)
  *
  * **Failure modes.** A handler that ignores its signal, or was paused, may overlap with its successor: use `fencingToken`. With
  * `'make-up'`, a period runs again if the lock is lost before the record is written, so make the work idempotent. A handler that
- * never returns keeps the lock. A clock that is far ahead runs periods early, and the others then wait for the period after the
+ * never returns keeps the lock, unless you set `timeoutMs`. A clock that is far ahead runs periods early, and the others then wait for the period after the
  * record and log an error. To start afresh, stop all instances and delete the record.
  *
  * **Layout**: `<path>/lock/...`, a `Lock`; `<path>/record`, persistent, JSON `{"timeMs","nextMs"}`.
@@ -87,6 +105,7 @@ export class ScheduledJob {
   readonly #zk: ZooKeeper
   readonly #schedule: ScheduledJobOptions['schedule']
   readonly #makesUp: boolean
+  readonly #timeoutMs: number | undefined
   readonly #acl: readonly Acl[]
   readonly #recordPath: string
   #failures = 0
@@ -102,6 +121,7 @@ export class ScheduledJob {
     this.#zk = zk
     this.#schedule = options.schedule
     this.#makesUp = options.missed === 'make-up'
+    this.#timeoutMs = options.timeoutMs
     this.#acl = aclOf(options)
     this.#recordPath = `${path}/record`
   }
@@ -133,6 +153,7 @@ export class ScheduledJob {
         if (timeMs === null) return false
         ending.signal.throwIfAborted()
         if (!this.#makesUp) await record(timeMs)
+        if (!this.#makesUp && lease.signal.aborted) this.#logSkip(timeMs, 'the lock was lost before it started')
         lease.signal.throwIfAborted()
         const isDone = await this.#runPeriod(handler, timeMs, lease)
         if (!this.#makesUp) continue
@@ -150,15 +171,33 @@ export class ScheduledJob {
 
   /** Returns whether the period is done. */
   async #runPeriod(handler: (period: Period) => unknown, timeMs: number, { signal, fencingToken }: Lease): Promise<boolean> {
+    const run = (signal: AbortSignal): unknown => handler({ time: dateOf(timeMs), signal, fencingToken })
     try {
-      await handler({ time: dateOf(timeMs), signal, fencingToken })
+      await (this.#timeoutMs === undefined ? run(signal) : runLimited(this.#zk, signal, this.#timeoutMs, run))
       this.#failures = 0
-      return !signal.aborted
+      if (!signal.aborted) return true
     } catch (error) {
       this.#failures += 1
-      const message = `the period ${dateOf(timeMs).toISOString()} of ${this.path} failed`
-      if (!isConsequence(error, signal)) loggerOf(this.#zk).error(message, { error })
-      return false
+      if (!isConsequence(error, signal)) {
+        loggerOf(this.#zk).error(`the period ${dateOf(timeMs).toISOString()} of ${this.path} failed`, { error })
+        return false
+      }
+    }
+    if (!this.#makesUp && this.#zk.state !== 'closed') this.#logSkip(timeMs, 'the lock was lost while it ran')
+    return false
+  }
+
+  #logSkip(timeMs: number, reason: string): void {
+    loggerOf(this.#zk).error(`the period ${dateOf(timeMs).toISOString()} of ${this.path} is skipped: ${reason}`)
+  }
+
+  /** Logs the periods from `firstMs` up to `lastMs`. */
+  #logMissed(firstMs: number, lastMs: number): void {
+    const reason = 'no instance was running and free when it was due'
+    let timeMs: number | null = firstMs
+    for (let count = 0; timeMs !== null && timeMs <= lastMs; timeMs = this.#peek(timeMs)) {
+      if (++count <= LOGGED_SKIPS_MAX) this.#logSkip(timeMs, reason)
+      else return this.#logSkip(timeMs, `${reason}, and the same holds for all periods until ${dateOf(lastMs).toISOString()}`)
     }
   }
 
@@ -167,11 +206,13 @@ export class ScheduledJob {
     const { clock } = this.#zk.runtime
     for (;;) {
       const last = await this.#read(signal)
-      let dueMs = last === null ? Number.NEGATIVE_INFINITY : this.#next(last.timeMs)
+      const readMs = Math.floor(clock.nowMs())
+      const dueMs = last === null ? Number.NEGATIVE_INFINITY : this.#after(last, readMs)
       if (dueMs === null) return null
       // A new job or a changed schedule owes no periods from the time before it existed.
-      const beginMs = Math.min(Math.floor(clock.nowMs()), (last?.nextMs ?? Number.POSITIVE_INFINITY) - 1)
+      const beginMs = Math.min(readMs, (last?.nextMs ?? Number.POSITIVE_INFINITY) - 1)
       if (dueMs < beginMs) {
+        if (last !== null) this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)
         await record(beginMs)
         continue
       }
@@ -179,18 +220,38 @@ export class ScheduledJob {
       if (this.#makesUp) return dueMs
       const nowMs = clock.nowMs()
       const missedMs = Math.floor(nowMs - LATE_MS - this.#zk.negotiatedTimeoutMs)
-      if (dueMs < missedMs) dueMs = this.#next(missedMs)
-      if (dueMs === null || dueMs <= nowMs) return dueMs === null ? null : this.#latest(dueMs, nowMs)
-      await record(missedMs)
+      const firstMs = dueMs < missedMs ? this.#next(missedMs) : dueMs
+      if (firstMs === null || firstMs > nowMs) {
+        this.#logMissed(dueMs, missedMs)
+        if (firstMs === null) return null
+        await record(missedMs)
+        continue
+      }
+      const [previousMs, latestMs] = this.#latest(firstMs, nowMs)
+      this.#logMissed(dueMs, previousMs ?? Math.min(missedMs, firstMs - 1))
+      return latestMs
     }
   }
 
-  /** The last period from `dueMs` on that is due at `nowMs`. */
-  #latest(dueMs: number, nowMs: number): number {
-    for (let latestMs = dueMs; ; ) {
+  /**
+   * The period after the record. A schedule with jitter answers differently each time, which must not pass for a changed schedule.
+   * Once its period is due, the answer in the record counts, so that all instances agree.
+   */
+  #after({ timeMs, nextMs }: PeriodRecord, nowMs: number): number | null {
+    const dueMs = this.#next(timeMs)
+    if (dueMs === null || nextMs === null || dueMs === nextMs || Math.min(dueMs, nextMs) > nowMs) return dueMs
+    for (let draw = 0; draw < DRAWS; draw++) if (this.#peek(timeMs) !== dueMs) return Math.min(nextMs, nowMs)
+    if (nextMs < Math.min(dueMs, nowMs))
+      this.#logSkip(nextMs, 'the schedule has changed, or depends on the clock instead of its argument')
+    return dueMs
+  }
+
+  /** The last period from `dueMs` on that is due at `nowMs`, and the one before it unless that precedes `dueMs`. */
+  #latest(dueMs: number, nowMs: number): [previousMs: number | null, latestMs: number] {
+    for (let latestMs = dueMs, previousMs: number | null = null; ; ) {
       const nextMs = this.#peek(latestMs)
-      if (nextMs === null || nextMs > nowMs) return latestMs
-      latestMs = nextMs
+      if (nextMs === null || nextMs > nowMs) return [previousMs, latestMs]
+      ;[previousMs, latestMs] = [latestMs, nextMs]
     }
   }
 
