@@ -55,6 +55,14 @@ const commands: readonly Command[] = [
     load: async () => (await import('./lock/lock-command.ts')).runLock,
   },
   {
+    name: 'queue',
+    help: {
+      usage: 'queue path [--failed] [--requeue job] [--discard job] [--json]',
+      purpose: 'count the jobs of a queue, and list, requeue or discard the failed ones',
+    },
+    load: async () => (await import('./queue-command.ts')).runQueue,
+  },
+  {
     name: 'init',
     help: { usage: 'init directory --members zk1,zk2,zk3', purpose: 'write the configuration and the secrets of a new ensemble' },
     load: async () => (await import('./init/init-command.ts')).runInit,

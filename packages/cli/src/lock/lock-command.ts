@@ -3,8 +3,7 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import { type Acl, isZooKeeperError, type OperationOptions, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
-import { parentPath, withoutTemporaryEntries } from '@tskeeper/protocol'
+import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
 import { sessionServers, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
@@ -14,7 +13,7 @@ import { readCommandLine, type Values } from '../command-line.ts'
 import { type Environment, withTextOnStderr } from '../environment.ts'
 import { programArguments } from '../program-file.ts'
 import { ShellError } from '../shell/shell-error.ts'
-import { isMasked } from '../shell/text/acl-text.ts'
+import { inheritedAcl } from '../inherited-acl.ts'
 import { ProcessGroup } from './process-group.ts'
 import {
   EXIT_LOST,
@@ -180,26 +179,6 @@ async function addOtherMembers(client: ZooKeeper, server: string, values: TlsVal
     if (members.length > 1) client.updateServers(members.map(({ address }) => address).join(','))
   } catch {
     // The named member is enough to hold the lock.
-  }
-}
-
-/**
- * The ACL of the nearest existing node, so that a closed parent also protects the lock. Without the admin permission there, the
- * server masks or withholds the ACL, and the recipe's open one applies.
- */
-async function inheritedAcl(
-  client: ZooKeeper,
-  path: string,
-  options: OperationOptions,
-): Promise<{ readonly acl?: readonly Acl[] }> {
-  try {
-    const { acl } = await client.getAcl(path, options)
-    return acl.some(isMasked) ? {} : { acl: withoutTemporaryEntries(acl) }
-  } catch (error) {
-    if (isZooKeeperError(error, 'CONNECTION_LOSS')) return inheritedAcl(client, path, options)
-    if (isZooKeeperError(error, 'NO_NODE') && path !== '/') return inheritedAcl(client, parentPath(path), options)
-    if (isZooKeeperError(error, 'NO_AUTH') || isZooKeeperError(error, 'NO_NODE')) return {}
-    throw error
   }
 }
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { decodeText, type Logger, Perm, silentLogger } from '@tskeeper/client'
-import { expect, expectTypeOf, test } from 'vitest'
+import { expect, expectTypeOf, test, vi } from 'vitest'
 import { z } from 'zod'
 import { FifoQueue, type JobContext, PriorityQueue, schemaCodec, textCodec } from '../../src/index.ts'
 import { untilAborted } from '../../src/session/cancellation.ts'
@@ -209,4 +209,68 @@ test('reasons do not pile up when another library deletes the failed entries', a
     return (await reasons()).length < ++count
   })
   expect([await queue.failures(), await reasons()]).toEqual([[], []])
+})
+
+test('after a crash the suspects run alone, so only the job that crashes its worker fails', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const queue = new FifoQueue(await world.client(), PATH, TEXT)
+  for (const job of ['a', 'crash', 'b', 'c', 'd', 'e']) await queue.put(job)
+  const runs: string[] = []
+  for (let life = 0; life < 3; life++) {
+    const [zk, running] = [await world.client(collect(errors)), new Set<string>()]
+    const handler = async (job: string, { signal }: JobContext): Promise<void> => {
+      running.add(job)
+      await zk.sync()
+      runs.push([...running].join('+'))
+      if (running.has('crash')) await Promise.all([zk.close(), untilAborted(signal)])
+      running.delete(job)
+    }
+    const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
+    await (life < 2 ? worker.process(handler, { concurrency: 4 }) : drain(worker, handler, { concurrency: 4 }))
+  }
+  expect([...new Set(runs)].slice(0, 6)).toEqual(['a+crash+b+c', 'a', 'crash', 'b', 'c', 'd+e'])
+  expect((await queue.failures()).map(({ data }) => decodeText(data))).toEqual(['crash'])
+  expect(errors).toEqual([expect.stringMatching(/0000000001 has moved to \/jobs\/failed, because attempt 2 had no result/)])
+})
+
+test.each([
+  { attemptsMax: 3, skippedMs: 0, waits: true },
+  { attemptsMax: 3, skippedMs: 300_000, waits: false },
+  { attemptsMax: Number.POSITIVE_INFINITY, skippedMs: 0, waits: false },
+])('a suspect waits for a running job, but not for a hung one or without attemptsMax: %o', async (setting) => {
+  await using world = await World.start()
+  const other = await world.client()
+  const queue = new FifoQueue(other, PATH, TEXT)
+  for (const job of ['suspect', 'slow']) await queue.put(job)
+  const held = await queue.take()
+  const zk = await world.client({ runtime: { ...other.runtime, clock: Object.create(other.runtime.clock) } })
+  const [seen, finish, stop] = [[] as string[], latch(), new AbortController()]
+  // The consumer reads the start of a job just after it has called the handler.
+  const backdate = () =>
+    vi.spyOn(zk.runtime.clock, 'monotonicMs').mockReturnValueOnce(other.runtime.clock.monotonicMs() - setting.skippedMs)
+  const handler = (job: string) => seen.push(job) && job === 'slow' && backdate() && finish.opened
+  const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: setting.attemptsMax })
+  const processing = worker.process(handler, { concurrency: 2, signal: stop.signal })
+  await until(() => seen.length === 1)
+  const exists = vi.spyOn(zk, 'exists')
+  await held.release()
+  await until(() => seen.length === 2 || exists.mock.calls.filter(([path]) => path === held.path).length > 2)
+  expect(seen).toEqual(setting.waits ? ['slow'] : ['slow', 'suspect'])
+  finish.open()
+  await until(() => seen.length === 2)
+  stop.abort()
+  await processing
+})
+
+test('the log names the job, its attempt and what becomes of it', async () => {
+  await using world = await World.start()
+  const errors: string[] = []
+  const queue = new FifoQueue(await world.client(collect(errors)), PATH, { attemptsMax: 2 })
+  const name = (await queue.put('job'))?.split('/').at(-1)
+  await drain(queue, () => Promise.reject(new Error('why')), { backoff: 0 })
+  expect(errors).toEqual([
+    `attempt 1 at a job of /jobs failed: ${name} runs again in 0 ms`,
+    expect.stringMatching(`^attempt 2 at a job of /jobs failed: .*${name} moves to /jobs/failed$`),
+  ])
 })

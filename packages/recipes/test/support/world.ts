@@ -9,7 +9,7 @@ import { UnreliableProxy } from './unreliable-proxy.ts'
 const CONNECT_MS = 20_000
 const HOST = '127.0.0.1'
 
-type Settings = Readonly<Record<string, number | boolean>>
+type Settings = Readonly<Record<string, number | boolean | string>>
 
 /** The server that a test talks to. */
 interface TestServer {

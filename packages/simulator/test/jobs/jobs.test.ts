@@ -1,5 +1,6 @@
 // Three instances produce and process jobs and run two schedules, with skewed clocks. Meanwhile instances are killed, paused and
 // disconnected until their sessions expire, and the servers lose their leader. TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
+// With an odd seed the queue is long, so the instances follow it instead of listing it.
 
 import { decodeJson, encodeJson, TransactionBuilder, type ZooKeeper } from '@tskeeper/client'
 import { FifoQueue, type Period, ScheduledJob, TakenEntry, textCodec } from '@tskeeper/recipes'
@@ -132,6 +133,9 @@ class Trial {
 
   /** Follows the record, checks the keys, and puts failed jobs back. */
   private async observe(zk: ZooKeeper, machine: Machine): Promise<void> {
+    const ballast = `/jobs/entries/retry-1-${2 * machine.wallMs()}-entry-000-`
+    const options = { mode: 'persistent-sequential', withParents: true } as const
+    if (this.site.world.seed % 2 === 1) await Promise.allSettled(Array.from({ length: 110 }, () => zk.create(ballast, '', options)))
     for (const queue = new FifoQueue(zk, '/jobs'); ; await sleep(machine, 100)) {
       const record = await zk.get('/make-up/record').catch(() => null)
       const timeMs: number = Object(record?.json()).timeMs ?? this.recordedMs

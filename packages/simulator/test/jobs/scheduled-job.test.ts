@@ -132,3 +132,31 @@ test('an instance that has lost the lock records nothing, even before it notices
   )
   expect(await visit(new Site(1), -SHORTLY, { ...hourly, handler }).finally(restore)).toEqual([0])
 })
+
+test('make-up runs each period of a schedule with jitter once, also after an outage', async () => {
+  const site = new Site(1)
+  const random = site.world.forkRandom()
+  const schedule = (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1) * HOUR_MS + random.next() * 60_000
+  await visit(site, 0.5, { schedule, missed: 'make-up' })
+  const hours = await visit(site, 50.5, { schedule, missed: 'make-up', forMs: 8_000 })
+  expect([hours.map((hour) => Math.floor(Number(hour))), site.errors]).toEqual([Array.from({ length: 50 }, (_, index) => index + 1), []])
+})
+
+test('each skipped period is logged, and one line stands for those beyond a hundred', async () => {
+  const site = new Site(1)
+  const logged = () => site.errors.splice(0).map((line) => (Date.parse(line.split(' ')[2] ?? '') - MIDNIGHT_MS) / HOUR_MS)
+  await visit(site, 0.5, { schedule: HOUR_MS })
+  expect([await visit(site, 2.5, { schedule: HOUR_MS }), logged()]).toEqual([[], [1, 2]])
+  expect([await visit(site, 5.01, { schedule: HOUR_MS }), logged()]).toEqual([[5], [3, 4]])
+  await visit(site, 1_000.5, { schedule: HOUR_MS })
+  expect([site.errors.length, site.errors.at(-1)]).toEqual([101, expect.stringContaining('all periods until')])
+})
+
+test('a period that exceeds timeoutMs has failed, and a handler that hangs does not stop the schedule', async () => {
+  const site = new Site(1)
+  const reasons: unknown[] = []
+  const handler = ({ signal }: Period) => new Promise(() => signal.addEventListener('abort', () => reasons.push(signal.reason.code)))
+  const hours = await visit(site, -SHORTLY, { schedule: HOUR_MS, missed: 'make-up', timeoutMs: 100, handler, forMs: 6_500 })
+  expect([hours, reasons]).toEqual([[0, 0], ['TIMEOUT', 'TIMEOUT']])
+  expect(site.errors).toEqual([expect.stringContaining('failed'), expect.stringContaining('failed')])
+})
