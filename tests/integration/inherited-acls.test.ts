@@ -242,10 +242,10 @@ test("the leader's setting decides, and both doctor and the member that differs 
   expect((await client.getAcl('/app/a')).acl).toEqual(aclOf(APP))
 })
 
-test('the recipes other than queues, and pins, work without the permission admin and leave no open node', async () => {
+test('the recipes and pins work without the permission admin and leave no open node', async () => {
   await using stage = await start('app')
   await using zk = await connect(stage.server.port, 'app')
-  const rows = Object.entries(RECIPE_TABLE).filter(([name]) => !name.endsWith('Queue'))
+  const rows = Object.entries(RECIPE_TABLE)
   await Promise.all(rows.map(([name, { use }]) => use(zk.at(`/app/${name}`))))
   await zk.create('/app/box', '', { mode: 'container' })
   await new AtomicCounter(zk, '/app/box').increment()

@@ -60,7 +60,10 @@ test('queue obeys ACLs, and adds no open node to a protected queue', async () =>
   await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
   await failJobs(new FifoQueue(zk, '/mails', { acl: CREATOR_ALL_ACL }), 1)
   for (const line of ['/mails', '/mails --requeue all', '/mails --discard all --yes'])
-    expect(await queueCommand(server, line)).toMatchObject({ code: 1, error: expect.stringContaining('No permission for /mails') })
+    expect(await queueCommand(server, line)).toMatchObject({
+      code: 1,
+      error: expect.stringContaining('No permission for /mails'),
+    })
   const requeuing = await queueCommand(server, '/mails --requeue all', { TSKEEPER_AUTH: `digest ${LOGIN}` })
   expect([requeuing.code, requeuing.out]).toEqual([0, '1 job requeued\n'])
   expect((await zk.getAcl('/mails/failed/taken')).acl).toEqual((await zk.getAcl('/mails')).acl)

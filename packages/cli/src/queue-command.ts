@@ -61,7 +61,8 @@ export async function runQueue(args: readonly string[], environment: Environment
     return 0
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
-    const advice = "set TSKEEPER_AUTH='digest user:password'. Without acl.inherit, requeuing a protected job needs the permission admin"
+    const advice =
+      "set TSKEEPER_AUTH='digest user:password'. Without acl.inherit, requeuing a protected job needs the permission admin"
     throw new CommandError(`No permission for ${shownText(error.path ?? path)}: ${advice}`)
   }
 }
@@ -72,7 +73,9 @@ async function show(queue: DelayQueue, values: Options, environment: Environment
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
   const lines = Object.entries(states).map(([state, count]) => `${state.padEnd(9)}${count}${state === 'waiting' ? age : ''}\n`)
   // All jobs together may not fit in memory, so the JSON is printed in parts, too.
-  environment.out(values.json ? `${shownText(JSON.stringify({ path: queue.path, ...counts })).slice(0, -1)},"failures":[` : lines.join(''))
+  environment.out(
+    values.json ? `${shownText(JSON.stringify({ path: queue.path, ...counts })).slice(0, -1)},"failures":[` : lines.join(''),
+  )
   let count = 0
   for await (const job of queue.allFailures()) {
     environment.out(values.json ? `${count === 0 ? '' : ','}${shownText(JSON.stringify(jobJson(job)))}` : jobText(job))
@@ -96,11 +99,14 @@ async function mend(
   const queue = new DelayQueue(client, path, acl.some(({ scheme }) => scheme !== 'world') ? { acl } : {})
   if (isAll && action === 'discard' && !values.yes) {
     const question = `Delete all ${await queue.failed.size()} failed jobs of ${shownText(path)}?`
-    if (values.json || !(await isAgreedTo(question, environment))) throw new CommandError('No job was discarded. Confirm with --yes')
+    if (values.json || !(await isAgreedTo(question, environment)))
+      throw new CommandError('No job was discarded. Confirm with --yes')
   }
   const [done, busy, batch] = [[] as string[], [] as string[], [] as FailedJob[]]
   const flush = async (): Promise<void> => {
-    const outcomes = await Promise.allSettled(batch.splice(0).map(async (job) => ((await job[action]()) ? done : busy).push(idOf(job))))
+    const outcomes = await Promise.allSettled(
+      batch.splice(0).map(async (job) => ((await job[action]()) ? done : busy).push(idOf(job))),
+    )
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
   const verb = `${action.replace(/e$/, '')}ed`
@@ -135,6 +141,10 @@ function jobText(job: FailedJob): string {
   const { data, encoding } = dataJson({ data: job.data, isNull: false })
   const isCut = encoding !== 'utf8' || (data ?? '').length > DATA_SHOWN_MAX
   const shown = `${encoding === 'utf8' ? data?.slice(0, DATA_SHOWN_MAX) : ''}${isCut ? `... (${job.data.length} bytes)` : ''}`
-  const lines = [`${idOf(job)}  failed at ${new Date(job.failedAtMs).toISOString()}`, `  reason  ${job.reason ?? 'unknown'}`, `  data    ${shown}`]
+  const lines = [
+    `${idOf(job)}  failed at ${new Date(job.failedAtMs).toISOString()}`,
+    `  reason  ${job.reason ?? 'unknown'}`,
+    `  data    ${shown}`,
+  ]
   return `\n${lines.map(escapeControls).join('\n')}\n`
 }

@@ -6,6 +6,7 @@ import { badArguments } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
 import { type Warned, warn } from './warning-logger.ts'
 
+export { withoutTemporaryEntries } from '@tskeeper/protocol'
 export { asError, inspected, messageOf, report } from './callbacks.ts'
 export { printedCopy, withJson } from './json-form.ts'
 export { type FoundNode, hooksOf, type WriteGuard } from './recipe-hooks.ts'

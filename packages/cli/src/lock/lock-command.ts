@@ -11,9 +11,9 @@ import { clientOptions } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
 import { type Environment, withTextOnStderr } from '../environment.ts'
+import { inheritedAcl } from '../inherited-acl.ts'
 import { programArguments } from '../program-file.ts'
 import { ShellError } from '../shell/shell-error.ts'
-import { inheritedAcl } from '../inherited-acl.ts'
 import { ProcessGroup } from './process-group.ts'
 import {
   EXIT_LOST,

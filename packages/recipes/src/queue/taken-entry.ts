@@ -320,13 +320,13 @@ export class TakenEntry implements AsyncDisposable {
 
   /** The ACL with which the new nodes at `targets` get that of `path`. */
   async #copyAcl(path: string, ...targets: readonly (string | undefined)[]): Promise<readonly Acl[]> {
-    const { acl } = await this.#zk.getAcl(path)
+    const acl = await lastingAcl(this.#zk, path)
     // Servers hide the hashes of passwords from clients without the permission `admin`.
     if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return acl
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
     // The claim was created with the open ACL. If it has another one, the servers let new nodes inherit (`acl.inherit`).
     const inherited = await Promise.all([
-      this.#zk.getAcl(this.#claim.path).then((claim) => claim.acl),
+      lastingAcl(this.#zk, this.#claim.path),
       ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentOf(target)))),
     ])
     if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL
@@ -363,10 +363,14 @@ export class TakenEntry implements AsyncDisposable {
   }
 }
 
+async function lastingAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
+  return checks.withoutTemporaryEntries((await zk.getAcl(path)).acl)
+}
+
 /** The ACL of a node, or of its nearest existing ancestor. */
 async function nearestAcl(zk: ZooKeeper, path: string): Promise<readonly Acl[]> {
   try {
-    return (await zk.getAcl(path || '/')).acl
+    return await lastingAcl(zk, path || '/')
   } catch (error) {
     if (path === '' || !isZooKeeperError(error, 'NO_NODE')) throw error
     return await nearestAcl(zk, parentOf(path))

@@ -56,7 +56,7 @@ test.each([true, false])('a consumer without admin moves protected jobs only if 
   const queue = new FifoQueue(zk, '/app/jobs')
   await (inherits ? queue : new FifoQueue(zk, queue.path, { acl })).put('job')
   const retrying = (await queue.take()).retry({ delayMs: 0 })
-  if (!inherits) return expect(retrying).rejects.toMatchObject({ code: 'NO_AUTH' })
+  if (!inherits) return await expect(retrying).rejects.toMatchObject({ code: 'NO_AUTH' })
   await retrying
   await (await queue.take()).fail({ reason: 'why' })
   const stranger = await world.client()

@@ -68,7 +68,11 @@ test('a waiting consumer wakes for a new entry, a released one and one that beco
   const [queue, theirs] = [new DelayQueue(zk, PATH), new DelayQueue(other, PATH)]
   await theirs.put('released', { delayMs: 0 })
   const held = await theirs.take()
-  const changes = { new: () => theirs.put('new', { delayMs: 0 }), released: () => held.release(), due: () => theirs.put('due', { delayMs: 50 }) }
+  const changes = {
+    new: () => theirs.put('new', { delayMs: 0 }),
+    released: () => held.release(),
+    due: () => theirs.put('due', { delayMs: 50 }),
+  }
   for (const [text, change] of Object.entries(changes)) {
     const taking = queue.take()
     await until(async () => (await other.children(`${PATH}/waiting`).catch(() => [])).length === 1)
@@ -84,7 +88,8 @@ test('a key stays taken while another client retries its entry, and is free as s
   const lists = await follow(zk)
   const [queue, theirs] = [new FifoQueue(zk, PATH), new FifoQueue(other, PATH)]
   await theirs.put('first', KEY)
-  for (let round = 0; round < 20; round++) await Promise.all([(await theirs.take()).retry({ delayMs: 0 }), queue.put('twice', KEY)])
+  for (let round = 0; round < 20; round++)
+    await Promise.all([(await theirs.take()).retry({ delayMs: 0 }), queue.put('twice', KEY)])
   expect(await queue.size()).toBe(LENGTH + 1)
   await (await theirs.take()).acknowledge()
   await queue.put('second', KEY)

@@ -135,7 +135,8 @@ class Trial {
   private async observe(zk: ZooKeeper, machine: Machine): Promise<void> {
     const ballast = `/jobs/entries/retry-1-${2 * machine.wallMs()}-entry-000-`
     const options = { mode: 'persistent-sequential', withParents: true } as const
-    if (this.site.world.seed % 2 === 1) await Promise.allSettled(Array.from({ length: 110 }, () => zk.create(ballast, '', options)))
+    if (this.site.world.seed % 2 === 1)
+      await Promise.allSettled(Array.from({ length: 110 }, () => zk.create(ballast, '', options)))
     for (const queue = new FifoQueue(zk, '/jobs'); ; await sleep(machine, 100)) {
       const record = await zk.get('/make-up/record').catch(() => null)
       const timeMs: number = Object(record?.json()).timeMs ?? this.recordedMs

@@ -139,7 +139,10 @@ test('make-up runs each period of a schedule with jitter once, also after an out
   const schedule = (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1) * HOUR_MS + random.next() * 60_000
   await visit(site, 0.5, { schedule, missed: 'make-up' })
   const hours = await visit(site, 50.5, { schedule, missed: 'make-up', forMs: 8_000 })
-  expect([hours.map((hour) => Math.floor(Number(hour))), site.errors]).toEqual([Array.from({ length: 50 }, (_, index) => index + 1), []])
+  expect([hours.map((hour) => Math.floor(Number(hour))), site.errors]).toEqual([
+    Array.from({ length: 50 }, (_, index) => index + 1),
+    [],
+  ])
 })
 
 test('each skipped period is logged, and one line stands for those beyond a hundred', async () => {
@@ -155,8 +158,12 @@ test('each skipped period is logged, and one line stands for those beyond a hund
 test('a period that exceeds timeoutMs has failed, and a handler that hangs does not stop the schedule', async () => {
   const site = new Site(1)
   const reasons: unknown[] = []
-  const handler = ({ signal }: Period) => new Promise(() => signal.addEventListener('abort', () => reasons.push(signal.reason.code)))
+  const handler = ({ signal }: Period) =>
+    new Promise(() => signal.addEventListener('abort', () => reasons.push(signal.reason.code)))
   const hours = await visit(site, -SHORTLY, { schedule: HOUR_MS, missed: 'make-up', timeoutMs: 100, handler, forMs: 6_500 })
-  expect([hours, reasons]).toEqual([[0, 0], ['TIMEOUT', 'TIMEOUT']])
+  expect([hours, reasons]).toEqual([
+    [0, 0],
+    ['TIMEOUT', 'TIMEOUT'],
+  ])
   expect(site.errors).toEqual([expect.stringContaining('failed'), expect.stringContaining('failed')])
 })
