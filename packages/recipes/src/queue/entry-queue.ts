@@ -9,7 +9,7 @@ import { Lock } from '../lock/lock.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
 import { firstOf, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { recheckMs } from '../session/keep-running.ts'
-import { isOutOfRoom, isSessionOver, recover, untilConnected } from '../session/persevere.ts'
+import { doubledMs, isOutOfRoom, isSessionOver, recover, untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
 import type { Backlog } from './backlog.ts'
@@ -27,6 +27,9 @@ const LOOK_AGAIN_MS = 60_000
 const STANDSTILLS_MAX = 3
 /** The most entries that a consumer claims in one round trip. */
 const BATCH_MAX = 64
+/** The longest pause of a worker that has lost all entries of a batch to others, the first time and at all. */
+const LOSS_MS = 10
+const LOSS_MS_MAX = 100
 
 const ONE_SLOT: Slots = { free: 1, isolates: false, isIdle: true }
 
@@ -252,6 +255,7 @@ export class EntryQueue<T = never> {
   /** Claims the first entries that are due and still exist. If there is none, returns when the next is due, or infinity. */
   async #takeDue(first: Look, slots: Slots, signal: AbortSignal): Promise<Batch | number> {
     const tried: string[] = []
+    let losses = 0
     for (let [backlog, claims] = first; ; [backlog, claims] = await this.look(signal)) {
       const { names, nextMs } = this.#firstDue(backlog, new Set([...claims, ...tried]), Math.min(slots.free, this.#batchMax))
       if (names.length === 0) return nextMs
@@ -265,6 +269,9 @@ export class EntryQueue<T = never> {
       this.#batchMax = entries.length < names.length ? doubled : Math.max(this.#batchMax, doubled)
       if (entries.length > 0) return { entries, isSuspect }
       tried.push(...names.map(({ name }) => name))
+      // Workers that try again at once would keep racing for the same entries.
+      if (slots !== ONE_SLOT)
+        await pause(this.zk, this.zk.runtime.random.next() * doubledMs(LOSS_MS, LOSS_MS_MAX, ++losses), signal)
     }
   }
 

@@ -31,7 +31,7 @@ const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 
-/** A retry would wrap the request's promise, which would then settle after later events. */
+/** A retry would wrap the request's promise, which would then settle after later events. Without zxids, that costs a new list. */
 const AT_THE_REPLY = { retry: retries.none }
 
 /** The entries of a queue, at least as new as the call. They change with later calls, so use them before the next `await`. */
@@ -158,22 +158,26 @@ class QueueView {
 
   #load(names: readonly string[], stat: Stat | null): void {
     this.#backlog.replace(names)
-    this.#events = []
+    this.#takeEventsUntil(stat)
     if (this.#watch !== null) this.#stat = stat
   }
 
   /** Applies the events if they explain the Stat. */
   #catchUp(stat: Stat | null): boolean {
-    const [before, events] = [this.#stat, this.#events]
+    const [before, events] = [this.#stat, this.#takeEventsUntil(stat)]
     if (before === undefined || before?.czxid !== stat?.czxid) return false
     if (before === null || stat === null) return true
-    // Servers before 3.9 send no zxid with an event.
     const pzxid = events.length === 0 ? before.pzxid : (events.at(-1)?.zxid ?? stat.pzxid)
     if (stat.cversion !== ((before.cversion + events.length) | 0) || stat.pzxid !== pzxid) return false
     for (const { type, path } of events) this.#backlog[type === 'created' ? 'add' : 'delete'](nameOf(path))
     this.#stat = stat
-    this.#events = []
     return true
+  }
+
+  /** Removes and returns the events that a reply with this Stat reflects. Servers before 3.9 send no zxid with an event. */
+  #takeEventsUntil(stat: Stat | null): WatchEvent[] {
+    const later = this.#events.findIndex(({ zxid }) => stat !== null && zxid !== null && zxid > stat.pzxid)
+    return this.#events.splice(0, later < 0 ? this.#events.length : later)
   }
 
   #onEvent(event: WatchEvent): void {

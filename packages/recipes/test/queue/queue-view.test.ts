@@ -96,6 +96,22 @@ test('a key stays taken while another client retries its entry, and is free as s
   expect([decodeText((await theirs.take()).data), lists()]).toEqual(['second', 0])
 })
 
+test('events that overtake a reply in a wrapped client cause no new list', async () => {
+  await using world = await World.start({})
+  const [zk, other] = [await world.client(), await world.client()]
+  await lengthen(other)
+  const lists = await follow(zk)
+  const exists = zk.exists.bind(zk)
+  vi.spyOn(zk, 'exists').mockImplementationOnce(async (path) => {
+    const stat = await exists(path)
+    await new FifoQueue(other, PATH).put('job')
+    await zk.sync()
+    return stat
+  })
+  const queue = new FifoQueue(zk, PATH)
+  expect([await queue.size(), await queue.size(), lists()]).toEqual([LENGTH, LENGTH + 1, 0])
+})
+
 test('an entry whose events the servers withhold is found all the same', async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
