@@ -8,9 +8,8 @@ import { Connector } from './connector.ts'
 import type { Environment } from './environment.ts'
 import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
-import { whyAway } from './members/ask-member.ts'
 import { DIFFERENCE_ADVICE } from './members/digests.ts'
-import { capital, isUnlocated, STRANGER_ADVICE, softwareOf } from './members/facts.ts'
+import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
 import { isReliable, type MemberStanding, measure, type Standing } from './members/standing.ts'
 
 const TIMEOUT_SECONDS = 300
@@ -136,7 +135,7 @@ function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): stri
   if (isUp) return whyDetached
   return facts.diagnosis?.serving_state === 'serving'
     ? 'It is electing a leader, and keeps its clients meanwhile.'
-    : whyAway(facts)
+    : whyNot(facts)
 }
 
 function statusText(standing: Standing): string {

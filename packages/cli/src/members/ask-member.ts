@@ -6,14 +6,13 @@ import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/tools'
 import { askAdmin, hostPortOf } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
 import type { Connector } from '../connector.ts'
-import { type ClientPortAnswer, type Diagnosis, isUnlocated, type MemberFacts, whyNot } from './facts.ts'
+import { type ClientPortAnswer, type Diagnosis, type MemberFacts, TLS_ADVICE } from './facts.ts'
 import { type HostPort, type Place } from './member-places.ts'
 
 const ADMIN_TIMEOUT_MS = 5000
 const USUAL_ADMIN_PORT = '8080'
 /** The releases that lack the word `admn`. They would log it as a malformed request. */
 const WITHOUT_ANNOUNCEMENT = /^(ZooKeeper |tskeeper 0\.[123]\.)/
-const TLS_ADVICE = 'your TLS settings with --client-configuration FILE, or the admin ports with --admin'
 const SAYS_NOTHING = `it accepts the connection but sends nothing. Either the server is hung, or this is a TLS port, in which case pass ${TLS_ADVICE}`
 const DROPS = `it closes the connection at once. The server is probably at maxCnxns or maxClientCnxns, or this is a TLS port. Pass ${TLS_ADVICE}`
 
@@ -120,14 +119,6 @@ async function askByClientPort(
   }
   const hasOtherId = seen.some((diagnosis) => diagnosis.instance === instance && !isSame(diagnosis))
   return { ...byGuess(unexamined(problem ?? 'its admin port has no HTTPS'), answer), instance, hasOtherId }
-}
-
-/** Like `whyNot`, but a member that could not be asked is not told to open a plain port. */
-export function whyAway(facts: MemberFacts): string {
-  if (!isUnlocated(facts)) return whyNot(facts)
-  return facts.place.secure === undefined
-    ? 'Its client port is unknown. Name all members, separated by commas, or add the port that it has to its server.N line.'
-    : `It has only a TLS port, and its admin port was not found. Pass ${TLS_ADVICE}.`
 }
 
 function adminUrls(host: string, admin: AdminPlace, isTlsRequired: boolean): URL[] {

@@ -147,17 +147,20 @@ export function isStranger({ id }: MemberFacts, membership: Membership | null): 
 
 export const STRANGER_ADVICE = 'No member has this address. If the server was removed, take it out of TSKEEPER_SERVER.'
 
+export const TLS_ADVICE = 'your TLS settings with --client-configuration FILE, or the admin ports with --admin'
+
 /** Explains why a member is not serving, using its own reason if it reports one. */
-export function whyNot({ diagnosis, client, adminProblem }: MemberFacts): string {
+export function whyNot({ place, diagnosis, client, adminProblem }: MemberFacts): string {
   if (diagnosis?.reason != null) return diagnosis.reason
   if (diagnosis?.serving_state === 'read-only' || client.kind === 'report')
     return 'It has no leader and serves in read-only mode.'
   if (client.kind === 'not serving') return 'It is looking for a leader, or still starting.'
   if (client.kind === 'foreign') return 'Something other than a ZooKeeper server answers on its client port.'
   if (client.kind === 'silent') return `Its client port does not answer: ${client.problem}.`
-  if (adminProblem === null)
-    return 'Its client port is unknown. Append it to its server.N line, as in ;2181, or name all members.'
-  return `Its admin port gives no diagnosis: ${adminProblem}.`
+  if (adminProblem !== null) return `Its admin port gives no diagnosis: ${adminProblem}.`
+  return place.secure === undefined
+    ? 'Its client port is unknown. Name all members, separated by commas, or add the port that it has to its server.N line.'
+    : `It has only a TLS port, and its admin port was not found. Pass ${TLS_ADVICE}.`
 }
 
 /** The members that returned a diagnosis. */

@@ -136,25 +136,28 @@ test('a client that loses the permission to list the queue gets NO_AUTH', async 
   expect(await new FifoQueue(zk, PATH).size()).toBe(LENGTH)
 })
 
-test.each(['connection', 'session', 'watch', 'directory'])('the view is right after the loss of its %s', async (loss) => {
-  await using world = await World.start()
-  const [zk, other] = [await world.proxied({ renewSession: true }), await world.client()]
-  await lengthen(other)
-  const lists = await follow(zk)
-  const losing = {
-    connection: () => world.cutAndReconnect(zk),
-    session: () => world.expire(zk),
-    watch: () => zk.removeWatches(ENTRIES),
-    directory: () => other.delete(ENTRIES, { recursive: true }).then(() => lengthen(other)),
-  }[loss]?.()
-  if (loss === 'directory') await losing
-  await Promise.all([losing, new FifoQueue(other, PATH).put('job')])
-  const queue = new FifoQueue(zk, PATH)
-  await (await queue.take()).acknowledge()
-  const before = lists()
-  await queue.put('next')
-  expect([decodeText((await queue.take()).data), await queue.size(), lists()]).toEqual(['next', LENGTH + 1, before])
-})
+test.each(['connection', 'session', 'watch', 'directory'] as const)(
+  'the view is right after the loss of its %s',
+  async (loss) => {
+    await using world = await World.start()
+    const [zk, other] = [await world.proxied({ renewSession: true }), await world.client()]
+    await lengthen(other)
+    const lists = await follow(zk)
+    const losing = {
+      connection: () => world.cutAndReconnect(zk),
+      session: () => world.expire(zk),
+      watch: () => zk.removeWatches(ENTRIES),
+      directory: () => other.delete(ENTRIES, { recursive: true }).then(() => lengthen(other)),
+    }[loss]()
+    if (loss === 'directory') await losing
+    await Promise.all([losing, new FifoQueue(other, PATH).put('job')])
+    const queue = new FifoQueue(zk, PATH)
+    await (await queue.take()).acknowledge()
+    const before = lists()
+    await queue.put('next')
+    expect([decodeText((await queue.take()).data), await queue.size(), lists()]).toEqual(['next', LENGTH + 1, before])
+  },
+)
 
 test('a client that no longer reads a busy queue drops its watch', async () => {
   await using world = await World.start()

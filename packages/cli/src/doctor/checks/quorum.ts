@@ -1,5 +1,4 @@
 import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/tools'
-import { whyAway } from '../../members/ask-member.ts'
 import {
   capital,
   type EnsembleFacts,
@@ -8,6 +7,7 @@ import {
   isUnlocated,
   type MemberFacts,
   STRANGER_ADVICE,
+  whyNot,
 } from '../../members/facts.ts'
 import type { Finding } from '../finding.ts'
 
@@ -31,14 +31,14 @@ export function checkQuorum({ members, membership }: EnsembleFacts): readonly Fi
 function aloneAndAway(member: MemberFacts): Finding {
   return {
     severity: 'error',
-    problem: `${capital(member.name)} serves no clients. ${whyAway(member)}`,
+    problem: `${capital(member.name)} serves no clients. ${whyNot(member)}`,
     meaning: 'Clients can neither read nor write here.',
     remedy: `Start the server, or look for the reason at the end of its log.${tlsHint([member])}`,
   }
 }
 
 function noQuorum({ members }: Membership, missing: readonly number[], away: readonly MemberFacts[]): Finding {
-  const reasons = away.map((member) => `${capital(member.name)} (${member.address}): ${whyAway(member)}`)
+  const reasons = away.map((member) => `${capital(member.name)} (${member.address}): ${whyNot(member)}`)
   const voterCount = [...members.values()].filter(({ role }) => role === 'participant').length
   return {
     severity: 'error',
@@ -51,7 +51,7 @@ function noQuorum({ members }: Membership, missing: readonly number[], away: rea
 function oneAway(member: MemberFacts, isFragile: boolean): Finding {
   return {
     severity: 'warning',
-    problem: `${capital(member.name)} (${member.address}) serves no clients. ${whyAway(member)}`,
+    problem: `${capital(member.name)} (${member.address}) serves no clients. ${whyNot(member)}`,
     meaning: isFragile
       ? 'The ensemble is serving, but will stop if one more voter fails.'
       : 'The ensemble is serving. The clients of this member have moved to other members.',
