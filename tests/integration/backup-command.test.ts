@@ -171,3 +171,24 @@ test.each([
 ])('%j is refused', async (words, message) => {
   expect(await backUp(1, ...words)).toEqual({ code: 1, out: '', error: expect.stringContaining(message) })
 })
+
+test.each([0, 1, 30])('after a loss of all data and %i new writes, the last good backup leaves the rotation', async (writes) => {
+  const rotate = async (server: ServerFixture) => {
+    const { out, error } = await backUp(server.port, '.', '--keep', '1', '--json')
+    return { path: JSON.parse(out).path, error }
+  }
+  await using lost = await ServerFixture.start(UNLIMITED)
+  const client = await lost.connect()
+  await client.create('/app')
+  await rotate(lost)
+  // The same history, although no node stays.
+  await client.delete('/app')
+  await client.create('/app')
+  const good = await rotate(lost)
+  await using fresh = await ServerFixture.start(UNLIMITED)
+  const writer = await fresh.connect()
+  for (let count = 0; count < writes; count++) await writer.create(count === 0 ? '/app' : `/app/${count}`)
+  const [first, , last] = [await rotate(fresh), await rotate(fresh), await rotate(fresh)]
+  expect([good.error, first.error, last.error]).toEqual(['', expect.stringContaining('have lost their data'), ''])
+  expect(readdirSync(directory).map((name) => join(directory, name))).toEqual([good.path, `${good.path}.keep`, last.path])
+})

@@ -4,9 +4,11 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { connect, retries, type ZooKeeper } from '@tskeeper/client'
 import { beginSnapshot } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
-import { afterAll, expect, test, vi } from 'vitest'
+import { openBackup } from '@tskeeper/server/backup'
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { Workbench } from '../../packages/core/test/txn/workbench.ts'
@@ -53,7 +55,7 @@ test('restores a backup on all members through any one of them, and compares the
   const { exitCode, stdout, stderr } = await restore('backup', [ensemble.adminUrl(follower)])
   expect([exitCode, stderr]).toEqual([0, ''])
   expect(stdout).toMatch(/^Backup: +6 nodes and 1 session of zxid 0x1[0-9a-f]{8}; its last change was just now/)
-  expect(stdout).toMatch(/^Replaces: +8 nodes and 1 session of zxid .*; 0 sessions will end/m)
+  expect(stdout).toMatch(/^Replaces: +8 nodes and 1 session of zxid .*; 1 session will end/m)
   expect(stdout).toContain(`server ${leader} at 127.0.0.1:${ensemble.clientPort(leader)} leads, 8 nodes`)
   expect(stdout).toMatch(/^Restored\. 3 members of 3 have 6 nodes\.$/m)
 
@@ -189,4 +191,91 @@ test('refuses if a follower has no room for the uncompressed backup, although on
   freeBytes.mockImplementation((path) => disk.reserve_bytes + (path === disk.path ? 400_000 : 600_000))
   const { exitCode, stderr } = await restore('large.gz', [ensemble.adminUrl(leader)])
   expect([exitCode, stderr.match(/Server \d needs/g)]).toEqual([1, [`Server ${follower} needs`]])
+})
+
+/** Makes a backup between the first and the second step of each session. Returns the names of the sessions that outlive its restore. */
+async function survivorsOf(
+  fixture: { port: number; admin: string },
+  restoreWith: (file: string) => Promise<unknown>,
+): Promise<string[]> {
+  const take = (zk: ZooKeeper, path: string) => zk.create(path, '', { mode: 'ephemeral' })
+  const steps: Record<string, readonly [before: boolean, after: (zk: ZooKeeper, path: string) => Promise<unknown>]> = {
+    idle: [false, (zk, path) => take(zk, path).then(() => zk.delete(path))],
+    holding: [true, (zk, path) => zk.set(path, 'other data')],
+    released: [true, (zk, path) => zk.delete(path)],
+    acquired: [false, take],
+    again: [true, (zk, path) => zk.delete(path).then(() => take(zk, path))],
+  }
+  const clients = new Map<string, ZooKeeper>()
+  for (const [name, [holds]] of Object.entries(steps)) {
+    const zk = await connect(`127.0.0.1:${fixture.port}`, { logger: silentLogger, sessionTimeoutMs: 30_000 })
+    onTestFinished(() => zk.close({ deadlineMs: 0 }))
+    clients.set(name, zk)
+    if (holds) await take(zk, `/${name}`)
+  }
+  const response = await fetch(`${fixture.admin}/commands/snapshot`, { headers: { authorization: 'ip' } })
+  writeFileSync(join(FOLDER, 'locks'), new Uint8Array(await response.arrayBuffer()))
+  for (const [name, zk] of clients) await steps[name]?.[1](zk, `/${name}`)
+  await restoreWith('locks')
+  for (const zk of clients.values()) await zk.sync('/', { retry: retries.bounded({ attemptsMax: 50 }) }).catch(() => undefined)
+  const survivors = [...clients].filter(([, zk]) => zk.state !== 'expired').map(([name]) => name)
+  await using reader = await connect(`127.0.0.1:${fixture.port}`)
+  const nodes = (await reader.children('/')).filter((name) => name !== 'zookeeper')
+  expect(nodes.sort()).toEqual(survivors.filter((name) => steps[name]?.[0]).sort())
+  return survivors
+}
+
+test.each([
+  { flags: [], text: '3 sessions will end', warning: /^$/, survivors: ['idle', 'holding'] },
+  { flags: ['--end-sessions'], text: '5 sessions will end', warning: /^$/, survivors: [] },
+  {
+    flags: ['--keep-sessions'],
+    text: '0 sessions will end',
+    warning: /nodes of 3 sessions have changed/,
+    survivors: ['idle', 'holding', 'released', 'acquired', 'again'],
+  },
+])(
+  'through a follower, a restore ends the sessions that it has announced: $flags',
+  async ({ flags, text, warning, survivors }) => {
+    await using ensemble = await EnsembleFixture.start(3, OPTIONS)
+    const follower = (await ensemble.whenServing()) === 1 ? 2 : 1
+    const place = { port: ensemble.clientPort(follower), admin: ensemble.adminUrl(follower) }
+    const restoreWith = async (file: string): Promise<void> => {
+      const outcome = await restore(file, [place.admin], ...flags)
+      expect(outcome).toEqual({ exitCode: 0, stdout: expect.stringContaining(text), stderr: expect.stringMatching(warning) })
+    }
+    expect(await survivorsOf(place, restoreWith)).toEqual(survivors)
+  },
+)
+
+test('over HTTP, a standalone server ends the sessions whose nodes have changed, and its files agree', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const post = (file: string, query = '') =>
+    fetch(`${server.adminUrl}/commands/restore${query}`, {
+      method: 'POST',
+      headers: { authorization: 'ip' },
+      body: readFileSync(join(FOLDER, file)),
+    })
+  const restoreWith = async (file: string): Promise<void> => {
+    expect([(await post(file, '?end_sessions=some')).status, (await post(file)).status]).toEqual([400, 200])
+    expect((await openBackup(server.dataFolder, null, FOLDER)).sessionIds.size).toBe(2)
+  }
+  expect(await survivorsOf({ port: server.port, admin: server.adminUrl }, restoreWith)).toEqual(['idle', 'holding'])
+})
+
+test('a new ensemble keeps the sessions of a backup with a warning, and ends them on request', async () => {
+  await using old = await ServerFixture.start(ADMIN)
+  await (await old.connect()).create('/lock', '', RawCreateMode.ephemeral)
+  const response = await fetch(`${old.adminUrl}/commands/snapshot`, { headers: { authorization: 'ip' } })
+  writeFileSync(join(FOLDER, 'old'), new Uint8Array(await response.arrayBuffer()))
+  for (const flags of [[], ['--end-sessions']]) {
+    await using server = await ServerFixture.start(ADMIN)
+    const { stderr } = await restore('old', [server.adminUrl], ...flags)
+    await using zk = await connect(`127.0.0.1:${server.port}`)
+    const isKept = flags.length === 0
+    expect([stderr.includes('1 session that these servers do not know'), (await zk.exists('/lock')) !== null]).toEqual([
+      isKept,
+      isKept,
+    ])
+  }
 })

@@ -24,6 +24,13 @@ export { MissedEvents, type ResumedWatches } from './database/missed-events.ts'
 export type { AskedPart } from './database/multi-applier.ts'
 export { OwnedDeletion } from './database/owned-deletion.ts'
 export { RecentChanges } from './database/recent-changes.ts'
+export {
+  EphemeralMarks,
+  endRestoredSessions,
+  SESSION_ENDINGS,
+  type SessionEnding,
+  sharesSessions,
+} from './database/restored-sessions.ts'
 export type {
   SnapshotAclList,
   SnapshotDigest,

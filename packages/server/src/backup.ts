@@ -5,6 +5,7 @@ import {
   beginBackup,
   Database,
   DatabaseRestorer,
+  EphemeralMarks,
   isPlaceholderAcl,
   OPEN_ACL_ID,
   type SnapshotAclList,
@@ -15,7 +16,7 @@ import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { PastTree } from '@tskeeper/history/past-tree'
 import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
-import { type ByteReader, Perm, utf8Read } from '@tskeeper/protocol/server'
+import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
@@ -32,12 +33,28 @@ import { WALL_CLOCK } from './runtime/node/wall-clock.ts'
  */
 const LENGTH_MAX = 1 << 30
 const PIECE_BYTES = 256 * 1024
+const SLASH = 0x2f
 /**
  * The offset of mtime from the end of a node, which ends with: long mtime | int version, cversion, aversion | long owner, pzxid.
  */
 const MTIME_FROM_END = 36
+const OWNER_FROM_END = 16
+const PZXID_FROM_END = 8
+const CVERSION_FROM_END = 24
+const CTIME_FROM_END = 44
+const CZXID_FROM_END = 60
 /** The offset of the ACL id from the end of a node. It precedes the 60 bytes of the Stat. */
 const ACL_ID_FROM_END = 68
+
+/** The facts that show whether one backup continues the history of another. */
+export interface BackupOrigin {
+  /** The zxid of the last restore, or 0. */
+  restoredAt: number
+  /** How many children the root has ever had. */
+  rootCreateCount: number
+  /** The czxid, ctime and path of each child of the root, as one text. */
+  readonly rootChildren: Set<string>
+}
 
 export interface Backup {
   /** The zxid of the backup's last transaction. */
@@ -68,6 +85,9 @@ export interface Backup {
   readonly sizeBytes: number
   /** The size without compression. `openBackup` always sets it. */
   readonly plainBytes?: number
+  /** `openBackup` always sets these two. `markOf` is that of `EphemeralMarks`. */
+  readonly marks?: { markOf(sessionId: bigint): string }
+  readonly origin?: BackupOrigin
   /** Streams the snapshot, for upload to a server. */
   read(): AsyncIterable<Uint8Array>
 }
@@ -171,6 +191,8 @@ async function lookThrough(path: string, replayedCount: number | null): Promise<
     isRootOpen: target.isRootOpen,
     sizeBytes: new NodeDisk().size(path),
     plainBytes,
+    marks: target.marks,
+    origin: target.origin,
     read: () => piecesOf(path),
   }
 }
@@ -197,6 +219,8 @@ class LookingTarget implements SnapshotTarget {
   readonly sessionIds = new Set<bigint>()
   readonly pathsWithoutAcl: string[] = []
   isRootOpen = false
+  readonly marks = new EphemeralMarks()
+  readonly origin: BackupOrigin = { restoredAt: 0, rootCreateCount: 0, rootChildren: new Set() }
   private readonly aclIds = new Set([OPEN_ACL_ID])
   private readonly openAclIds = new Set([OPEN_ACL_ID])
 
@@ -216,7 +240,22 @@ class LookingTarget implements SnapshotTarget {
     if (changedMs > this.newestMs && !pathOf(reader).startsWith('/zookeeper/')) this.newestMs = changedMs
     if (!this.aclIds.has(numberAt(view, end - ACL_ID_FROM_END))) this.pathsWithoutAcl.push(pathOf(reader))
     if (reader.sliceLength <= 0) this.isRootOpen = this.openAclIds.has(numberAt(view, end - ACL_ID_FROM_END))
+    const owner = view.getBigInt64(end - OWNER_FROM_END)
+    if (owner !== 0n && this.sessionIds.has(owner)) this.marks.add(owner, pathOf(reader), numberAt(view, end - CZXID_FROM_END))
+    this.noteOrigin(reader)
     reader.position = end
+  }
+
+  private noteOrigin(reader: ByteReader): void {
+    const { bytes, view, end, sliceStart, sliceLength } = reader
+    const { origin } = this
+    const czxid = numberAt(view, end - CZXID_FROM_END)
+    if (sliceLength <= 0) origin.rootCreateCount = view.getInt32(end - CVERSION_FROM_END)
+    // Servers create their own nodes without a transaction.
+    else if (czxid === 0) {
+      if (pathOf(reader) === ReservedPath.config) origin.restoredAt = numberAt(view, end - PZXID_FROM_END)
+    } else if (bytes.lastIndexOf(SLASH, sliceStart + sliceLength - 1) === sliceStart)
+      origin.rootChildren.add(`${czxid} ${numberAt(view, end - CTIME_FROM_END)} ${pathOf(reader)}`)
   }
 
   finishRestore(zxid: number): void {

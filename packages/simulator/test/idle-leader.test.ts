@@ -11,7 +11,7 @@ test('a leader with leaderServes=no reports a restore only when a quorum has the
   const data = dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   let epochsAtReport = 0
   const restoring = data.takeSnapshot().then(async (backup) => {
-    await data.restore(backup.read(), true)
+    await data.restore(backup.read(), { isAnew: true, ending: 'changed' })
     epochsAtReport = trio.log.filter((line) => line.startsWith('LEADING in epoch')).length
   })
   await Promise.all([restoring, trio.until(() => epochsAtReport > 0)])

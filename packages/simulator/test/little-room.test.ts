@@ -31,7 +31,7 @@ async function restore(trio: Trio): Promise<string> {
   const outcomes: string[] = []
   data
     .takeSnapshot()
-    .then((backup) => data.restore(backup.read(), true))
+    .then((backup) => data.restore(backup.read(), { isAnew: true, ending: 'changed' }))
     .then(
       () => outcomes.push('restored'),
       (error: Error) => outcomes.push(error.message),

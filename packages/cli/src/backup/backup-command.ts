@@ -1,6 +1,6 @@
 // `tskeeper backup`: downloads a snapshot from a member that is up to date, and checks it as `restore` would.
 
-import { dirname } from 'node:path'
+import { basename, dirname } from 'node:path'
 import { counterOf, hexText } from '@tskeeper/protocol/basics'
 import { type Backup, CorruptSnapshotError, missingAclText, openBackup, UnusableSnapshotError } from '@tskeeper/server/backup'
 import { readAnswer, requestAdmin, withProgress } from '../admin-client.ts'
@@ -14,7 +14,7 @@ import { differenceText } from '../members/digests.ts'
 import { capital, whyNot } from '../members/facts.ts'
 import { isReliable, type MemberStanding, measure, type Standing } from '../members/standing.ts'
 import { counted } from '../restore/restore-text.ts'
-import { backupPath, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
+import { backupPath, backupsBefore, LocalDiskError, PartialBackup, removeAbandoned, rotate } from './backup-files.ts'
 
 /** The member writes the whole snapshot before it answers. */
 const SNAPSHOT_TIMEOUT_MS = 600_000
@@ -88,6 +88,7 @@ async function takeBackup(
         environment.progress?.('Checking the backup')
         const backup = await check(file.path, admin)
         refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
+        await keepIfReplaced(backup, path, file, environment)
         file.publish()
         const doubt = doubtOf(standing, source, backup.zxid)
         if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${facts.name} was up to date.\n`)
@@ -100,6 +101,27 @@ async function takeBackup(
     }
   }
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
+}
+
+/** After a loss of all data, the new backups would otherwise push out all good ones. */
+async function keepIfReplaced(backup: Backup, path: string, file: PartialBackup, environment: Environment): Promise<void> {
+  for (const earlier of backupsBefore(path)) {
+    const last = await openBackup(earlier, null, dirname(path)).catch(() => null)
+    if (last === null) continue
+    const reason = whyNoContinuation(backup, last)
+    if (reason === null) return
+    const problem = `${basename(path)} does not continue the history of ${basename(earlier)}: ${reason}`
+    return environment.error(`Warning: ${problem}. That backup stays until you delete ${file.keep(earlier, problem)}\n`)
+  }
+}
+
+function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
+  if (origin === undefined || last.origin === undefined) return null
+  if (origin.restoredAt > last.zxid && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
+  // The root counts its children, also the deleted ones. A new history starts that count again.
+  const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
+  const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
+  return zxid >= last.zxid && isCounted ? null : 'the servers have lost their data, or belong to another ensemble'
 }
 
 /** The backup must hold all that the leader had committed when the command began. */

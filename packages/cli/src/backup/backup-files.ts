@@ -3,6 +3,7 @@
 
 import {
   closeSync,
+  existsSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -11,6 +12,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  writeFileSync,
   writeSync,
 } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
@@ -19,6 +21,8 @@ import { CommandError } from '../command-error.ts'
 
 /** The names sort by time. Rotation touches no other file. */
 const ROTATED_NAME = /^backup-\d{8}T\d{6}\.\d{3}Z\.snap$/
+/** A file with this ending beside a backup keeps it out of the rotation. */
+const KEPT_ENDING = '.keep'
 const TEMPORARY_NAME = /^\.backup-[\dT.]+Z\.snap\.\d+\.part$/
 /** A temporary file that has not changed for this long was left by a killed command. */
 const ABANDONED_MS = 3_600_000
@@ -69,6 +73,12 @@ export class PartialBackup implements Disposable {
     this.onDisk(() => fsyncSync(this.descriptor))
   }
 
+  /** Keeps an earlier backup out of the rotation. Returns the path of the file that does so, which `publish` makes durable. */
+  keep(earlier: string, reason: string): string {
+    this.onDisk(() => writeFileSync(earlier + KEPT_ENDING, `${reason}\n`))
+    return earlier + KEPT_ENDING
+  }
+
   /** Gives the file its name, durably. */
   publish(): void {
     this.onDisk(() => {
@@ -103,17 +113,23 @@ export class PartialBackup implements Disposable {
 export class LocalDiskError extends CommandError {}
 
 /**
- * Keeps `own` and the backups just before it, `count` in all. Returns the removed paths. Later names stay: they come from a command
- * that runs at the same time, or from before the clock was set back.
+ * The backups before `own` in its directory, the newest first. Later names come from a command that runs at the same time, or from
+ * before the clock was set back.
  */
-export function rotate(own: string, count: number): string[] {
-  const directory = dirname(own)
-  const others = readdirSync(directory).filter((name) => ROTATED_NAME.test(name) && name < basename(own))
-  const removed = others
+export function backupsBefore(own: string): string[] {
+  if (!ROTATED_NAME.test(basename(own))) return []
+  const names = readdirSync(dirname(own)).filter((name) => ROTATED_NAME.test(name) && name < basename(own))
+  return names
     .toSorted()
     .toReversed()
+    .map((name) => join(dirname(own), name))
+}
+
+/** Keeps `own` and the backups just before it, `count` in all, and those out of the rotation. Returns the removed paths. */
+export function rotate(own: string, count: number): string[] {
+  const removed = backupsBefore(own)
+    .filter((path) => !existsSync(path + KEPT_ENDING))
     .slice(count - 1)
-    .map((name) => join(directory, name))
   for (const path of removed) rmSync(path, { force: true })
   return removed
 }

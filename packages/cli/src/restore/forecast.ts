@@ -27,12 +27,14 @@ export interface Forecast {
   /** Everybody has all permissions on `/`. Missing in earlier releases. */
   readonly is_root_open?: boolean
   readonly session_ids: readonly string[]
+  /** For each of these sessions, the checksum of its ephemeral nodes. Only if asked for, and missing in earlier releases. */
+  readonly session_marks?: readonly string[]
   readonly members: readonly ForecastMember[]
 }
 
 /** Throws a `CommandError` with advice if the server cannot restore the ensemble. */
-export async function forecastOf(server: URL, caller: Caller): Promise<Forecast> {
-  const { status, error, fields } = await askAdmin(server, 'restore?forecast=true', caller)
+export async function forecastOf(server: URL, caller: Caller, hasMarks = false): Promise<Forecast> {
+  const { status, error, fields } = await askAdmin(server, `restore?forecast=true${hasMarks ? '&marks=true' : ''}`, caller)
   if (error === null && Array.isArray(fields['members'])) return fields as unknown as Forecast
   if (status === 401 || status === 403) {
     throw new CommandError(`${server.host} refuses: ${error}. A restore ${RIGHTS_ADVICE}`)

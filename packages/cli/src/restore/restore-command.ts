@@ -25,6 +25,7 @@ import { type Forecast, forecastOf } from './forecast.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
 import { checkRoom } from './room.ts'
+import { sessionForecast } from './sessions.ts'
 
 const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
@@ -79,8 +80,10 @@ async function restore(
   if (backup.lacksLogs) environment.error(LOGS_LACKING)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
-  environment.out(replacedText(forecast, backup))
+  const sessions = sessionForecast(forecast, backup, given.ending)
+  environment.out(replacedText(forecast, sessions))
   checkRestorable(forecast)
+  for (const warning of sessions.warnings) environment.error(`Warning: ${warning}\n`)
   const places = given.servers.map((admin) => ({ id: null, client: null, admin }))
   const { members } = await askEnsemble({ places, membership: null, known: [], areAdminsNamed: true }, connector)
   for (const warning of checkRoom(members, backup.plainBytes ?? backup.sizeBytes, backup.sizeBytes)) environment.error(warning)
@@ -92,7 +95,7 @@ async function restore(
   if (backup.sizeBytes > LARGE_BYTES)
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
   const pieces = withProgress(backup.read(), { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }, environment)
-  const { error } = await askAdmin(server, 'restore?anew=true', connector, pieces)
+  const { error } = await askAdmin(server, `restore?anew=true&end_sessions=${given.ending}`, connector, pieces)
   if (error !== null) throw new CommandError(`The backup was not restored: ${error}`)
   environment.progress?.('Comparing the members')
   const { text, isEqual } = await comparisonOf(given, server, forecast, environment)
@@ -109,7 +112,7 @@ async function chooseServer(
   const found: { readonly server: URL; readonly forecast: Forecast }[] = []
   for (const server of servers) {
     try {
-      found.push({ server, forecast: await forecastOf(server, connector) })
+      found.push({ server, forecast: await forecastOf(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
       failures.push(error)

@@ -13,6 +13,8 @@ export interface RestoreArguments extends AdminTarget {
   readonly logs: string | null
   /** The moment to restore from a directory; null for its latest state. */
   readonly moment: Moment | null
+  /** Which sessions of the backup end: the value of the admin command's `end_sessions`. */
+  readonly ending: 'changed' | 'none' | 'all'
   readonly isAgreed: boolean
   readonly isJson: boolean
 }
@@ -29,6 +31,8 @@ const SYNTAX = {
     ...SERVER_OPTIONS,
     server: { ...SERVER_OPTIONS.admin, help: 'here another name of --admin' },
     logs: { value: 'DIRECTORY', help: "the backup's dataLogDir, if it is a separate directory" },
+    'end-sessions': { help: 'end all sessions of the backup (default: those whose ephemeral nodes have changed since)' },
+    'keep-sessions': { help: 'end none of them, although their programs may then be wrong about their locks' },
     yes: { short: 'y', help: 'do not ask for confirmation' },
     json: { help: 'print the result as JSON, and all other text to stderr' },
   },
@@ -43,6 +47,8 @@ export async function readRestoreArguments(args: readonly string[], environment:
   const [backup, ...more] = given.positionals
   if (backup === undefined) throw new CommandError(`BACKUP is missing. ${helpText(SYNTAX)}`)
   if (more.some((word) => !/:\d/.test(word))) throw new CommandError(`Expected one backup, but also got ${more.join(' ')}`)
+  if (values['end-sessions'] && values['keep-sessions'])
+    throw new CommandError('Give only one of --end-sessions and --keep-sessions')
   const admins = [...(values.admin ?? []), ...(values.server ?? [])]
   const target = { ...values, server: more, admin: admins.length === 0 ? undefined : admins }
   return {
@@ -50,6 +56,7 @@ export async function readRestoreArguments(args: readonly string[], environment:
     moment: values.at === undefined ? null : parseMoment('--at', values.at, Date.now()),
     logs: values.logs === undefined ? null : resolve(workingDirectory, values.logs),
     ...(await adminTarget(target, environment, values.server === undefined ? '--admin' : '--server')),
+    ending: values['end-sessions'] ? 'all' : values['keep-sessions'] ? 'none' : 'changed',
     isAgreed: values.yes === true,
     isJson: values.json === true,
   }

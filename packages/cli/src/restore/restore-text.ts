@@ -15,12 +15,18 @@ export function backupText({ zxid, nodeCount, newestMs, sessionIds, replayedCoun
   return `Backup:    ${counted(nodeCount, 'node')} and ${counted(sessionIds.size, 'session')} of zxid 0x${zxid.toString(16)}${state}; ${age}\n`
 }
 
-export function replacedText(forecast: Forecast, backup: Backup): string {
+export function replacedText(
+  forecast: Forecast,
+  { endingCount, changedCount }: { readonly endingCount: number; readonly changedCount: number },
+): string {
   const { server_id, leader_id, last_zxid, node_count, session_ids, members } = forecast
-  const ending = session_ids.filter((id) => !backup.sessionIds.has(BigInt.asIntN(64, BigInt(id)))).length
   const lines = [
-    `Replaces:  ${counted(node_count, 'node')} and ${counted(session_ids.length, 'session')} of zxid 0x${last_zxid.toString(16)}; ${counted(ending, 'session')} will end, with their ephemeral nodes`,
+    `Replaces:  ${counted(node_count, 'node')} and ${counted(session_ids.length, 'session')} of zxid 0x${last_zxid.toString(16)}; ${counted(endingCount, 'session')} will end, with their ephemeral nodes`,
   ]
+  if (changedCount > 0)
+    lines.push(
+      `           The backup has ${changedCount} of them, but with other ephemeral nodes, such as locks that were taken or released since`,
+    )
   if (server_id === null) lines.push('Members:   none, the server is standalone')
   else
     lines.push(

@@ -1,5 +1,7 @@
 // Backup and restore of the server's data, as the admin server sees them.
 
+import type { EphemeralMarks, SessionEnding, Steps } from '@tskeeper/core'
+
 /** An open snapshot file. The caller must close it or read it. */
 export interface SnapshotFile {
   readonly zxid: number
@@ -19,8 +21,15 @@ export interface DataDescription {
   readonly pathsWithoutAcl: readonly string[]
 }
 
+export interface RestoreOptions {
+  /** Restores the backup even if it was just restored through another member. */
+  readonly isAnew: boolean
+  readonly ending: SessionEnding
+}
+
 export interface DataControl {
   describe(): DataDescription
+  ephemeralMarks(): Steps<EphemeralMarks>
   /**
    * Writes a backup: the exact state at one zxid, including every transaction applied so far. Requests are served meanwhile.
    * The file stays in the data directory unless `isKept` is false.
@@ -33,7 +42,7 @@ export interface DataControl {
    * If several members are sent the same backup, the ensemble restores it only once, unless `isAnew` is set. Throws
    * `UnusableSnapshotError` or `RestoreRefusedError` and leaves the data unchanged.
    */
-  restore(pieces: AsyncIterable<Uint8Array>, isAnew?: boolean): Promise<number>
+  restore(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number>
 }
 
 /** The data cannot be replaced at the moment. */

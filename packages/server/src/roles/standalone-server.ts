@@ -1,6 +1,6 @@
 // A standalone server. It keeps the same role until it stops, and interrupts it only to restore a backup.
 
-import type { Database } from '@tskeeper/core'
+import { type Database, endRestoredSessions, finishSteps, type SessionEnding } from '@tskeeper/core'
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import { noteServingAlone } from '@tskeeper/storage/directory/disk-owner'
 import { newLineageId, readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -81,7 +81,7 @@ class StandaloneServer implements RunningServer {
     const restoreTarget: RestoreTarget = {
       serverId: 0,
       handOver: () => null,
-      replaceDatabase: (database, onPlaced) => this.replaceDatabase(database, onPlaced),
+      replaceDatabase: (database, ending, onPlaced) => this.replaceDatabase(database, ending, onPlaced),
     }
     this.endpoints = new Endpoints({ config, ...options, metrics, replica, restoreTarget, moveLeader: null })
     this.serving = this.makeServing()
@@ -212,7 +212,11 @@ class StandaloneServer implements RunningServer {
    * Switches to the restored database. It gets a zxid higher than any that clients have seen, on this server or on the server
    * that made the backup.
    */
-  private async replaceDatabase(database: Database, onPlaced: (restoredAt: number) => void): Promise<void> {
+  private async replaceDatabase(
+    database: Database,
+    ending: SessionEnding,
+    onPlaced: (restoredAt: number) => void,
+  ): Promise<void> {
     const { replica, endpoints, options } = this
     replica.checkRoomToRestore(snapshotBytesOf(database.tree))
     await this.endServing()
@@ -225,6 +229,7 @@ class StandaloneServer implements RunningServer {
     // The backup may contain the membership of another ensemble.
     database.setConfig('', 0, nowMs)
     database.markRestored(zxid)
+    finishSteps(endRestoredSessions(database, replica.database, ending, zxid))
     await new Promise<void>((resolve) => replica.restoreDatabase(database, zxid, resolve))
     if (this.stopping !== null) return
     onPlaced(zxid)

@@ -1,9 +1,15 @@
-import { type Database, type SnapshotTarget } from '@tskeeper/core'
+import { type Database, EphemeralMarks, type SessionEnding, type SnapshotTarget, type Steps } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
-import { type DataControl, type DataDescription, RestoreRefusedError, type SnapshotFile } from '../admin/data-control.ts'
+import {
+  type DataControl,
+  type DataDescription,
+  type RestoreOptions,
+  RestoreRefusedError,
+  type SnapshotFile,
+} from '../admin/data-control.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { Replica } from './replica.ts'
 
@@ -26,19 +32,18 @@ export interface RestoreTarget {
    * On a learner, forwards the backup to the leader and resolves when the restored data has reached this server. Returns null if
    * this server can restore it itself. Throws `RestoreRefusedError`.
    */
-  handOver(pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number> | null
+  handOver(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null
   /**
    * Replaces the server's database with this one, whose `lastZxid` is that of the backup. Calls `onPlaced` when the restore can no longer
    * be undone, and settles when the server serves the new data. Throws `RestoreRefusedError`.
    */
-  replaceDatabase(database: Database, onPlaced: (restoredAt: number) => void): Promise<void>
+  replaceDatabase(database: Database, ending: SessionEnding, onPlaced: (restoredAt: number) => void): Promise<void>
 }
 
 /** Describes the request that delivered a backup. */
-interface Delivery {
+interface Delivery extends RestoreOptions {
   /** The member to which an operator sent the backup. */
   readonly member: number
-  readonly isAnew: boolean
   readonly onPlaced: (placed: PlacedBackup) => void
 }
 
@@ -69,6 +74,10 @@ export class LiveDataControl implements DataControl {
     }
   }
 
+  ephemeralMarks(): Steps<EphemeralMarks> {
+    return EphemeralMarks.of(this.parts.replica.database)
+  }
+
   async takeSnapshot(isKept = true): Promise<SnapshotFile> {
     const { zxid, file } = await this.parts.replica.snapshots.take(isKept)
     const sizeBytes = file.size()
@@ -92,11 +101,11 @@ export class LiveDataControl implements DataControl {
     }
   }
 
-  async restore(pieces: AsyncIterable<Uint8Array>, isAnew = false): Promise<number> {
+  async restore(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> {
     const { target } = this.parts
     return (
-      target.handOver(pieces, isAnew) ??
-      (await this.restoreHere(pieces, { member: target.serverId, isAnew, onPlaced: () => {} })).backupZxid
+      target.handOver(pieces, options) ??
+      (await this.restoreHere(pieces, { ...options, member: target.serverId, onPlaced: () => {} })).backupZxid
     )
   }
 
@@ -130,7 +139,10 @@ export class LiveDataControl implements DataControl {
     }
   }
 
-  private async restoreAlone(pieces: AsyncIterable<Uint8Array>, { member, isAnew, onPlaced }: Delivery): Promise<PlacedBackup> {
+  private async restoreAlone(
+    pieces: AsyncIterable<Uint8Array>,
+    { member, isAnew, ending, onPlaced }: Delivery,
+  ): Promise<PlacedBackup> {
     const { replica, runtime, logger, target } = this.parts
     const restorer = replica.newDatabaseToRestore()
     const { database } = restorer
@@ -159,7 +171,11 @@ export class LiveDataControl implements DataControl {
     if (pathsWithoutAcl.length > 0) logger.warn(missingAclText(pathsWithoutAcl))
     logger.warn(`Replacing the data at ${hexText(replica.database.lastZxid)} with ${what}`)
     let restoredAt = 0
-    await target.replaceDatabase(database, (zxid) => {
+    const sessionCount = database.sessions.size
+    await target.replaceDatabase(database, ending, (zxid) => {
+      const why = ending === 'all' ? 'as the operator has asked' : 'because their ephemeral nodes have changed since'
+      if (database.sessions.size < sessionCount)
+        logger.warn(`The restore has ended ${sessionCount - database.sessions.size} of the backup's sessions, ${why}`)
       restoredAt = zxid
       this.restored = new RestoredBackup(name, zxid, runtime.clock.monotonicMs(), member)
       onPlaced({ backupZxid, restoredAt })

@@ -185,6 +185,11 @@ export class ProposingPipeline implements WritePath {
     this.isClosed = true
   }
 
+  /** See `WriteQueue.hold`. */
+  hold(isHeld: boolean): boolean {
+    return this.prepare.queue.hold(isHeld)
+  }
+
   get isOpen(): boolean {
     return !this.isStopped && !this.isClosed
   }

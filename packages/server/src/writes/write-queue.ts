@@ -1,7 +1,8 @@
-// The FIFO queue of writes that wait to be prepared. It is usually empty. Writes wait in two cases:
+// The FIFO queue of writes that wait to be prepared. It is usually empty. Writes wait in three cases:
 //
 // - The writes in process are already as much work as one turn of the event loop can apply.
 // - A long write is waiting or in process. It is prepared and applied in steps, with no other write in process.
+// - A leader is about to restore a backup.
 
 import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'
 import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
@@ -45,6 +46,7 @@ export class WriteQueue {
   /** The zxid that the last queued write will get. */
   private lastWaitingZxid = 0
   private isStopped = false
+  private isHeld = false
 
   constructor(preparer: Preparer, scheduler: Scheduler, loadMax: number) {
     this.loadMax = loadMax
@@ -58,7 +60,7 @@ export class WriteQueue {
 
   /** True if a short write may be prepared at once. */
   get isOpen(): boolean {
-    return this.waiting.size === 0 && this.load < this.loadMax
+    return this.waiting.size === 0 && this.load < this.loadMax && !this.isHeld
   }
 
   /** The zxid that the last write has, or will have. */
@@ -85,6 +87,13 @@ export class WriteQueue {
     this.wake()
   }
 
+  /** Lets all further writes wait, or releases them. Returns whether the earlier ones are applied. */
+  hold(isHeld: boolean): boolean {
+    this.isHeld = isHeld
+    this.wake()
+    return this.load === 0 && this.task?.isActive !== true
+  }
+
   private wake(): void {
     if (!this.task?.isActive && this.next() !== null) this.task = this.scheduler.run(this.prepareAll(), Priority.HIGH)
   }
@@ -92,7 +101,7 @@ export class WriteQueue {
   /** Returns the first write if it may be prepared now, or else null. */
   private next(): WaitingWrite | null {
     const first = this.waiting.peek()
-    if (first === null || this.isStopped) return null
+    if (first === null || this.isStopped || this.isHeld) return null
     const hasRoom = first.long?.isNeeded() === true ? this.load === 0 : this.load < this.loadMax
     return hasRoom ? first : null
   }

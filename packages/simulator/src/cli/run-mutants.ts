@@ -49,6 +49,8 @@ const FINDERS: ReadonlyMap<string, number> = new Map([
   ['later-epoch-wins', 42],
   ['elected-without-port', 18],
   ['fuzzy-backup', 177],
+  ['restore-keeps-sessions', 30],
+  ['restore-holds-no-writes', 297],
   ['restore-keeps-zxid', 30],
   ['own-limit-only', 22],
   ['session-end-skips-a-node', 39],

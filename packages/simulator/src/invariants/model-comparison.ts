@@ -110,15 +110,12 @@ function usageOf(model: TreeModel, path: string, zxid: number): string {
   return `count=${nodes.length},bytes=${nodes.reduce((sum, { data }) => sum + data.length, 0)}`
 }
 
-/** Checks that the database from a backup equals the model at the backup's zxid. */
-export function checkBackup(model: TreeModel, database: Database, zxid: number): void {
+/** Checks that the database from a backup equals the model at the backup's zxid, apart from the sessions that the restore ends. */
+export function checkBackup(history: TreeModel, database: Database, zxid: number): void {
+  const model = history.copy(zxid)
+  model.restore(database.lastZxid, zxid, database.sessions)
   for (const path of model.paths())
-    compare(
-      'backups are exact',
-      () => `the backup of ${hexText(zxid)} has ${path} as`,
-      nodeOf(database, path),
-      model.at(path, zxid),
-    )
+    compare('backups are exact', () => `the backup of ${hexText(zxid)} has ${path} as`, nodeOf(database, path), model.at(path))
 }
 
 function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {

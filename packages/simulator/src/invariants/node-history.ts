@@ -3,6 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { Op } from '@tskeeper/protocol/server'
 import type { Backup } from '../probe/probe.ts'
+import { compare } from './model-comparison.ts'
 import { ReapedNodes } from './reaped-nodes.ts'
 import { type Change, deletion, type Transaction } from './transaction.ts'
 import { isModelled, type ModelNode, TreeModel } from './tree-model.ts'
@@ -61,9 +62,16 @@ export class NodeHistory {
     const { sessions } = backup.database
     this.restoredAt = zxid
     this.changes.push({ zxid, kind: 'restore', path: '/' })
+    const survivors = [...sessions.keys()].filter((sessionId) => this.isAlive(sessionId))
     for (const sessionId of this.sessions.keys()) this.sessions.set(sessionId, sessions.has(sessionId) ? 0 : zxid)
     for (const sessionId of sessions.keys()) this.expiries.delete(sessionId)
-    this.model.restore(zxid, backup.zxid)
+    this.model.restore(zxid, backup.zxid, sessions)
+    for (const sessionId of survivors) {
+      const [before, after] = [zxid - 1, zxid].map((at) =>
+        this.model.ephemerals(sessionId, at).map((path) => `${path}@${this.model.at(path, at)?.stat.czxid}`),
+      )
+      compare('a restore leaves no false locks', () => `the session ${hexText(sessionId)} lives on with`, after, before)
+    }
   }
 
   private sessionClosed(transaction: Transaction): void {

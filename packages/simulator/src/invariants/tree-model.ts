@@ -2,7 +2,7 @@
 // immutable object, and each change appends a new one.
 
 import type { Stat } from '@tskeeper/protocol/server'
-import type { Change, Transaction } from './transaction.ts'
+import { type Change, deletion, type Transaction } from './transaction.ts'
 
 export interface ModelNode {
   readonly data: string
@@ -34,10 +34,10 @@ export class TreeModel {
   /** For each path, all children that it has ever had. */
   private readonly childPaths = new Map<string, string[]>()
 
-  /** The latest state, without its history. */
-  copy(): TreeModel {
+  /** The state at `zxid`, without its history. */
+  copy(zxid: number = Number.POSITIVE_INFINITY): TreeModel {
     const copy = new TreeModel()
-    for (const [path, versions] of this.versions) copy.versions.set(path, versions.slice(-1))
+    for (const [path, versions] of this.versions) copy.versions.set(path, versions.filter((one) => one.zxid <= zxid).slice(-1))
     for (const [path, children] of this.childPaths) copy.childPaths.set(path, [...children])
     return copy
   }
@@ -90,9 +90,13 @@ export class TreeModel {
     this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion: stat.cversion + 1, pzxid: zxid } })
   }
 
-  /** From `zxid` on, the tree is again as it was at `backupZxid`. */
-  restore(zxid: number, backupZxid: number): void {
+  /** From `zxid` on, the tree is again as it was at `backupZxid`, without the ephemeral nodes of other than these sessions. */
+  restore(zxid: number, backupZxid: number, sessions: ReadonlyMap<bigint, unknown>): void {
     for (const path of this.paths()) this.put(path, zxid, this.at(path, backupZxid))
+    for (const path of this.paths()) {
+      const sessionId = this.at(path)?.stat.ephemeralOwner ?? 0n
+      if (sessionId !== 0n && !sessions.has(sessionId)) this.apply({ zxid, timeMs: 0, sessionId }, deletion(path))
+    }
   }
 
   private put(path: string, zxid: number, node: ModelNode | null): void {

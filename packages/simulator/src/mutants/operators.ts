@@ -1,7 +1,7 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, Leader } from '@tskeeper/core'
-import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService } from '@tskeeper/server/internals'
+import { beginSnapshot, type Database, EphemeralMarks, Leader } from '@tskeeper/core'
+import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { insteadOf } from '../probe/instead-of.ts'
 import { hasSmallLimits } from '../run/small-limits.ts'
@@ -72,6 +72,24 @@ const BUGS: readonly Omit<Mutant, 'needsOperators'>[] = [
       SnapshotService,
       'backupOf',
       () => (database: Database) => beginSnapshot(database),
+    ),
+    fitsSeed: (seed) =>
+      hasSmallLimits(seed) && makeScenario(seed, DEFAULT_INTENSITY, 1).faults.some(({ kind }) => kind === 'restore'),
+  },
+  mutant(
+    'restore-keeps-sessions',
+    'a restore keeps a session whose ephemeral nodes have changed since the backup',
+    EphemeralMarks,
+    'markOf',
+    () => () => '',
+  ),
+  {
+    ...mutant(
+      'restore-holds-no-writes',
+      'ephemeral nodes change while the leader writes the snapshot of a restore',
+      WriteQueue,
+      'hold',
+      () => () => true,
     ),
     fitsSeed: (seed) =>
       hasSmallLimits(seed) && makeScenario(seed, DEFAULT_INTENSITY, 1).faults.some(({ kind }) => kind === 'restore'),

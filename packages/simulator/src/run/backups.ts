@@ -14,7 +14,7 @@ export interface BackupsParts {
 /** The data operations of the admin commands `snapshot` and `restore`. */
 export interface DataCommands {
   takeSnapshot(): Promise<{ readonly zxid: number; read(): AsyncIterable<Uint8Array> }>
-  restore(pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number>
+  restore(pieces: AsyncIterable<Uint8Array>, options: { readonly isAnew: boolean; readonly ending: 'changed' }): Promise<number>
 }
 
 export class Backups {
@@ -52,7 +52,7 @@ export class Backups {
   /** `countBefore` is the number of restores before the backup was created. */
   private async restore(data: DataCommands, pieces: readonly Uint8Array[], countBefore: number): Promise<string> {
     // Force the restore, because the backup may have the same content as the previous one.
-    const zxid = await data.restore(inTurn(pieces), true)
+    const zxid = await data.restore(inTurn(pieces), { isAnew: true, ending: 'changed' })
     if (this.parts.history.restoreCount === countBefore)
       throw new Violation('restores are whole', 'a restore succeeded, but the members still have their old data')
     return `brought back the data of 0x${zxid.toString(16)}`

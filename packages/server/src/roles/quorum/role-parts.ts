@@ -92,6 +92,8 @@ export interface Leadership {
   voterLooks(serverId: number): void
   /** See `RunningServer.expireSession`. */
   expireSession(sessionId: bigint, done: () => void): boolean
+  /** See `WriteQueue.hold`. */
+  holdWrites(isHeld: boolean): boolean
   /**
    * Ends the role of a serving leader, and calls `act` once no write is in progress. The links stay open until `act` returns, so
    * the learners start no election before that.

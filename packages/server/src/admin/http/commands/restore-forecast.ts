@@ -1,12 +1,18 @@
 // `GET /commands/restore?forecast=true`: tells `tskeeper restore` whether a restore is possible and which data it would replace.
 
+import type { Steps } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { HttpResponse } from '../../../runtime/http.ts'
 import { surveyEnsemble } from '../../console/ensemble-survey.ts'
 import { type CommandContext, commandResponse } from '../command.ts'
 
-export async function restoreForecast({ view, runtime, data }: CommandContext): Promise<HttpResponse> {
+/** `hasMarks` adds the `EphemeralMarks` of the sessions, which take a walk over all ephemeral nodes. */
+export async function restoreForecast(
+  { view, runtime, data, scheduler }: CommandContext,
+  hasMarks: boolean,
+): Promise<HttpResponse> {
   const { members, quorum } = await surveyEnsemble(view, runtime)
+  const marks = hasMarks ? await inSteps(data.ephemeralMarks(), scheduler) : null
   const { sessionIds, restoredAt } = data.describe()
   const { readings, ensemble } = view
   return commandResponse('restore', {
@@ -19,6 +25,7 @@ export async function restoreForecast({ view, runtime, data }: CommandContext): 
     node_count: readings.znodeCount,
     is_root_open: view.openSystemNodes().isRootAdministered,
     session_ids: sessionIds.map(hexText),
+    ...(marks && { session_marks: sessionIds.map((id) => marks.markOf(id)) }),
     members: members.map(({ id, address, isVoter, state, problem, report }) => ({
       id,
       address,
@@ -30,4 +37,11 @@ export async function restoreForecast({ view, runtime, data }: CommandContext): 
       node_count: report?.nodeCount ?? null,
     })),
   })
+}
+
+async function inSteps<T>(steps: Steps<T>, scheduler: CommandContext['scheduler']): Promise<T> {
+  for (; ; await scheduler.pause()) {
+    const step = steps.next(true)
+    if (step.done === true) return step.value
+  }
 }

@@ -1,5 +1,6 @@
 // Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads them.
 
+import { SESSION_ENDINGS } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { NAMED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
@@ -13,6 +14,7 @@ import { type Command, commandFailure, commandResponse } from '../command.ts'
 import type { RateLimit } from '../rate-limit.ts'
 import { refuse } from '../router.ts'
 
+const STATUS_INVALID = 400
 const STATUS_TOO_MANY = 429
 const STATUS_FAILED = 500
 export const STATUS_OFF = 503
@@ -72,16 +74,21 @@ export const restore: Command = {
     if (request.method !== 'POST') {
       if (request.query.get('forecast') !== 'true') return refuse(405, 'Method Not Allowed')
       const { restoreForecast } = await import('./restore-forecast.ts')
-      return restoreForecast(context)
+      return restoreForecast(context, request.query.get('marks') === 'true')
     }
     if (!config.admin.isRestoreAllowed) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
+    const asked = request.query.get('end_sessions') ?? 'changed'
+    const ending = SESSION_ENDINGS.find((each) => each === asked)
+    if (ending === undefined)
+      return commandFailure('restore', `end_sessions must be one of ${SESSION_ENDINGS.join(', ')}, not ${asked}`, STATUS_INVALID)
     if (!context.restoreLimit.admits(view.monotonicMs())) {
       snapshots.adminRestoresRateLimited++
       return commandFailure('restore', tooSoon(context, context.restoreLimit), STATUS_TOO_MANY)
     }
     const beganMs = view.monotonicMs()
     try {
-      const lastZxid = await data.restore(bodyOf(request, access), request.query.get('anew')?.toLowerCase() === 'true')
+      const isAnew = request.query.get('anew')?.toLowerCase() === 'true'
+      const lastZxid = await data.restore(bodyOf(request, access), { isAnew, ending })
       snapshots.restoreTimeMs.record(view.monotonicMs() - beganMs)
       const named = data.describe().pathsWithoutAcl.slice(0, NAMED_PATHS_MAX)
       // Without `nodes_without_acl`, the reply has exactly the same fields as Apache's.

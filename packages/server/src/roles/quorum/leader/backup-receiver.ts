@@ -25,14 +25,14 @@ export class BackupReceiver {
   /** `packet` describes the `begin` packet in `bytes`. */
   constructor(link: QuorumLink, data: LiveDataControl, packet: QuorumPacketSpan, bytes: Uint8Array) {
     this.link = link
-    const { serverId, isAnew } = readBackupBegin(dataOf(packet, bytes))
+    const { serverId, ...options } = readBackupBegin(dataOf(packet, bytes))
     writeBackupSign(link.out, BackupPacketType.ready)
     link.flushLater()
     const onPlaced: Parameters<LiveDataControl['restoreHere']>[1]['onPlaced'] = (placed) => {
       writeBackupPlaced(link.out, placed)
       link.flush()
     }
-    data.restoreHere(this.read(), { member: serverId, isAnew, onPlaced }).catch((error: unknown) => {
+    data.restoreHere(this.read(), { ...options, member: serverId, onPlaced }).catch((error: unknown) => {
       // If the error came after the backup was put in place, the sender already has its answer and ignores this packet.
       writeBackupRefused(link.out, error)
       link.flush()

@@ -216,6 +216,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     })
   }
 
+  holdWrites(isHeld: boolean): boolean {
+    return this.serving?.pipeline.hold(isHeld) ?? false
+  }
+
   endAfter(reason: string, act: () => void): void {
     if (this.phase.name !== 'serving') return
     const { serving } = this.phase

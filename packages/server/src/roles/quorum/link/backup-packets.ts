@@ -2,7 +2,7 @@
 // delay other packets. Its packets have the format of those between learners and leaders, but types that Apache's servers do not use.
 //
 //     learner                          leader
-//     begin (server id, is anew) ----->
+//     begin (server id, options) ----->
 //                                <----- ready
 //     piece, piece, ... end      ----->
 //                                <----- placed (zxid of the backup, zxid in place), or refused (status, reason)
@@ -10,9 +10,10 @@
 // A server that does not know these types, such as Apache's, closes the connection at the first packet. So the sender notices that the
 // leader cannot take the backup.
 
+import { SESSION_ENDINGS } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { type ByteReader, type ByteWriter, beginDataPacket, endDataPacket } from '@tskeeper/protocol/server'
-import { RestoreRefusedError } from '../../../admin/data-control.ts'
+import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { PlacedBackup } from '../../../serving/live-data-control.ts'
 
 export const BackupPacketType = {
@@ -24,24 +25,23 @@ export const BackupPacketType = {
   refused: 0x62_06,
 } as const
 
-/**
- * `serverId` is the member that received the backup from the operator. `isAnew` forces a restore even if this backup was just
- * restored.
- */
-export interface BackupBegin {
+export interface BackupBegin extends RestoreOptions {
+  /** The member that received the backup from the operator. */
   readonly serverId: number
-  readonly isAnew: boolean
 }
 
-export function writeBackupBegin(out: ByteWriter, { serverId, isAnew }: BackupBegin): void {
+export function writeBackupBegin(out: ByteWriter, { serverId, isAnew, ending }: BackupBegin): void {
   const start = begin(out, BackupPacketType.begin)
   out.writeNumber(serverId)
   out.writeBoolean(isAnew)
+  out.writeInt(SESSION_ENDINGS.indexOf(ending))
   endDataPacket(out, start)
 }
 
+/** Releases before 0.5.0 neither send nor read `ending`. */
 export function readBackupBegin(input: ByteReader): BackupBegin {
-  return { serverId: input.readNumber(), isAnew: input.readBoolean() }
+  const [serverId, isAnew] = [input.readNumber(), input.readBoolean()]
+  return { serverId, isAnew, ending: SESSION_ENDINGS[input.remaining() > 0 ? input.readInt() : 0] ?? 'changed' }
 }
 
 export function writeBackupPiece(out: ByteWriter, bytes: Uint8Array): void {

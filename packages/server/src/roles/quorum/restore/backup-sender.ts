@@ -3,7 +3,7 @@
 
 import type { MemberAddress } from '@tskeeper/core'
 import { ByteReader, ByteWriter, DecodeError, QuorumPacketSpan } from '@tskeeper/protocol/server'
-import { RestoreRefusedError } from '../../../admin/data-control.ts'
+import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
 import { type ConnectionHandler, type NetworkConnection } from '../../../runtime/network.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import type { PlacedBackup } from '../../../serving/live-data-control.ts'
@@ -31,7 +31,7 @@ export interface BackupSending {
   readonly runtime: Runtime
   readonly serverId: number
   readonly leaderId: number
-  readonly isAnew: boolean
+  readonly options: RestoreOptions
   readonly packetLengthMax: number
   readonly addresses: readonly MemberAddress[]
   /** True while this server still follows the leader. */
@@ -41,12 +41,12 @@ export interface BackupSending {
 
 /** Settles when the leader has put the data in place. Rejects with `RestoreRefusedError`, or with the leader's error about the backup. */
 export async function sendBackup(sending: BackupSending): Promise<PlacedBackup> {
-  const { runtime, leaderId, isFollowed, serverId, isAnew, pieces, packetLengthMax } = sending
+  const { runtime, leaderId, isFollowed, serverId, options, pieces, packetLengthMax } = sending
   const connection = await connect(sending)
   const sender = new BackupSender(connection)
   const watch = watchLeader(sending, () => sender.end(null))
   try {
-    sender.write((out) => writeBackupBegin(out, { serverId, isAnew }))
+    sender.write((out) => writeBackupBegin(out, { serverId, ...options }))
     if (!(await sender.isReady)) {
       await new Promise<void>((resolve) => runtime.timers.after(GONE_SHOWS_MS, resolve))
       throw isFollowed() ? otherLeader(leaderId) : leaderLost(leaderId)

@@ -3,7 +3,8 @@
 // Only the leader does this. The backup is like one more transaction that is not committed yet: either the other members get it, or they
 // continue with their old data.
 //
-//     write the new data into a snapshot without its final name         clients still use the old data
+//     hold back writes, and end sessions in the new data                 only if both have the same sessions: see `restored-sessions.ts`
+//     write the new data into a snapshot without its final name          clients still use the old data
 //     stop serving clients, and give the snapshot its final name         from now on a restart finds the new data
 //     close the links to the learners, and look for a leader             this server has the latest zxid, and wins
 //     lead in a new epoch                                                the others get a snapshot, because no log leads to the new data
@@ -12,12 +13,13 @@
 // role ends. So the others are without a leader for no longer than after any other change of leaders, however large the data are. If they
 // elect another server nevertheless, the old data win, and this server gets them back from the new leader.
 
-import type { Database } from '@tskeeper/core'
-import { epochEnd, epochOf, hexText } from '@tskeeper/protocol/basics'
+import { type Database, endRestoredSessions, type SessionEnding, sharesSessions } from '@tskeeper/core'
+import { asError, epochEnd, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
-import { RestoreRefusedError } from '../../../admin/data-control.ts'
-import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
+import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
+import type { TimerHandle } from '../../../runtime/runtime.ts'
+import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
 import type { KeptEpochs } from '../kept-epochs.ts'
@@ -27,6 +29,8 @@ import { sendBackup } from './backup-sender.ts'
 
 /** The interval at which the leader checks whether its followers have answered. */
 const ANSWER_WAIT_MS = 20
+/** The interval at which it checks whether the writes before the held ones are applied. */
+const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
 const PATIENCE_LIMITS = 3
 const PATIENCE_MS_MIN = 30_000
@@ -65,7 +69,10 @@ interface Placing {
   readonly database: Database
   readonly backupZxid: number
   readonly role: Leadership
-  readonly writer: SnapshotWriter
+  /** Null until the sessions are ended. */
+  writer: SnapshotWriter | null
+  /** Releases the held writes if the snapshot takes too long. */
+  release: TimerHandle | null
   /** The snapshot file, or null until it is complete. */
   file: { readonly path: string; readonly name: string } | null
   readonly onPlaced: (restoredAt: number) => void
@@ -95,15 +102,20 @@ export class DataReplacement implements RestoreTarget {
 
   // --- RestoreTarget ---------------------------------------------------------------------------
 
-  handOver(pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number> | null {
+  handOver(pieces: AsyncIterable<Uint8Array>, options: RestoreOptions): Promise<number> | null {
     const role = this.member.servingRole()
     if (role !== null && role.leadership !== null) return null
     const leaderId = this.member.leaderId()
     if (role === null || leaderId === null) throw notServing()
-    return this.handTo(leaderId, role, pieces, isAnew)
+    return this.handTo(leaderId, role, pieces, options)
   }
 
-  private async handTo(leaderId: number, role: Role, pieces: AsyncIterable<Uint8Array>, isAnew: boolean): Promise<number> {
+  private async handTo(
+    leaderId: number,
+    role: Role,
+    pieces: AsyncIterable<Uint8Array>,
+    options: RestoreOptions,
+  ): Promise<number> {
     const { member } = this
     const { serverId, runtime, packetLengthMax, membership } = member
     member.logger.info(`Forwarding a backup to the leader, server ${leaderId}`)
@@ -111,7 +123,7 @@ export class DataReplacement implements RestoreTarget {
       runtime,
       serverId,
       leaderId,
-      isAnew,
+      options,
       packetLengthMax,
       addresses: membership.committed.member(leaderId)?.addresses ?? [],
       isFollowed: () => member.servingRole() === role,
@@ -121,9 +133,9 @@ export class DataReplacement implements RestoreTarget {
     return backupZxid
   }
 
-  replaceDatabase(database: Database, onPlaced: (restoredAt: number) => void): Promise<void> {
+  replaceDatabase(database: Database, ending: SessionEnding, onPlaced: (restoredAt: number) => void): Promise<void> {
     const { member } = this
-    const { epochs, runtime, replica, initLimitMs } = member
+    const { epochs, runtime, replica } = member
     const role = member.servingRole()?.leadership ?? null
     if (role === null) throw notServing()
     replica.checkRoomToRestore(0)
@@ -133,25 +145,42 @@ export class DataReplacement implements RestoreTarget {
     database.markRestored(zxid)
     database.lastZxid = zxid
     database.compareDigestsFrom(zxid + 1)
-    const beganMs = runtime.clock.monotonicMs()
     return new Promise((resolve, reject) => {
-      const publish = (path: string, name: string): void => {
-        placing.file = { path, name }
-      }
-      const written = (error: Error | null): void => {
-        const neededMs = WRITING_MARGIN * (runtime.clock.monotonicMs() - beganMs)
-        if (error === null && neededMs <= initLimitMs) this.place(placing)
-        else if (error === null) this.giveUp(tooLarge(neededMs, initLimitMs), 409)
-        else {
-          this.placing = null
-          reject(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
-        }
-      }
-      const writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
-      const placing: Placing = { database, backupZxid, role, writer, file: null, onPlaced, resolve, reject }
+      const placing: Placing = { database, backupZxid, role, writer: null, release: null, file: null, onPlaced, resolve, reject }
       this.placing = placing
-      Scheduler.of(runtime).run(snapshotSteps(writer), Priority.LOW)
+      Scheduler.of(runtime).run(this.write(placing, ending), Priority.LOW)
     })
+  }
+
+  /** Ends the sessions and writes the snapshot. A restart then finds both or neither. */
+  private *write(placing: Placing, ending: SessionEnding): TaskSteps {
+    const { runtime, replica, initLimitMs } = this.member
+    const { database, role } = placing
+    // A lock that changed hands while the snapshot is written would be missed. The restore would undo those writes anyway.
+    const holdsWrites = sharesSessions(database, replica.database, ending)
+    while (holdsWrites && this.placing === placing && !role.holdWrites(true)) yield HOLD_WAIT_MS
+    const steps = endRestoredSessions(database, replica.database, ending, database.lastZxid)
+    while (this.placing === placing && steps.next(true).done !== true) yield
+    if (this.placing !== placing) return
+    const beganMs = runtime.clock.monotonicMs()
+    // From then on the restore will be refused, and the writer only finds out how much time it needs.
+    placing.release = runtime.timers.after(initLimitMs / WRITING_MARGIN + HOLD_WAIT_MS, () => role.holdWrites(false))
+    const publish = (path: string, name: string): void => {
+      placing.file = { path, name }
+    }
+    const written = (error: Error | null): void => {
+      placing.release?.cancel()
+      const neededMs = WRITING_MARGIN * (runtime.clock.monotonicMs() - beganMs)
+      if (error === null && neededMs <= initLimitMs) this.place(placing)
+      else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
+      else if (this.placing === placing) this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
+    }
+    try {
+      placing.writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
+    } catch (error) {
+      return written(asError(error))
+    }
+    yield* snapshotSteps(placing.writer)
   }
 
   /** Replaces the data once a quorum has recently answered the leader. Without a quorum, no ensemble would serve the new data. */
@@ -199,22 +228,24 @@ export class DataReplacement implements RestoreTarget {
 
   /** Call when a role has ended. */
   roleEnded(): void {
-    this.giveUp('this server is no longer the leader: nothing was changed')
+    this.giveUp(new RestoreRefusedError(503, 'this server is no longer the leader: nothing was changed'))
   }
 
   /** Cancels the restore in progress, and deletes its unpublished snapshot. */
-  private giveUp(reason: string, status: 409 | 503 = 503): void {
+  private giveUp(reason: Error): void {
     const { placing, member } = this
     this.placing = null
     if (placing === null) return
-    placing.writer.cancel()
+    placing.writer?.cancel()
+    placing.release?.cancel()
+    placing.role.holdWrites(false)
     const { file } = placing
     try {
       if (file !== null) member.runtime.disk.remove(file.path)
     } catch (error) {
       member.logger.warn('Could not remove the snapshot of a cancelled restore. The next start removes it', { error })
     }
-    placing.reject(new RestoreRefusedError(status, reason))
+    placing.reject(reason)
   }
 
   /** Call when the member begins to serve in this epoch. */
@@ -260,7 +291,7 @@ export class DataReplacement implements RestoreTarget {
   /** Rejects all pending restores, because the server is stopping. */
   stop(): void {
     this.isStopped = true
-    this.giveUp(STOPS)
+    this.giveUp(new RestoreRefusedError(503, STOPS))
     for (const { settle } of this.expectations) settle(new RestoreRefusedError(503, STOPS))
   }
 }

@@ -1,0 +1,74 @@
+// Which sessions outlive a restore. The sessions of running programs are in every backup, but their ephemeral nodes go back in time.
+// A lock that was released since would return and never be free again, and one that was taken since would vanish while its holder
+// goes on. No event tells a client of that, but every client handles the end of its session.
+
+import type { Steps } from '../lib/steps.ts'
+import { CZXID } from '../nodes/node-fields.ts'
+import type { Database } from './database.ts'
+
+/** Which sessions of a backup a restore ends. `changed` are those that the present data have, too, with other ephemeral nodes. */
+export const SESSION_ENDINGS = ['changed', 'none', 'all'] as const
+export type SessionEnding = (typeof SESSION_ENDINGS)[number]
+
+const NODES_PER_STEP = 512
+
+/** For each session, a checksum of the paths and czxids of its ephemeral nodes, in any order. */
+export class EphemeralMarks {
+  private readonly sums = new Map<bigint, [number, number]>()
+
+  /** The tree may change between the steps. A session whose nodes change meanwhile gets an arbitrary mark. */
+  static *of({ tree }: Database): Steps<EphemeralMarks> {
+    const marks = new EphemeralMarks()
+    let count = 0
+    for (const [owner, nodes] of [...tree.ephemerals]) {
+      for (const node of nodes) {
+        marks.add(owner, tree.path(node), tree.nodes.getNumber(node, CZXID))
+        if (++count % NODES_PER_STEP === 0) yield
+      }
+    }
+    return marks
+  }
+
+  add(owner: bigint, path: string, czxid: number): void {
+    const [high, low] = this.sums.get(owner) ?? [0, 0]
+    const text = `${czxid}${path}`
+    this.sums.set(owner, [(high + hashOf(text, 0x85eb_ca6b)) >>> 0, (low + hashOf(text, 0xc2b2_ae35)) >>> 0])
+  }
+
+  /** Empty for a session without nodes. */
+  markOf(owner: bigint): string {
+    return this.sums.get(owner)?.join('-') ?? ''
+  }
+}
+
+function hashOf(text: string, factor: number): number {
+  let hash = factor
+  for (let index = 0; index < text.length; index++) {
+    hash = Math.imul(hash ^ text.charCodeAt(index), factor)
+    hash ^= hash >>> 15
+  }
+  return Math.imul(hash, factor)
+}
+
+/** Whether the outcome of `endRestoredSessions` depends on further writes to `present`. */
+export function sharesSessions(backup: Database, present: Database, ending: SessionEnding): boolean {
+  return ending === 'changed' && [...backup.sessions.keys()].some((id) => present.sessions.has(id))
+}
+
+/**
+ * Removes sessions and their nodes from a backup that is about to replace `present` at `zxid`, and returns their number. If the two
+ * share sessions, `present` must not change from the first step until it is replaced.
+ */
+export function* endRestoredSessions(backup: Database, present: Database, ending: SessionEnding, zxid: number): Steps<number> {
+  let ended = ending === 'all' ? [...backup.sessions.keys()] : []
+  if (sharesSessions(backup, present, ending)) {
+    const [then, now] = [yield* EphemeralMarks.of(backup), yield* EphemeralMarks.of(present)]
+    ended = [...backup.sessions.keys()].filter((id) => present.sessions.has(id) && then.markOf(id) !== now.markOf(id))
+  }
+  for (const [index, id] of ended.entries()) {
+    backup.sessions.delete(id)
+    for (const deletion = backup.changes.beginOwnedDeletion(id, zxid); deletion.advance(NODES_PER_STEP); ) yield
+    if (index % 16 === 15) yield
+  }
+  return ended.length
+}
