@@ -1,4 +1,4 @@
-import { CREATOR_ALL_ACL, connect } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, connect, Perm } from '@tskeeper/client'
 import { DelayQueue, FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -77,4 +77,14 @@ test.each([
 ])('queue %s says what is wrong', async (line, code, message) => {
   await using server = await ServerFixture.start()
   expect(await queueCommand(server, line)).toMatchObject({ code, error: expect.stringContaining(message) })
+})
+
+test.each(['--requeue all', '--discard all --yes'])('queue %s opens nothing for a user without admin', async (action) => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const acl = [{ perms: Perm.all & ~Perm.admin, scheme: 'auth', id: '' }]
+  await failJobs(new FifoQueue(zk, '/mails', { acl }), 1)
+  const { code, error } = await queueCommand(server, `/mails ${action}`, { TSKEEPER_AUTH: `digest ${LOGIN}` })
+  expect([code, error]).toEqual([1, expect.stringContaining('needs the permission admin')])
+  expect((await zk.children('/mails/failed')).sort()).toEqual(['entries', 'reasons'])
 })

@@ -19,7 +19,7 @@ function within(prefix: string, names: readonly string[]): string[] {
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
-    versions: ['0.4.0'],
+    versions: ['0.2.0', '0.3.0', '0.4.0'],
     reason: 'It expects a session to outlive a restore that takes its ephemeral node away (docs/operating/backup.md).',
     tests: [
       'tests/integration/restore-command.test.ts: restores a backup on all members through any one of them, and compares the members',

@@ -1,7 +1,8 @@
 // `tskeeper queue`: shows a queue of the recipes, and requeues or discards its failed jobs.
 
-import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
-import { escapeControls, shownText, silentLogger } from '@tskeeper/protocol/basics'
+import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { isOpenAcl } from '@tskeeper/protocol'
+import { escapeControls, hexText, shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { sessionServers, TLS_OPTIONS } from './admin-options.ts'
 import { clientOptions, openSession, settleTls } from './client-session.ts'
@@ -53,16 +54,16 @@ export async function runQueue(args: readonly string[], environment: Environment
     // Priorities are small numbers, which this class reads as times long past. So it serves for all three kinds of queue.
     const queue = new DelayQueue(client, path)
     await client.sync(path)
-    if (values.requeue !== undefined) return await mend(client, path, 'requeue', values, environment)
-    if (values.discard !== undefined) return await mend(client, path, 'discard', values, environment)
     if ((await client.exists(path)) === null)
       environment.error(`${shownText(path)} does not exist: the path is wrong, or the servers have removed an empty queue\n`)
+    if (values.requeue !== undefined) return await mend(client, path, 'requeue', values, environment)
+    if (values.discard !== undefined) return await mend(client, path, 'discard', values, environment)
     await show(queue, values, environment)
     return 0
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
     const advice =
-      "set TSKEEPER_AUTH='digest user:password'. Without acl.inherit, requeuing a protected job needs the permission admin"
+      "set TSKEEPER_AUTH='digest user:password'. Without acl.inherit, changing a protected queue needs the permission admin"
     throw new CommandError(`No permission for ${shownText(error.path ?? path)}: ${advice}`)
   }
 }
@@ -94,9 +95,7 @@ async function mend(
 ): Promise<number> {
   const wanted = new Set(values[action])
   const isAll = wanted.delete('all')
-  // A job is claimed before it moves, and the directory of the claims must not be more open than the queue.
-  const { acl = [] } = await inheritedAcl(client, `${path}/failed`, {})
-  const queue = new DelayQueue(client, path, acl.some(({ scheme }) => scheme !== 'world') ? { acl } : {})
+  const queue = new DelayQueue(client, path)
   if (isAll && action === 'discard' && !values.yes) {
     const question = `Delete all ${await queue.failed.size()} failed jobs of ${shownText(path)}?`
     if (values.json || !(await isAgreedTo(question, environment)))
@@ -109,10 +108,12 @@ async function mend(
     )
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
+  let closing: Promise<void> | undefined
   const verb = `${action.replace(/e$/, '')}ed`
   try {
     for await (const job of queue.allFailures()) {
       const isNamed = [idOf(job), job.path].filter((word) => wanted.delete(word)).length > 0
+      if (isAll || isNamed) await (closing ??= closeClaims(client, `${path}/failed`))
       if ((isAll || isNamed) && batch.push(job) === AT_ONCE) await flush()
       if (!isAll && wanted.size === 0) break
     }
@@ -124,6 +125,29 @@ async function mend(
   for (const id of busy) environment.error(`Another client has taken the job ${shownText(id)}\n`)
   for (const word of wanted) environment.error(`${shownText(`${path} has no failed job ${word}`)}: --failed lists the ids\n`)
   return busy.length + wanted.size === 0 ? 0 : 1
+}
+
+/**
+ * A job is claimed before it moves, and the recipe would create the directory of the claims with the open ACL. So this creates it
+ * with the ACL of the queue, and keeps the servers from removing it before the session ends.
+ */
+async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
+  const claims = `${queue}/taken`
+  const { acl } = await inheritedAcl(client, queue, {})
+  const isNew = (await client.exists(claims)) === null
+  try {
+    if (isNew) await client.create(claims, '', { mode: 'container', ...(acl && { acl }) })
+    await client.create(`${claims}/_tskeeper_command_${hexText(client.sessionId)}`, '', { mode: 'ephemeral' })
+  } catch (error) {
+    // ZooKeeper 3.4 has no containers.
+    if (isZooKeeperError(error, 'UNIMPLEMENTED')) return void (await client.create(claims, '', acl && { acl }))
+    if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return closeClaims(client, queue)
+    throw error
+  }
+  // The ACL is masked, and the directory has not inherited it.
+  if (!isNew || acl !== undefined || !isOpenAcl((await client.getAcl(claims)).acl)) return
+  await client.delete(claims, { recursive: true })
+  throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
 }
 
 /** The UUID in the entry's name, which the consumers' logs show, too. The entries of kazoo have none. */

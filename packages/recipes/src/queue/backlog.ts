@@ -3,6 +3,8 @@ import { SortedList } from './sorted-list.ts'
 
 /** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
 export class Backlog {
+  /** The characters in all names. */
+  nameLength = 0
   readonly #byName = new Map<string, EntryName>()
   /** `requeue` ignores keys, so several entries can have the same one. */
   readonly #byKey = new Map<string, readonly string[]>()
@@ -50,6 +52,7 @@ export class Backlog {
     const entry = this.#byName.has(name) ? null : parseEntryName(name)
     if (entry === null) return
     this.#byName.set(name, entry)
+    this.nameLength += name.length
     ;(entry.retryAtMs === 0 ? this.#ready : this.#retries).add(entry)
     const key = keyMarkOf(name)
     if (key !== null) this.#byKey.set(key, this.#byKey.get(key)?.concat(name) ?? [name])
@@ -59,6 +62,7 @@ export class Backlog {
     const entry = this.#byName.get(name)
     if (entry === undefined) return
     this.#byName.delete(name)
+    this.nameLength -= name.length
     if (!this.#ready.delete(entry)) this.#retries.delete(entry)
     const key = keyMarkOf(name)
     if (key === null) return

@@ -43,9 +43,17 @@ export class Claimer {
     this.#claims = `${queue.path}/taken`
   }
 
-  /** Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none. */
-  async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<TakenEntry[]> {
-    const takings = names.map((name, index) => this.#claim(name, index === 0).then((taken) => this.#unlessExhausted(taken)))
+  /**
+   * Claims the entries in one round trip, and returns those that this client got. Rejects only if it got none.
+   * `wonCount` also includes the entries that had no attempt left.
+   */
+  async claimAll(names: readonly EntryName[], signal: AbortSignal): Promise<{ entries: TakenEntry[]; wonCount: number }> {
+    let wonCount = 0
+    const takings = names.map(async (name, index) => {
+      const taken = await this.#claim(name, index === 0)
+      if (taken !== null) wonCount += 1
+      return await this.#unlessExhausted(taken)
+    })
     const giveBack = (index: number): Promise<void> =>
       this.giveBack(childPath(this.#entries, (names[index] as EntryName).name), takings[index] ?? null)
     const outcomes = await unlessAborted(signal, Promise.allSettled(takings)).catch(async (error: unknown) => {
@@ -65,7 +73,7 @@ export class Claimer {
       } else if (outcome.value !== null) entries.push(outcome.value)
     }
     if (entries.length === 0 && errors.length > 0) throw errors[0]
-    return entries
+    return { entries, wonCount }
   }
 
   /** Leaves out the entries whose claims are lost. Those claims are not counted, because no caller has received the entries. */
@@ -78,18 +86,22 @@ export class Claimer {
     return await this.stillHeld(others, signal)
   }
 
-  /** Whether the entry's last attempt ended without a result, as it does if the job crashes its process. */
-  async isSuspect({ name }: EntryName, signal: AbortSignal): Promise<boolean> {
+  /**
+   * The number of the entry's next attempt, if the previous one had no result, as when the job crashes its process. Otherwise 0,
+   * and also if the entry has no attempt left.
+   */
+  async suspectAttempt({ name, attempts }: EntryName, signal: AbortSignal): Promise<number> {
     // A claim reports a missing permission.
     const statOf = (directory: string) =>
       persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
         isZooKeeperError(error, 'NO_AUTH') ? null : Promise.reject(error),
       )
     const stat = await statOf(this.#entries)
-    if (stat === null || claimsOf(stat) <= 0) return false
+    if (stat === null || claimsOf(stat) <= 0) return 0
     // Another consumer may have made that attempt just now.
     const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
-    return claim === null && entry !== null
+    const attempt = attempts + claimsOf(stat) + 1
+    return claim === null && entry !== null && attempt <= this.#queue.attemptsMax ? attempt : 0
   }
 
   /** Releases an entry, and takes only others for a while. */

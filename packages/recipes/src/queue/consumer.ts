@@ -2,10 +2,10 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
-import { nameOf } from '../line/directory.ts'
+import { nameOf, rootOf } from '../line/directory.ts'
 import { untilGivenBack } from '../lock/lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { Cancellation, unlessAborted, untilAborted } from '../session/cancellation.ts'
+import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
@@ -28,8 +28,9 @@ export interface ProcessOptions {
   /**
    * How many jobs run at once. 1 by default.
    *
-   * If the queue has `attemptsMax`, a job whose last attempt had no result, as after a crash, runs alone in this call. It waits for
-   * the running jobs, and the next jobs wait for it. Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
+   * If the queue has `attemptsMax`, a job whose previous attempt had no result, as after a crash or a `release`, is a suspect. While
+   * it runs, this call starts no other job, and the client's other calls start no suspect. The suspect also waits for the running jobs, if it or one of them is on its
+   * last attempt. Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
   readonly concurrency?: number
   /**
@@ -49,13 +50,13 @@ export interface ProcessOptions {
 /** What a consumer can take at this moment. */
 export interface Slots {
   readonly free: number
-  /** Whether suspects must run alone: the entries whose last attempt may have crashed its process. */
+  /** Whether suspects run one at a time: the entries whose previous attempt may have crashed its process. */
   readonly isolates: boolean
-  /** Whether a suspect would run alone now. */
-  readonly isIdle: boolean
+  /** Whether the caller may claim a suspect for this attempt now, so that no crash costs an innocent job its last attempt. */
+  admits(attempt: number): boolean
 }
 
-/** Entries in the queue's order. A suspect is alone in its batch, and the batch is empty if the consumer is not idle yet. */
+/** Entries in the queue's order. A suspect is alone in its batch, and the batch is empty if the suspect cannot start yet. */
 export interface Batch {
   readonly entries: readonly TakenEntry[]
   readonly isSuspect: boolean
@@ -77,6 +78,10 @@ interface Source<T> {
 const ALONE_MS_MAX = 300_000
 /** How often a consumer that waits to run a suspect checks whether another one has taken it. */
 const LOOK_AGAIN_MS = 1_000
+/** How long other queues wait for the claim of a suspect, which may fail. */
+const CLAIM_MS_MAX = 5_000
+/** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
+const BLOCKING_MS = 100
 
 const isDelay = (value: unknown): value is number => typeof value === 'number' && value >= 0 && value <= RANK_MAX
 
@@ -99,7 +104,10 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
   },
 )
 
-type Tasks = Map<Promise<void>, number>
+type Tasks = Map<Promise<void>, { readonly startMs: number; readonly attempt: number }>
+
+/** For each client, the consumer that runs or is claiming a suspect. The suspects of other queues wait, because they share its fate. */
+const suspectRunners = new WeakMap<ZooKeeper, { readonly consumer: Slots; readonly untilMs: number }>()
 
 /** One call of `process`. */
 export class Consumer<T> implements Slots {
@@ -109,11 +117,13 @@ export class Consumer<T> implements Slots {
   readonly #options: ProcessOptions
   /** Aborted when the consumer stops taking entries. */
   readonly #stop = new AbortController()
-  /** The jobs that occupy a slot, and the entries that are held back, with their start times. These promises never reject. */
+  /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
   readonly #running: Tasks = new Map()
   readonly #held: Tasks = new Map()
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
+  /** The most jobs to start at once. It doubles while they do not block. */
+  #startsMax = 1
 
   constructor(zk: ZooKeeper, source: Source<T>, handler: JobHandler<T>, options: ProcessOptions) {
     this.#zk = zk
@@ -123,6 +133,11 @@ export class Consumer<T> implements Slots {
   }
 
   get free(): number {
+    // A program may lower `concurrency` while this call waits for an entry.
+    return Math.max(1, Math.min(this.#startsMax, this.#freeSlots))
+  }
+
+  get #freeSlots(): number {
     return (this.#options.concurrency ?? 1) - this.#running.size
   }
 
@@ -131,10 +146,25 @@ export class Consumer<T> implements Slots {
     return Number.isFinite(this.#source.attemptsMax) && (this.#options.concurrency ?? 1) > 1
   }
 
-  get isIdle(): boolean {
-    if (Number.isFinite(this.#options.timeoutMs)) return this.#running.size === 0
-    const nowMs = this.#zk.runtime.clock.monotonicMs()
-    return [...this.#running.values()].every((startMs) => nowMs - startMs >= ALONE_MS_MAX)
+  admits(attempt: number): boolean {
+    const isLast = (count: number): boolean => count >= this.#source.attemptsMax
+    const runner = suspectRunners.get(rootOf(this.#zk))
+    if (runner !== undefined && runner.consumer !== this && runner.untilMs > this.#zk.runtime.clock.monotonicMs()) return false
+    if ([...this.#running].some(([task, other]) => (isLast(attempt) || isLast(other.attempt)) && this.#isAwaited(task)))
+      return false
+    this.#keepOtherSuspectsOut(CLAIM_MS_MAX)
+    return true
+  }
+
+  #keepOtherSuspectsOut(forMs: number): void {
+    suspectRunners.set(rootOf(this.#zk), { consumer: this, untilMs: this.#zk.runtime.clock.monotonicMs() + forMs })
+  }
+
+  /** Whether a job runs, and can be expected to end. */
+  #isAwaited(task: Promise<void>): boolean {
+    const job = this.#running.get(task)
+    if (job === undefined) return false
+    return Number.isFinite(this.#options.timeoutMs) || this.#zk.runtime.clock.monotonicMs() - job.startMs < ALONE_MS_MAX
   }
 
   async run(): Promise<void> {
@@ -151,24 +181,51 @@ export class Consumer<T> implements Slots {
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
-    if (this.free <= 0) await unlessAborted(signal, this.#untilJobEnds())
+    while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
     const { entries, isSuspect } = await this.#source.take(this, signal)
-    for (const entry of entries) {
-      this.#track(this.#running, signal.aborted ? this.#withinSession(this.#source.giveBack(entry)) : this.#work(entry))
-    }
-    while (isSuspect && !this.isIdle && !signal.aborted) {
-      using patience = new Cancellation(this.#zk, 'waiting for the running jobs', { signal, deadlineMs: LOOK_AGAIN_MS })
-      await untilGivenBack(patience.signal, this.#untilJobEnds())
-      if (entries.length === 0) break
-    }
+    const [task] = await this.#start(entries, signal)
+    if (isSuspect) await (task === undefined ? this.#waitForJobs(signal) : this.#waitForSuspect(task))
     return true
+  }
+
+  /** Ignores a shutdown, which waits for the job anyway. */
+  async #waitForSuspect(task: Promise<void>): Promise<void> {
+    this.#keepOtherSuspectsOut(Number.POSITIVE_INFINITY)
+    while (this.#isAwaited(task) && !this.#stop.signal.aborted) await this.#waitForJobs(this.#stop.signal)
+    if (suspectRunners.get(rootOf(this.#zk))?.consumer === this) suspectRunners.delete(rootOf(this.#zk))
+  }
+
+  async #start(entries: readonly TakenEntry[], signal: AbortSignal): Promise<Promise<void>[]> {
+    const { clock, timers } = this.#zk.runtime
+    const beganMs = clock.monotonicMs()
+    const tasks: Promise<void>[] = []
+    let turnMs = beganMs
+    for (const entry of entries) {
+      if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
+      const isStarted = !signal.aborted && !entry.signal.aborted
+      tasks.push(
+        this.#track(this.#running, entry, isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))),
+      )
+    }
+    // A timer also measures the handlers that block only after an `await`.
+    if ((this.#options.concurrency ?? 1) > 1) {
+      timers.after(0, () => {
+        this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
+      })
+    }
+    return tasks
+  }
+
+  async #waitForJobs(signal: AbortSignal): Promise<void> {
+    using patience = new Cancellation(this.#zk, 'waiting for the running jobs', { signal, deadlineMs: LOOK_AGAIN_MS })
+    await untilGivenBack(patience.signal, this.#untilJobEnds())
   }
 
   #untilJobEnds(): Promise<void> {
     return new Promise((resolve) => (this.#onFreeSlot = resolve))
   }
 
-  #track(tasks: Tasks, task: Promise<void>): void {
+  #track(tasks: Tasks, { attempt }: TakenEntry, task: Promise<void>): Promise<void> {
     const tracked = task
       .catch((error: unknown) => {
         if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
@@ -178,7 +235,8 @@ export class Consumer<T> implements Slots {
         tasks.delete(tracked)
         if (tasks === this.#running) this.#onFreeSlot()
       })
-    tasks.set(tracked, this.#zk.runtime.clock.monotonicMs())
+    tasks.set(tracked, { startMs: this.#zk.runtime.clock.monotonicMs(), attempt })
+    return tracked
   }
 
   /** Without servers, the work continues in the background, so that a shutdown does not wait for them forever. */
@@ -258,7 +316,7 @@ export class Consumer<T> implements Slots {
       // Near a count quota, other jobs need the room of the claim.
       const isCrowded = isOutOfRoom(error) && (await mayLackNodes(this.#zk, this.#source.path))
       if (isCrowded) await this.#source.passOver(entry, pauseMs)
-      else this.#track(this.#held, this.#holdBack(entry, pauseMs))
+      else void this.#track(this.#held, entry, this.#holdBack(entry, pauseMs))
     }
   }
 

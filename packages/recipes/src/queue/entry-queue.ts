@@ -31,7 +31,7 @@ const BATCH_MAX = 64
 const LOSS_MS = 10
 const LOSS_MS_MAX = 100
 
-const ONE_SLOT: Slots = { free: 1, isolates: false, isIdle: true }
+const ONE_SLOT: Slots = { free: 1, isolates: false, admits: () => true }
 
 /** What to wait for before listing the entries again: any of the changes, or the end of the delay. */
 interface NextLook {
@@ -134,7 +134,7 @@ export class EntryQueue<T = never> {
 
   /** Takes one particular entry. Returns null if another client has it, or it is gone. */
   async takeNamed(name: EntryName, signal: AbortSignal): Promise<TakenEntry | null> {
-    return (await this.#claimer.claimAll([name], signal))[0] ?? null
+    return (await this.#claimer.claimAll([name], signal)).entries[0] ?? null
   }
 
   /** How many entries there are, including those that a client works on. */
@@ -260,17 +260,18 @@ export class EntryQueue<T = never> {
       const { names, nextMs } = this.#firstDue(backlog, new Set([...claims, ...tried]), Math.min(slots.free, this.#batchMax))
       if (names.length === 0) return nextMs
       // This precedes the claim, because a claim counts as an attempt even while its job only waits for its turn.
-      const suspects = slots.isolates ? await Promise.all(names.map((name) => this.#claimer.isSuspect(name, signal))) : []
-      const isSuspect = suspects[0] === true
-      if (isSuspect && !slots.isIdle) return { entries: [], isSuspect }
-      if (suspects.includes(true)) names.length = Math.max(1, suspects.indexOf(true))
-      const entries = await this.#claimer.claimAll(names, signal)
-      const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * entries.length))
-      this.#batchMax = entries.length < names.length ? doubled : Math.max(this.#batchMax, doubled)
+      const attempts = slots.isolates ? await Promise.all(names.map((name) => this.#claimer.suspectAttempt(name, signal))) : []
+      const firstSuspect = attempts.findIndex((attempt) => attempt > 0)
+      const isSuspect = firstSuspect === 0
+      if (isSuspect && !slots.admits(attempts[0] ?? 0)) return { entries: [], isSuspect }
+      if (firstSuspect >= 0) names.length = Math.max(1, firstSuspect)
+      const { entries, wonCount } = await this.#claimer.claimAll(names, signal)
+      const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
+      this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
       if (entries.length > 0) return { entries, isSuspect }
       tried.push(...names.map(({ name }) => name))
       // Workers that try again at once would keep racing for the same entries.
-      if (slots !== ONE_SLOT)
+      if (slots !== ONE_SLOT && wonCount === 0)
         await pause(this.zk, this.zk.runtime.random.next() * doubledMs(LOSS_MS, LOSS_MS_MAX, ++losses), signal)
     }
   }

@@ -21,6 +21,8 @@ import { Backlog } from './backlog.ts'
 const LONG_FROM = 100
 /** The largest backlog that has been measured. */
 const BACKLOG_TESTED_MAX = 200_000
+/** Half of the longest reply that a client accepts by default. Long keys reach this first. */
+const NAME_LENGTH_MAX = 32 * 1024 * 1024
 /** An unused view ends after one or two of these periods. */
 const UNUSED_MS = 120_000
 /** A view drops its watch when it has this many more events than entries, because a new list then costs less. */
@@ -53,13 +55,19 @@ export async function watchBacklog(
     return { value: await unlessAborted(signal, view.read()), changed, mayMissChanges: true }
   }
   const list = await watchChildren(zk, directory, signal)
-  return list === null ? null : { value: backlogOf(zk, directory, list.value), changed: list.changed, mayMissChanges: false }
+  if (list === null) return null
+  const value = backlogOf(zk, directory, list.value)
+  // On Apache's servers before 3.9, the view's persistent watch would silence this one.
+  return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
-export function warnIfTooLong(zk: ZooKeeper, directory: string, count: number): void {
-  if (count <= BACKLOG_TESTED_MAX) return
-  const advice = 'add consumers, or slow the producers down: a client cannot list more entries than fit in maxReplyBytes'
-  checks.warn(`${parentOf(directory)} has more than ${BACKLOG_TESTED_MAX} entries, the largest tested backlog; ${advice}`, zk)
+/** `nameLength` is that of all entries together. */
+export function warnIfTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
+  if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
+  const excess =
+    size > BACKLOG_TESTED_MAX ? `${BACKLOG_TESTED_MAX} entries, the largest tested backlog` : '32 MiB of names and keys'
+  const advice = 'add consumers, or slow the producers down: a client cannot list a queue that exceeds its maxReplyBytes'
+  checks.warn(`${parentOf(directory)} has more than ${excess}; ${advice}`, zk)
 }
 
 function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
@@ -70,7 +78,7 @@ function viewOf(zk: ZooKeeper, directory: string): QueueView | undefined {
 function backlogOf(zk: ZooKeeper, directory: string, names: readonly string[]): Backlog {
   const backlog = new Backlog()
   backlog.replace(names)
-  warnIfTooLong(zk, directory, backlog.size)
+  warnIfTooLong(zk, directory, backlog.size, backlog.nameLength)
   const root = rootOf(zk)
   if (backlog.size < LONG_FROM || clientsWithoutWatches.has(root) || viewOf(zk, directory) !== undefined) return backlog
   const views = viewsOfClient.get(root) ?? new Map<string, QueueView>()
@@ -117,7 +125,7 @@ class QueueView {
     this.#next ??= this.#updating.then(async () => {
       this.#next = null
       await persevereAcrossSessions(this.#zk, null, () => this.#update())
-      warnIfTooLong(this.#zk, this.#directory, this.#backlog.size)
+      warnIfTooLong(this.#zk, this.#directory, this.#backlog.size, this.#backlog.nameLength)
       if (this.#backlog.size === 0) this.#end.abort()
       return this.#backlog
     })

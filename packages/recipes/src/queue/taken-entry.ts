@@ -324,9 +324,9 @@ export class TakenEntry implements AsyncDisposable {
     // Servers hide the hashes of passwords from clients without the permission `admin`.
     if (!acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) return acl
     if (this.#queue.acl !== OPEN_ACL) return this.#queue.acl
-    // The claim was created with the open ACL. If it has another one, the servers let new nodes inherit (`acl.inherit`).
+    // The claim was created with the open ACL. If it has had another one from the start, the servers let new nodes inherit (`acl.inherit`).
     const inherited = await Promise.all([
-      lastingAcl(this.#zk, this.#claim.path),
+      this.#zk.getAcl(this.#claim.path).then((claim) => (claim.stat.aversion === 0 ? claim.acl : null)),
       ...targets.flatMap((target) => (target === undefined ? [] : nearestAcl(this.#zk, parentOf(target)))),
     ])
     if (inherited.every((other) => JSON.stringify(other) === JSON.stringify(acl))) return OPEN_ACL

@@ -14,7 +14,8 @@ import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 export interface ScheduledJobOptions extends AccessOptions {
   /**
    * An interval in milliseconds, whose periods begin at its multiples since 1970 (UTC). Or a function that returns the first time
-   * later than `after`, and null if there is none. It may add a random delay that is shorter than the period.
+   * later than `after`, and null if there is none. It may add jitter: a delay that is shorter than the period, and drawn anew
+   * at each call.
    */
   readonly schedule: number | ((after: Date) => Date | number | null)
   /**
@@ -58,7 +59,7 @@ const LOOK_AGAIN_MS = 60_000
 const LATE_MS = 60_000
 /** After a long stop, a short interval has millions of missed periods. One more line stands for those beyond this number. */
 const LOGGED_SKIPS_MAX = 100
-/** How often a schedule must give the same answer to count as free of jitter. */
+/** How often a schedule is asked for the same period, to learn the range of its jitter. */
 const DRAWS = 32
 
 const OPTIONS = rules.options<ScheduledJobOptions>(
@@ -191,13 +192,14 @@ export class ScheduledJob {
     loggerOf(this.#zk).error(`the period ${dateOf(timeMs).toISOString()} of ${this.path} is skipped: ${reason}`)
   }
 
-  /** Logs the periods from `firstMs` up to `lastMs`. */
-  #logMissed(firstMs: number, lastMs: number): void {
-    const reason = 'no instance was running and free when it was due'
-    let timeMs: number | null = firstMs
-    for (let count = 0; timeMs !== null && timeMs <= lastMs; timeMs = this.#peek(timeMs)) {
-      if (++count <= LOGGED_SKIPS_MAX) this.#logSkip(timeMs, reason)
-      else return this.#logSkip(timeMs, `${reason}, and the same holds for all periods until ${dateOf(lastMs).toISOString()}`)
+  /** Returns a function that logs a missed period, and returns whether it will log further ones. */
+  #missLogger(nowMs: number): (timeMs: number) => boolean {
+    let count = 0
+    return (timeMs) => {
+      const rest =
+        ++count > LOGGED_SKIPS_MAX ? `, and the same holds for all periods until about ${dateOf(nowMs).toISOString()}` : ''
+      if (count <= LOGGED_SKIPS_MAX + 1) this.#logSkip(timeMs, `no instance was running and free when it was due${rest}`)
+      return count <= LOGGED_SKIPS_MAX
     }
   }
 
@@ -221,15 +223,12 @@ export class ScheduledJob {
       const nowMs = clock.nowMs()
       const missedMs = Math.floor(nowMs - LATE_MS - this.#zk.negotiatedTimeoutMs)
       const firstMs = dueMs < missedMs ? this.#next(missedMs) : dueMs
-      if (firstMs === null || firstMs > nowMs) {
-        this.#logMissed(dueMs, missedMs)
-        if (firstMs === null) return null
-        await record(missedMs)
-        continue
+      const log = this.#missLogger(nowMs)
+      for (let timeMs: number | null = dueMs; dueMs < missedMs && timeMs !== null && timeMs <= missedMs; ) {
+        timeMs = log(timeMs) ? this.#peek(timeMs) : null
       }
-      const [previousMs, latestMs] = this.#latest(firstMs, nowMs)
-      this.#logMissed(dueMs, previousMs ?? Math.min(missedMs, firstMs - 1))
-      return latestMs
+      if (firstMs === null || firstMs <= nowMs) return firstMs === null ? null : this.#latest(firstMs, nowMs, log)
+      await record(missedMs)
     }
   }
 
@@ -240,18 +239,21 @@ export class ScheduledJob {
   #after({ timeMs, nextMs }: PeriodRecord, nowMs: number): number | null {
     const dueMs = this.#next(timeMs)
     if (dueMs === null || nextMs === null || dueMs === nextMs || Math.min(dueMs, nextMs) > nowMs) return dueMs
-    for (let draw = 0; draw < DRAWS; draw++) if (this.#peek(timeMs) !== dueMs) return Math.min(nextMs, nowMs)
+    const draws = Array.from({ length: DRAWS }, () => this.#peek(timeMs) ?? dueMs)
+    const [firstMs, lastMs] = [Math.min(dueMs, ...draws), Math.max(dueMs, ...draws)]
+    if (Math.max(firstMs - nextMs, nextMs - lastMs) <= lastMs - firstMs) return Math.min(nextMs, nowMs)
     if (nextMs < Math.min(dueMs, nowMs))
       this.#logSkip(nextMs, 'the schedule has changed, or depends on the clock instead of its argument')
     return dueMs
   }
 
-  /** The last period from `dueMs` on that is due at `nowMs`, and the one before it unless that precedes `dueMs`. */
-  #latest(dueMs: number, nowMs: number): [previousMs: number | null, latestMs: number] {
-    for (let latestMs = dueMs, previousMs: number | null = null; ; ) {
+  /** The last period from `dueMs` on that is due at `nowMs`. Calls `onMissed` for those before it. */
+  #latest(dueMs: number, nowMs: number, onMissed: (timeMs: number) => unknown): number {
+    for (let latestMs = dueMs; ; ) {
       const nextMs = this.#peek(latestMs)
-      if (nextMs === null || nextMs > nowMs) return [previousMs, latestMs]
-      ;[previousMs, latestMs] = [latestMs, nextMs]
+      if (nextMs === null || nextMs > nowMs) return latestMs
+      onMissed(latestMs)
+      latestMs = nextMs
     }
   }
 

@@ -216,12 +216,13 @@ test('after a crash the suspects run alone, so only the job that crashes its wor
   const errors: string[] = []
   const queue = new FifoQueue(await world.client(), PATH, TEXT)
   for (const job of ['a', 'crash', 'b', 'c', 'd', 'e']) await queue.put(job)
-  const runs: string[] = []
+  const [runs, full] = [[] as string[], latch()]
   for (let life = 0; life < 3; life++) {
     const [zk, running] = [await world.client(collect(errors)), new Set<string>()]
     const handler = async (job: string, { signal }: JobContext): Promise<void> => {
       running.add(job)
-      await zk.sync()
+      if (running.size === 4) full.open()
+      await (life === 0 ? full.opened : zk.sync())
       runs.push([...running].join('+'))
       if (running.has('crash')) await Promise.all([zk.close(), untilAborted(signal)])
       running.delete(job)
@@ -229,16 +230,17 @@ test('after a crash the suspects run alone, so only the job that crashes its wor
     const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
     await (life < 2 ? worker.process(handler, { concurrency: 4 }) : drain(worker, handler, { concurrency: 4 }))
   }
-  expect([...new Set(runs)].slice(0, 6)).toEqual(['a+crash+b+c', 'a', 'crash', 'b', 'c', 'd+e'])
+  expect([...new Set(runs)].slice(0, 5)).toEqual(['a+crash+b+c', 'a', 'crash', 'b', 'c'])
   expect((await queue.failures()).map(({ data }) => decodeText(data))).toEqual(['crash'])
   expect(errors).toEqual([expect.stringMatching(/0000000001 has moved to \/jobs\/failed, because attempt 2 had no result/)])
 })
 
 test.each([
-  { attemptsMax: 3, skippedMs: 0, waits: true },
-  { attemptsMax: 3, skippedMs: 300_000, waits: false },
+  { attemptsMax: 2, skippedMs: 0, waits: true },
+  { attemptsMax: 2, skippedMs: 300_000, waits: false },
+  { attemptsMax: 3, skippedMs: 0, waits: false },
   { attemptsMax: Number.POSITIVE_INFINITY, skippedMs: 0, waits: false },
-])('a suspect waits for a running job, but not for a hung one or without attemptsMax: %o', async (setting) => {
+])('a suspect waits for a running job only before its last attempt, and not for a hung one: %o', async (setting) => {
   await using world = await World.start()
   const other = await world.client()
   const queue = new FifoQueue(other, PATH, TEXT)
@@ -273,4 +275,58 @@ test('the log names the job, its attempt and what becomes of it', async () => {
     `attempt 1 at a job of /jobs failed: ${name} runs again in 0 ms`,
     expect.stringMatching(`^attempt 2 at a job of /jobs failed: .*${name} moves to /jobs/failed$`),
   ])
+})
+
+test('handlers that block start one by one, with a turn of the event loop in between', async () => {
+  await using world = await World.start({ maxSessionTimeout: 600_000 })
+  const { runtime } = await world.client()
+  let [blockedMs, turns] = [0, 0]
+  const clock = { nowMs: () => runtime.clock.nowMs(), monotonicMs: () => runtime.clock.monotonicMs() + blockedMs }
+  const queue = new FifoQueue(await world.client({ runtime: { ...runtime, clock }, sessionTimeoutMs: 600_000 }), PATH, TEXT)
+  await Promise.all(Array.from({ length: 80 }, (_, index) => queue.put(index < 40 ? 'quick' : 'slow')))
+  const seen: number[] = []
+  const handler = (job: string): void => {
+    if (job === 'quick') return
+    seen.push(turns)
+    blockedMs += 1_000
+    process.nextTick(() => turns++)
+  }
+  await drain(queue, handler, { concurrency: 32 })
+  expect(seen).toEqual([...Array(40).keys()])
+})
+
+test('a program may lower the concurrency of a running call', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await Promise.all(Array.from({ length: 30 }, () => queue.put('job')))
+  const [stop, finishers] = [new AbortController(), [] as (() => void)[]]
+  const options = { concurrency: 4, signal: stop.signal }
+  const processing = queue.process(() => new Promise<void>((resolve) => finishers.push(resolve)), options)
+  await until(() => finishers.length === 4)
+  options.concurrency = 2
+  for (const finish of finishers.slice(0, 3)) {
+    const size = await queue.size()
+    finish()
+    await until(async () => (await queue.size()) < size)
+  }
+  await until(() => finishers.length > 4)
+  stop.abort()
+  for (const finish of finishers) finish()
+  await processing
+  expect(finishers.length).toBe(5)
+})
+
+test("the suspects of a client's queues run one at a time", async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queues = ['/a', '/b'].map((path) => new FifoQueue(zk, path, { attemptsMax: 2 }))
+  for (const queue of queues) await queue.put('job').then(async () => (await queue.take()).release())
+  const steps: string[] = []
+  const handler = async (): Promise<void> => {
+    steps.push('start')
+    for (let count = 0; count < 20; count++) await zk.sync()
+    steps.push('end')
+  }
+  await Promise.all(queues.map((queue) => drain(queue, handler, { concurrency: 2 })))
+  expect(steps).toEqual(['start', 'end', 'start', 'end'])
 })

@@ -69,3 +69,14 @@ test.each([true, false])('a consumer without admin moves protected jobs only if 
   expect([job?.reason, await job?.requeue(), await queue.size()]).toEqual(['why', true, 1])
   await expectClosed('/app')
 })
+
+test('an ACL that an administrator has set on a running job and its claim does not pass for an inherited one', async () => {
+  await using world = await World.start({})
+  const zk = await world.client({ auth: [{ scheme: 'digest', auth: 'app:secret' }] })
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('job')
+  const entry = await queue.take()
+  for (const path of [entry.path, entry.path.replace('/entries/', '/taken/'), `${PATH}/entries`])
+    await zk.setAcl(path, [{ perms: Perm.all & ~Perm.admin, scheme: 'auth', id: '' }])
+  await expect(entry.retry({ delayMs: 0 })).rejects.toMatchObject({ code: 'NO_AUTH' })
+})

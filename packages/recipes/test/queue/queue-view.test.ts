@@ -29,6 +29,12 @@ async function follow(zk: ZooKeeper): Promise<() => number> {
   return () => spies.flatMap(({ mock }) => mock.calls).filter(([path]) => path === ENTRIES).length
 }
 
+/** The events arrive before the first reply. Servers before 3.9 then need two requests to remove a persistent watch. */
+async function expectNoWatch(zk: ZooKeeper): Promise<void> {
+  for (const _ of [1, 2, 3]) await zk.sync()
+  await expect(zk.removeWatches(ENTRIES)).rejects.toMatchObject({ code: 'NO_WATCHER' })
+}
+
 test("a consumer sees other clients' puts, retries and deletions in order, without listing the queue", async () => {
   await using world = await World.start()
   const [zk, other] = [await world.client(), await world.client()]
@@ -57,7 +63,7 @@ test('process starts a backlog in order, and drops its watch when the queue is e
   await queue.process(handler, { concurrency: 32, signal: stop.signal })
   expect([seen, lists()]).toEqual([[...Array(2 * LENGTH).keys()], 0])
   expect(await queue.size()).toBe(0)
-  await expect(zk.removeWatches(ENTRIES)).rejects.toMatchObject({ code: 'NO_WATCHER' })
+  await expectNoWatch(zk)
 })
 
 test('a waiting consumer wakes for a new entry, a released one and one that becomes due', async () => {
@@ -79,6 +85,20 @@ test('a waiting consumer wakes for a new entry, a released one and one that beco
     await change()
     expect(decodeText((await taking).data)).toBe(text)
   }
+})
+
+test('a consumer that began to wait before the client followed the queue wakes for a new entry', async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.client(), await world.client()]
+  await other.create(ENTRIES, '', { withParents: true })
+  const [queue, watching] = [new FifoQueue(zk, PATH), vi.spyOn(zk, 'children')]
+  const taking = queue.take()
+  await until(() => watching.mock.calls.some(([path, options]) => path === ENTRIES && options?.watch !== undefined))
+  const name = `${ENTRIES}/retry-1-${Date.now() + HOUR_MS}-entry-000-`
+  await other.multi(Array(LENGTH).fill({ type: 'create', path: name, mode: 'persistent-sequential' }))
+  for (const _ of [1, 2, 3]) await queue.size()
+  await queue.put('job')
+  expect(decodeText((await taking).data)).toBe('job')
 })
 
 test('a key stays taken while another client retries its entry, and is free as soon as the entry is gone', async () => {
@@ -165,8 +185,7 @@ test('a client that no longer reads a busy queue drops its watch', async () => {
   await lengthen(other)
   await follow(zk)
   await times(1_200, () => new FifoQueue(other, PATH).put('job'))
-  await zk.sync()
-  await expect(zk.removeWatches(ENTRIES)).rejects.toMatchObject({ code: 'NO_WATCHER' })
+  await expectNoWatch(zk)
   expect(await new FifoQueue(zk, PATH).size()).toBe(LENGTH + 1_200)
 })
 
@@ -180,10 +199,13 @@ test('clients from at() share the view of their session', async () => {
   expect([await same.size(), await other.size(), lists()]).toEqual([LENGTH, 0, 0])
 })
 
-test('a backlog beyond the tested one causes one warning', async () => {
+test('too many entries, and too long names, cause one warning each', async () => {
   await using world = await World.start()
   const warn = vi.fn()
   const zk = await world.client({ logger: { ...silentLogger, warn } })
   for (const count of [200_000, 200_001, 300_000]) warnIfTooLong(zk, ENTRIES, count)
-  expect(warn.mock.calls).toEqual([[expect.stringContaining('/jobs has more than 200000 entries')]])
+  warnIfTooLong(zk, ENTRIES, 40_000, 40_000_000)
+  expect(warn.mock.calls).toEqual(
+    ['200000 entries', '32 MiB'].map((excess) => [expect.stringContaining(`/jobs has more than ${excess}`)]),
+  )
 })

@@ -167,3 +167,13 @@ test('a period that exceeds timeoutMs has failed, and a handler that hangs does 
   ])
   expect(site.errors).toEqual([expect.stringContaining('failed'), expect.stringContaining('failed')])
 })
+
+test('a schedule with jitter that moves to an earlier hour of today first runs tomorrow', async () => {
+  const site = new Site(1)
+  const random = site.world.forkRandom()
+  const daily = (hour: number) => (after: Date) =>
+    (Math.floor((after.getTime() / HOUR_MS - hour) / 24) * 24 + 24 + hour) * HOUR_MS + random.next() * 60_000
+  await visit(site, 4, { schedule: daily(3), missed: 'make-up' })
+  expect(await visit(site, 12, { schedule: daily(10), missed: 'make-up' })).toEqual([])
+  expect(await visit(site, 35, { schedule: daily(10), missed: 'make-up' })).toEqual([expect.closeTo(34, 1)])
+})
