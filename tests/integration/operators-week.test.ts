@@ -1,6 +1,6 @@
 // An operator's week on three real processes. The operator uses only commands, and knows only one address and the login.
 
-import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { readdirSync, readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { parseEnv } from 'node:util'
@@ -41,7 +41,6 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   const ports = await Promise.all(Array.from({ length: 12 }, freePort))
   const members = [0, 4, 8].map((first) => `127.0.0.1:${ports.slice(first, first + 4).join(':')}`)
   await run('init', '.', '--members', members.join(','))
-  cpSync(join(directory, 'server-3'), join(directory, 'copy-of-3'), { recursive: true })
   const { TSKEEPER_SERVER: all = '', TSKEEPER_AUTH: login = '' } = parseEnv(readFileSync(join(directory, 'admin.env'), 'utf8'))
   Object.assign(variables, { TSKEEPER_SERVER: all.split(',')[0], TSKEEPER_AUTH: login })
   const launch = async (index: number): Promise<void> => {
@@ -97,8 +96,10 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   await servers[2]?.kill()
   await vi.waitFor(async () => expect(await run('status')).toMatchObject({ voters: { upCount: 2, spareCount: 0 } }), 60_000)
   rmSync(join(directory, 'server-3'), { recursive: true })
-  cpSync(join(directory, 'copy-of-3'), join(directory, 'server-3'), { recursive: true })
+  const replace = ['member', 'replace', '3', members[2] ?? '', '--config', 'server-1/zoo.cfg', '--dir', 'server-3']
+  expect(await run(...replace, '--no-wait')).toMatchObject({ outcome: 'prepared' })
   await launch(2)
+  expect(await run(...replace)).toMatchObject({ outcome: 'done', toleratedFailures: 1 })
   await run('status', '--wait')
   expect(await run('move-leader', '3')).toMatchObject({ leaderId: 3 })
   expect(await run('get', '/app/config')).toMatchObject({ data: 'after 3' })

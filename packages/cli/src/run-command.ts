@@ -157,6 +157,14 @@ const commands: readonly Command[] = [
     load: async () => (await import('./move-leader.ts')).runMoveLeader,
   },
   {
+    name: 'member',
+    help: {
+      usage: 'member add|replace|remove id [host] [--config zoo.cfg]',
+      purpose: 'add, replace or remove a member, without risking the quorum or the logins',
+    },
+    load: async () => (await import('./member/member-command.ts')).runMember,
+  },
+  {
     name: 'cleanup',
     hasForeignHelp: true,
     help: { usage: 'cleanup -n count [config] [--json]', purpose: 'remove snapshots and logs that are no longer needed' },

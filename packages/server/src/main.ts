@@ -11,6 +11,7 @@ import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
 import { configFromProperties, loadConfig } from './config/load-config.ts'
 import { findLogFormat } from './config/log-format.ts'
+import { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './config/own-loopback.ts'
 import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import {
@@ -111,6 +112,8 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     warnOfJavaAgents(launch.agents, config, logger)
     warnOfJavaLogging(launch, process.env, logger)
     announceRole(config, logger, isQuickstart)
+    // Not awaited, because a slow name server must not delay the start.
+    void whyOnLoopbackOnly(config).then((reason) => reason !== null && logger.warn(`${reason} ${LOOPBACK_REMEDY}`))
     tuneEngine()
     const server = await startServer(withThreads(config), { runtime, logger })
     if (isQuickstart) greet(config, server)

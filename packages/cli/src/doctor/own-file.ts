@@ -8,8 +8,10 @@ import {
   EXPORTER_MISSING,
   EXPORTER_PACKAGE,
   findPackage,
+  LOOPBACK_REMEDY,
   logStartWarnings,
   sharedLimits,
+  whyOnLoopbackOnly,
   whyOwnNameIsRefused,
 } from '@tskeeper/server/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -94,7 +96,10 @@ export async function examineStart(
     'No other server can take over.',
     'If it should be a member of an ensemble, add the server.N lines.',
   )
+  const isolated = finding('error', 'Members on other machines cannot connect to it, so there may be no quorum.', LOOPBACK_REMEDY)
+  const loopback = await whyOnLoopbackOnly(config)
   return [
+    ...(loopback === null ? [] : [isolated(loopback)]),
     ...errors.map((error) => (/EACCES|permission denied/i.test(error) ? unread(error) : failing(error))),
     ...[...warnings].map(logged),
     ...(config.isDistributed ? [] : [alone('The file defines no quorum, so the server runs in standalone mode.')]),

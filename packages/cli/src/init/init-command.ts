@@ -7,9 +7,8 @@
 //   DIRECTORY/server-N/data/version-2/snapshot.0    see first-snapshot.ts
 
 import { randomBytes } from 'node:crypto'
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, isAbsolute, join, posix, resolve } from 'node:path'
-import { messageOf } from '@tskeeper/protocol/basics'
+import { existsSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
 import { generateDigest } from '@tskeeper/server/tools'
 import { CommandError } from '../command-error.ts'
 import { listItems, readCommandLine } from '../command-line.ts'
@@ -17,9 +16,7 @@ import { escaped } from '../ensemble/ensemble-plan.ts'
 import type { Environment } from '../environment.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
 import { type NewMember, readMembers } from './init-members.ts'
-
-/** The directory in which the systemd units may write. */
-const DATA_DIRECTORY = '/var/lib/tskeeper'
+import { checkDataDir, type MemberFolder, placeFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
 
 const SYNTAX = {
   command: 'tskeeper init',
@@ -41,13 +38,7 @@ const SYNTAX = {
   },
 } as const
 
-interface PlacedMember extends NewMember {
-  /** The member's `zoo.cfg`. */
-  readonly config: string
-  /** The first content of the member's data directory. It is used in place if it equals `dataDir`. */
-  readonly data: string
-  readonly dataDir: string
-}
+type PlacedMember = NewMember & MemberFolder
 
 interface Plan {
   readonly connectString: string
@@ -66,8 +57,7 @@ export async function runInit(args: readonly string[], environment: Environment)
     throw new CommandError(`Expected one directory, as in tskeeper init ensemble --members zk1,zk2,zk3${got}`)
   }
   const dataDir = values['data-dir']
-  if (dataDir !== undefined && !isAbsolute(dataDir))
-    throw new CommandError(`--data-dir must be an absolute path, such as ${DATA_DIRECTORY}, not ${dataDir}`)
+  checkDataDir(dataDir)
   const plan = planFiles(resolve(environment.workingDirectory, name), readMembers(listItems(values.members)), dataDir)
   refuseExisting([plan.loginFile, plan.consolePasswordFile, ...plan.members.map(({ config }) => dirname(config))])
   writeAllOrNone(contents(plan))
@@ -79,19 +69,14 @@ export async function runInit(args: readonly string[], environment: Environment)
 }
 
 function planFiles(directory: string, members: readonly NewMember[], chosenDataDir: string | undefined): Plan {
-  const place = (member: NewMember): PlacedMember => {
-    const folder = join(directory, `server-${member.id}`)
-    const data = join(folder, 'data')
-    const parent = chosenDataDir ?? DATA_DIRECTORY
-    const installed = member.sharesHost || member.isOnLoopback ? posix.join(parent, `${member.id}`) : parent
-    const isInPlace = member.isOnLoopback && chosenDataDir === undefined
-    return { ...member, config: join(folder, 'zoo.cfg'), data, dataDir: isInPlace ? data : installed }
-  }
   return {
     connectString: members.map(({ host, clientPort }) => `${host}:${clientPort}`).join(','),
     loginFile: join(directory, 'admin.env'),
     consolePasswordFile: join(directory, 'console-password'),
-    members: members.map(place),
+    members: members.map((member) => ({
+      ...member,
+      ...placeFolder(join(directory, `server-${member.id}`), member, chosenDataDir),
+    })),
   }
 }
 
@@ -154,47 +139,11 @@ function refuseExisting(paths: readonly string[]): void {
   if (found !== undefined) throw new CommandError(`${found} exists already, so nothing was written. Name a new directory`)
 }
 
-/** Creates the files and their directories, for the owner only. After a failure it removes all that it has created. */
-function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
-  const undo: (() => void)[] = []
-  const makeDirectory = (path: string): void => {
-    if (existsSync(path) || path === dirname(path)) return
-    makeDirectory(dirname(path))
-    mkdirSync(path, 0o700)
-    undo.push(() => rmdirSync(path))
-  }
-  for (const [path, content] of files) {
-    try {
-      makeDirectory(dirname(path))
-      const descriptor = openSync(path, 'wx', 0o600)
-      undo.push(() => rmSync(path))
-      try {
-        writeFileSync(descriptor, content)
-        // Some file systems report a full disk only here.
-        fsyncSync(descriptor)
-      } finally {
-        closeSync(descriptor)
-      }
-    } catch (error) {
-      for (const step of undo.toReversed()) step()
-      throw new CommandError(`Cannot write ${path}, so nothing was written: ${messageOf(error)}`)
-    }
-  }
-}
-
 function nextSteps({ loginFile, consolePasswordFile, members }: Plan): string {
-  const starts = members.map(({ id, host, isOnLoopback, sharesHost, config, data, dataDir }) => {
-    if (data === dataDir) return `  tskeeper serve ${quoted(config)}\n`
-    const [file, unit] = sharesHost || isOnLoopback ? [`${id}.cfg`, `tskeeper@${id}`] : ['zoo.cfg', 'tskeeper']
-    return `  # Copy ${dirname(config)} to ${host}. There, as root:
-  install -o tskeeper -g tskeeper -m 600 server-${id}/zoo.cfg /etc/tskeeper/${file}
-  mkdir -p ${quoted(dataDir)} && cp -rn server-${id}/data/. ${quoted(dataDir)} && chown -R tskeeper: ${quoted(dataDir)}
-  systemctl enable --now ${unit}\n`
-  })
   return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.
 
 Start the members:
-${starts.join('')}
+${members.map(startSteps).join('')}
 Log in as the super user, who alone may create nodes directly below /, and give each application its node:
   set -a; . ${quoted(loginFile)}; set +a
   tskeeper doctor ${members[0]?.host}:${members[0]?.clientPort}
@@ -202,9 +151,4 @@ Log in as the super user, who alone may create nodes directly below /, and give 
 
 The console is at http://${members[0]?.host}:${members[0]?.adminPort}/console/, and its password in ${consolePasswordFile}
 `
-}
-
-/** Quotes a word for a POSIX shell, if necessary. */
-function quoted(word: string): string {
-  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
 }

@@ -18,18 +18,18 @@ export interface NewMember {
 const CLIENT_PORT = 2181
 /** The default quorum, election and admin port. */
 const OTHER_PORTS = [2888, 3888, 8080]
-const PORT_MAX = 65_535
+export const PORT_MAX = 65_535
 /** A session id has one byte for the id of its server, and TTL nodes reserve the value 255. */
-const MEMBERS_MAX = 254
+export const MEMBERS_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
 /** Throws a `CommandError` for a list with which no ensemble could start. */
 export function readMembers(texts: readonly string[]): readonly NewMember[] {
   if (texts.length === 0 || texts.length > MEMBERS_MAX)
     throw new CommandError(`--members must name from 1 to ${MEMBERS_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
-  const given = texts.map(readAddress)
+  const given = texts.map((text) => readAddress(text, '--members: a member'))
   const members = given.map(({ host, ports }, index): NewMember => {
-    const isOnLoopback = machineOf(host) === '[::1]' || /^127(\.\d+){3}$/.test(machineOf(host))
+    const isOnLoopback = isLoopbackHost(host)
     const neighbours = given.flatMap((other, at) => (machineOf(other.host) === machineOf(host) ? [at] : []))
     const sharesHost = neighbours.length > 1
     // Any other host that appears twice without a port is more likely a typing error, which `checkPorts` reports.
@@ -46,19 +46,24 @@ export function readMembers(texts: readonly string[]): readonly NewMember[] {
   return members
 }
 
-function readAddress(text: string): { readonly host: string; readonly ports: readonly number[] } {
+/** Reads `HOST` and its ports, if it has any. `subject` begins the error message. */
+export function readAddress(text: string, subject: string): { readonly host: string; readonly ports: readonly number[] } {
   const [, host = '', ports = ''] = MEMBER.exec(text.toLowerCase()) ?? []
   const isAddress = /^(\[.*|[\d.]*)$/.test(host)
   if (isAddress && (isIP(host.replace(/[[\]]/g, '')) === 0 || !/[1-9a-f]/.test(host))) {
     throw new CommandError(
-      '--members: a member must be HOST, HOST:CLIENTPORT or HOST:CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT, ' +
+      `${subject} must be HOST, HOST:CLIENTPORT or HOST:CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT, ` +
         `with a name or address at which the others reach it, not ${text}`,
     )
   }
   return { host, ports: ports.split(':').slice(1).map(Number) }
 }
 
-function machineOf(host: string): string {
+export function isLoopbackHost(host: string): boolean {
+  return /^(\[::1\]|::1|127(\.\d+){3})$/.test(machineOf(host))
+}
+
+export function machineOf(host: string): string {
   return host === 'localhost' ? '127.0.0.1' : host
 }
 

@@ -8,7 +8,7 @@ export function checkPorts({ members }: EnsembleFacts): readonly Finding[] {
       severity: 'warning',
       problem: `The election port of ${name}, ${address}, cannot be reached from here: ${problem}.`,
       meaning: 'If the other members cannot reach it either, this member cannot take part in elections.',
-      remedy: `If the server runs, open the port in its firewall, and compare its own line in zoo.cfg with ${address}. Repeat the command on another member.`,
+      remedy: `If the server runs, open the port in its firewall, and compare its own line in zoo.cfg with ${address}. If /etc/hosts there maps its name to 127.0.1.1, it listens on loopback only: remove that entry, or set quorumListenOnAllIPs=true. Repeat the command on another member.`,
     })),
   )
 }

@@ -1,0 +1,77 @@
+// The folder that `init` and `member` write for a server: where its files go, and how the operator installs them.
+
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, isAbsolute, join, posix } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
+import { CommandError } from '../command-error.ts'
+import type { NewMember } from './init-members.ts'
+
+/** The directory in which the systemd units may write. */
+const DATA_DIRECTORY = '/var/lib/tskeeper'
+
+export type Machine = Pick<NewMember, 'id' | 'host' | 'isOnLoopback' | 'sharesHost'>
+
+export interface MemberFolder {
+  /** The member's `zoo.cfg`. */
+  readonly config: string
+  /** The first content of the member's data directory. It is used in place if it equals `dataDir`. */
+  readonly data: string
+  readonly dataDir: string
+}
+
+export function checkDataDir(dataDir: string | undefined): void {
+  if (dataDir !== undefined && !isAbsolute(dataDir))
+    throw new CommandError(`--data-dir must be an absolute path, such as ${DATA_DIRECTORY}, not ${dataDir}`)
+}
+
+export function placeFolder(folder: string, member: Machine, chosenDataDir: string | undefined): MemberFolder {
+  const data = join(folder, 'data')
+  const parent = chosenDataDir ?? DATA_DIRECTORY
+  const installed = member.sharesHost || member.isOnLoopback ? posix.join(parent, `${member.id}`) : parent
+  const isInPlace = member.isOnLoopback && chosenDataDir === undefined
+  return { config: join(folder, 'zoo.cfg'), data, dataDir: isInPlace ? data : installed }
+}
+
+/** Creates the files and their directories, for the owner only. After a failure it removes all that it has created. */
+export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
+  const undo: (() => void)[] = []
+  const makeDirectory = (path: string): void => {
+    if (existsSync(path) || path === dirname(path)) return
+    makeDirectory(dirname(path))
+    mkdirSync(path, 0o700)
+    undo.push(() => rmdirSync(path))
+  }
+  for (const [path, content] of files) {
+    try {
+      makeDirectory(dirname(path))
+      const descriptor = openSync(path, 'wx', 0o600)
+      undo.push(() => rmSync(path))
+      try {
+        writeFileSync(descriptor, content)
+        // Some file systems report a full disk only here.
+        fsyncSync(descriptor)
+      } finally {
+        closeSync(descriptor)
+      }
+    } catch (error) {
+      for (const step of undo.toReversed()) step()
+      throw new CommandError(`Cannot write ${path}, so nothing was written: ${messageOf(error)}`)
+    }
+  }
+}
+
+/** The commands that install the folder and start its server. */
+export function startSteps({ id, host, isOnLoopback, sharesHost, config, data, dataDir }: Machine & MemberFolder): string {
+  if (data === dataDir) return `  tskeeper serve ${quoted(config)}\n`
+  const [file, unit] = sharesHost || isOnLoopback ? [`${id}.cfg`, `tskeeper@${id}`] : ['zoo.cfg', 'tskeeper']
+  const folder = quoted(basename(dirname(config)))
+  return `  # Copy ${dirname(config)} to ${host}. There, as root:
+  install -o tskeeper -g tskeeper -m 600 ${folder}/zoo.cfg /etc/tskeeper/${file}
+  mkdir -p ${quoted(dataDir)} && cp -rn ${folder}/data/. ${quoted(dataDir)} && chown -R tskeeper: ${quoted(dataDir)}
+  systemctl enable --now ${unit}\n`
+}
+
+/** Quotes a word for a POSIX shell, if necessary. */
+export function quoted(word: string): string {
+  return /^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+}

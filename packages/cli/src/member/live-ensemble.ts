@@ -1,0 +1,124 @@
+// Observes the ensemble during a change of its members, and sends the change.
+
+import { isZooKeeperError } from '@tskeeper/client'
+import { addressText } from '@tskeeper/protocol/basics'
+import { isAnyAddress, type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { clientOptions, openSession } from '../client-session.ts'
+import { CommandError } from '../command-error.ts'
+import type { Connector } from '../connector.ts'
+import { whyNoAdmin } from '../find-ensemble.ts'
+import { askEnsemble, type Start } from '../members/ask-ensemble.ts'
+import { askMember } from '../members/ask-member.ts'
+import { capital, type MemberFacts, whyNot } from '../members/facts.ts'
+import { placeOfMember } from '../members/member-places.ts'
+import { isReliable, type MemberStanding, type Standing, standingOf } from '../members/standing.ts'
+import { lineOf, type Newcomer } from './new-member.ts'
+
+const REQUEST_MS = 30_000
+/** After these errors the next look at the ensemble shows whether the change is still needed. */
+const PASSING = [
+  'CONNECTION_LOSS',
+  'SESSION_EXPIRED',
+  'OPERATION_TIMEOUT',
+  'REQUEST_TIMEOUT',
+  'BAD_VERSION',
+  'RECONFIG_IN_PROGRESS',
+  'NEW_CONFIG_NO_QUORUM',
+]
+const REMEDIES: Readonly<Record<string, string>> = {
+  NO_AUTH:
+    "Set TSKEEPER_AUTH='digest super:PASSWORD', or the login of a user who may write /zookeeper/config, and run the command again",
+  BAD_ARGUMENTS: 'Each member needs its own ports, and a single voter needs standaloneEnabled=false',
+}
+
+export interface View {
+  readonly members: readonly MemberFacts[]
+  readonly membership: Membership
+  readonly standing: Standing
+}
+
+/** `known` is the list from the last look, because the named member may be the one that leaves. */
+export async function look(start: Start, known: Membership | null, connector: Connector): Promise<View> {
+  const ensemble = await askEnsemble({ ...start, membership: known ?? start.membership }, connector)
+  const { members } = ensemble
+  const standing = standingOf(ensemble)
+  // A removed member, or one that is down, may have an old list.
+  const lists = [standing.leader?.facts, ...members].flatMap((facts) => listOf(facts) ?? [])
+  const list = lists[0] !== undefined && standing.leader?.facts.diagnosis != null ? lists[0] : ensemble.membership
+  if (list === null) {
+    throw new CommandError(
+      standing.hasQuorum
+        ? 'The server is standalone, or does not list its members. See "One server becomes three" in docs/operating/ensemble.md'
+        : members.map((facts) => `${capital(facts.name)}: ${whyNot(facts)}`).join('\n'),
+    )
+  }
+  // A server may have 0.0.0.0 in its own line, so the others must tell its address.
+  const isReachable = (member?: Member): boolean => member?.addresses.every(({ host }) => !isAnyAddress(host)) === true
+  const lines = [...list.members].map(
+    ([id, member]) => [id, [member, ...lists.map((each) => each.members.get(id))].find(isReachable) ?? member] as const,
+  )
+  return { members, membership: { ...list, members: new Map(lines) }, standing }
+}
+
+export function listOf(facts: MemberFacts | undefined): Membership | null {
+  return facts?.diagnosis?.membership == null ? null : parseMembershipText(facts.diagnosis.membership, true)
+}
+
+/** Asks the new member after the leader, so that a lag of 0 proves that it has all earlier writes. */
+export async function lookAt(
+  { id, member, next, adminPort }: Newcomer,
+  view: View,
+  connector: Connector,
+): Promise<MemberStanding | undefined> {
+  const place = placeOfMember(member, [], false)
+  const known = view.members.find(({ diagnosis }) => diagnosis !== null)?.place.admin ?? null
+  const admin =
+    known &&
+    URL.parse(`${known.protocol}//${addressText({ host: member.addresses[0]?.host ?? '', port: adminPort })}${known.pathname}`)
+  const listed = view.members.find((each) => each.id === id)?.place
+  const client = place.client ?? listed?.client ?? null
+  const answer = await askMember({ ...place, client, admin }, connector, false)
+  if (answer.hasOtherId)
+    throw new CommandError(`The server at the address of server ${id} has another id. Check the address and its myid`)
+  const facts = { ...answer, name: `server ${id}`, id, address: '', isNamed: false, closedPorts: [] }
+  const members = [...view.members.filter((each) => each.id !== id), facts]
+  return standingOf({ members, membership: next }).members.at(-1)
+}
+
+/** The members that the leader can count on. */
+export function reliableIds({ standing }: View): number[] {
+  return standing.members.filter(isReliable).flatMap(({ facts }) => facts.id ?? [])
+}
+
+export type Change = { readonly joining: Member } | { readonly leaving: number }
+
+/** Returns the error code if the change must be checked and perhaps sent again, and throws a `CommandError` if that is useless. */
+export async function reconfigure(change: Change, { standing, membership }: View, connector: Connector): Promise<string | null> {
+  const id = 'leaving' in change ? change.leaving : change.joining.id
+  const trusted = standing.members.filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
+  // A member that is removed may drop its clients before it answers.
+  const [address] = trusted
+    .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
+    .flatMap(({ facts }) => (facts.place.client === null ? [] : addressText(facts.place.client)))
+  if (address === undefined)
+    throw new CommandError(
+      `Name a running member with --server. ${standing.members.map(({ facts }) => whyNoAdmin(facts)).join('\n')}`,
+    )
+  const { target, environment } = connector
+  const tls = connector.speaksTls(address) ? { 'require-tls': true } : { ca: undefined }
+  const options = await clientOptions({ ...target, ...tls, auth: target.auth === 'ip' ? undefined : target.auth }, environment)
+  await using client = await openSession(address, options)
+  try {
+    // The version makes the leader refuse the change if another operator has changed the list since it was judged.
+    await client.reconfig({
+      ...('leaving' in change ? { leaving: [id] } : { joining: [lineOf(change.joining)] }),
+      fromVersion: BigInt(membership.version),
+      deadlineMs: REQUEST_MS,
+    })
+    return null
+  } catch (error) {
+    if (!isZooKeeperError(error)) throw error
+    if (error.code === 'RECONFIG_DISABLED' || PASSING.includes(error.code)) return error.code
+    throw new CommandError(`The ensemble refuses the change (${error.code}). ${REMEDIES[error.code] ?? error.message}`)
+  }
+}

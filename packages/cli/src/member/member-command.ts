@@ -1,0 +1,322 @@
+// `tskeeper member add|replace|remove`. The command keeps no state: each round looks at the ensemble and takes the next step that is
+// missing. So a second run continues an interrupted one.
+
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { isAnyAddress, type Membership, makeQuorumVerifier, quorumStatus, serverNames } from '@tskeeper/server/tools'
+import { SERVER_OPTIONS } from '../admin-options.ts'
+import { CommandError } from '../command-error.ts'
+import { readCommandLine, type Values } from '../command-line.ts'
+import { Connector } from '../connector.ts'
+import { usualConfigPath } from '../doctor/own-file.ts'
+import { type Environment, withTextOnStderr } from '../environment.ts'
+import { startOf } from '../find-ensemble.ts'
+import { MEMBERS_MAX } from '../init/init-members.ts'
+import { checkDataDir, startSteps } from '../init/member-folder.ts'
+import type { Start } from '../members/ask-ensemble.ts'
+import { whyNot } from '../members/facts.ts'
+import { isReliable } from '../members/standing.ts'
+import { type Change, listOf, look, lookAt, reconfigure, reliableIds, type View } from './live-ensemble.ts'
+import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
+import { askSettings, currentSettings, filesToCopy, missingProtections } from './settings.ts'
+
+const TIMEOUT_SECONDS = 1800
+const POLL_MS = 500
+
+const SYNTAX = {
+  command: 'tskeeper member',
+  operands: 'add ID HOST | replace ID [HOST] | remove ID',
+  description:
+    "Changes the members of a running ensemble. add and replace write the new member's folder, say how to start it, and wait until it is in sync. Only then does add make it a voter.\n" +
+    'ID is the N of the line server.N. HOST may be followed by :CLIENTPORT or :CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT. The default ports are those of the other members; on a shared host they move with the client port.\n' +
+    'A step that would leave no quorum is refused. After an interruption, run the same command again. Without reconfigEnabled, the command prints the steps instead.',
+  options: {
+    config: { value: 'FILE', help: "the configuration file of a running member (default: this machine's zoo.cfg)" },
+    dir: { value: 'DIRECTORY', help: 'the folder to write (default: member-ID)' },
+    'data-dir': {
+      value: 'DIRECTORY',
+      help: 'the dataDir of the new member (default: that of FILE; on a shared host as for init)',
+    },
+    'no-wait': { help: 'if the new member is not in sync yet, end after writing its folder' },
+    timeout: { value: 'SECONDS', help: `the limit for waiting (default: ${TIMEOUT_SECONDS})` },
+    json: { help: 'print the result as JSON, and the steps on stderr' },
+    ...SERVER_OPTIONS,
+  },
+} as const
+
+type Options = Values<typeof SYNTAX.options>
+/** `prepared`: the new member has yet to start. `manual`: the operator has to change the files. */
+type Outcome = 'done' | 'prepared' | 'manual'
+
+export async function runMember(args: readonly string[], environment: Environment): Promise<number> {
+  const given = readCommandLine(SYNTAX, args, environment)
+  if (given === null) return 0
+  const { values, positionals } = given
+  const [action = '', id = '', address] = positionals
+  if (
+    !new Map([
+      ['add', [3]],
+      ['replace', [2, 3]],
+      ['remove', [2]],
+    ])
+      .get(action)
+      ?.includes(positionals.length)
+  )
+    throw new CommandError(`Expected ${SYNTAX.operands}, as in tskeeper member add 4 zk4, but got "${positionals.join(' ')}"`)
+  if (!/^\d{1,15}$/.test(id) || (action === 'add' && (Number(id) < 1 || Number(id) > MEMBERS_MAX)))
+    throw new CommandError(`ID must be the N of a line server.N, from 1 to ${MEMBERS_MAX}, not ${id}`)
+  if (!/^\d+$/.test(values.timeout ?? '0'))
+    throw new CommandError(`--timeout must be a whole number of seconds, as in --timeout 60, not ${values.timeout}`)
+  checkDataDir(values['data-dir'])
+  const connector = await Connector.open(values, values.json ? withTextOnStderr(environment) : environment)
+  const start = await startOf(connector)
+  const job = new Job(Number(id), values, start, await look(start, null, connector), connector)
+  const result = action === 'remove' ? await job.remove() : await job.join(action === 'replace', address)
+  if (values.json) environment.out(`${JSON.stringify(result, null, 2)}\n`)
+  return 0
+}
+
+class Job {
+  private readonly id: number
+  private readonly options: Options
+  private readonly start: Start
+  private readonly connector: Connector
+  private readonly environment: Environment
+  private readonly endMs: number
+  private view: View
+  /** Only `reconfigEnabled` gives the list a version. */
+  private isManual: boolean
+
+  constructor(id: number, options: Options, start: Start, view: View, connector: Connector) {
+    this.id = id
+    this.options = options
+    this.start = start
+    this.view = view
+    this.connector = connector
+    this.environment = connector.environment
+    this.endMs = performance.now() + Number(options.timeout ?? TIMEOUT_SECONDS) * 1000
+    this.isManual = view.membership.version === 0
+  }
+
+  async remove(): Promise<object> {
+    const { id } = this
+    this.requireLeader()
+    for (;;) {
+      const { membership, standing } = this.view
+      const next = { ...membership, members: new Map([...membership.members].filter(([each]) => each !== id)) }
+      const pending = this.isManual ? this.membersWhere((list) => list.members.has(id)) : []
+      if (!standing.hasQuorum) await this.pause('a leader')
+      else if (!membership.members.has(id) && pending.length === 0)
+        return this.report('done', next, `Server ${id} is not a member any more. If it still runs, stop it for good.`)
+      else {
+        this.requirePlainList()
+        this.requireQuorum(next, reliableIds(this.view), `Without server ${id}`)
+        if (this.isManual)
+          return this.report(
+            'manual',
+            next,
+            this.manualSteps(`Stop server ${id} for good. Then remove the line server.${id} from`, pending),
+          )
+        await this.send({ leaving: id })
+      }
+    }
+  }
+
+  async join(isReplacement: boolean, address: string | undefined): Promise<object> {
+    const { id } = this
+    const newcomer = await this.prepare(isReplacement, address)
+    const { member, next, config, settings } = newcomer
+    const files = { folder: resolve(config, '..'), filesToCopy: filesToCopy(settings, this.environment.workingDirectory) }
+    const line = lineOf(member)
+    let isExplained = false
+    for (;;) {
+      const { membership, standing } = this.view
+      const listed = membership.members.get(id)
+      const isListed = listed !== undefined && lineOf(listed) === line
+      const isOutdated = (list: Membership): boolean => lineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
+      const pending = this.isManual ? this.membersWhere(isOutdated) : []
+      // The old server is down and a new disk counts for no quorum, so a replacement's address can change before it starts.
+      if (isReplacement && !isListed && !this.isManual) {
+        await this.send({ joining: member })
+        continue
+      }
+      const own = await lookAt(newcomer, this.view, this.connector)
+      if (own?.facts.diagnosis != null) await this.requireProtections([own.facts])
+      const isInSync = standing.hasQuorum && own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone'
+      if (isInSync && isListed && pending.length === 0)
+        return { ...this.report('done', membership, `Server ${id} is a member, and in sync.`), ...files }
+      if (!isInSync && !isExplained) this.explainStart(newcomer, files.filesToCopy)
+      isExplained = true
+      if (this.isManual && (!isListed || pending.length > 0))
+        return {
+          ...this.report('manual', next, this.manualSteps(`When server ${id} runs, write the line ${line} into`, pending)),
+          ...files,
+        }
+      if (isInSync) {
+        this.requireQuorum(
+          { ...membership, members: new Map([...membership.members, [id, member]]) },
+          [...reliableIds(this.view), id],
+          `With server ${id}`,
+        )
+        if (listed !== undefined) throw new CommandError(`Another server has become server ${id} meanwhile: ${lineOf(listed)}`)
+        await this.send({ joining: member })
+      } else if (this.options['no-wait'])
+        return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files }
+      else await this.pause(`server ${id} to be in sync. ${own?.whyDetached ?? (own?.isUp === false ? whyNot(own.facts) : '')}`)
+    }
+  }
+
+  /** Checks the whole change, and only then writes the folder. */
+  private async prepare(isReplacement: boolean, address: string | undefined): Promise<Newcomer> {
+    const { id, options, environment, connector, view } = this
+    const { membership } = view
+    this.requireLeader()
+    const old = membership.members.get(id)
+    if (isReplacement && old === undefined)
+      throw new CommandError(
+        `There is no server ${id}: the members are ${serverNames([...membership.members.keys()])}. Use member add`,
+      )
+    const hidden = [...membership.members.values()].find(({ addresses }) => addresses.some(({ host }) => isAnyAddress(host)))
+    if (hidden !== undefined)
+      throw new CommandError(`The address of server ${hidden.id} is unknown: the members have ${lineOf(hidden)}`)
+    const path =
+      options.config === undefined ? usualConfigPath(environment) : resolve(environment.workingDirectory, options.config)
+    if (path === null)
+      throw new CommandError("This machine has no zoo.cfg. Name a running member's file with --config, or set ZOOCFGDIR")
+    const source = currentSettings(
+      path,
+      await askSettings(
+        view.members.filter((each) => each.id !== id),
+        connector,
+      ),
+      connector,
+    )
+    const folder = resolve(environment.workingDirectory, options.dir ?? `member-${id}`)
+    const newcomer = planMember({ id, address, folder, dataDir: options['data-dir'] }, membership, source)
+    const isMoved = old === undefined || lineOf(old) !== lineOf(newcomer.member)
+    if (isMoved) this.requirePlainList()
+    // A folder shows that an earlier run has passed these checks, so a server that runs is the new one.
+    const isResumed = !isMoved && existsSync(folder)
+    if (!isReplacement && old !== undefined && (isMoved || old.role === 'observer'))
+      throw new CommandError(
+        `The id ${id} is taken by ${lineOf(old)}. Choose an id that no server has had, or use member replace`,
+      )
+    const others = reliableIds(view).filter((each) => each !== id)
+    if (!isReplacement) this.requireQuorum(newcomer.next, [...others, id], `With server ${id}`)
+    else if (!isResumed) {
+      this.requireQuorum(membership, others, `While server ${id} is replaced`)
+      if (
+        view.members.some(
+          (each) => each.id === id && (each.diagnosis !== null || !['silent', 'unasked'].includes(each.client.kind)),
+        )
+      )
+        throw new CommandError(
+          `Server ${id} still runs. The others have a quorum, so stop it for good, and run this command again`,
+        )
+    }
+    if (isReplacement || isMoved || isResumed) writeFolder(newcomer)
+    else if (!reliableIds(view).includes(id))
+      throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)
+    return newcomer
+  }
+
+  private explainStart(newcomer: Newcomer, files: ReturnType<typeof filesToCopy>): void {
+    const { id, host, config } = newcomer
+    const rows = files.map(({ path, setting }) => {
+      const isOwn = /keyStore\.location$|keyTab$/.test(setting)
+      return `  ${path} (${setting}${isOwn ? `; it must be valid for ${host}` : ''})\n`
+    })
+    const copying =
+      rows.length === 0 ? '' : `First copy these files to ${host}, readable only by the server's user:\n${rows.join('')}`
+    this.environment.out(
+      `The files of server ${id} are in ${resolve(config, '..')}. They contain the ensemble's secrets.\n` +
+        `${copying}Start server ${id}, with no older data in its directories:\n${startSteps(newcomer)}\n`,
+    )
+  }
+
+  /** The operator may have started the server with another file than the one in its folder. */
+  private async requireProtections(newcomer: View['members']): Promise<void> {
+    const others = this.view.members.filter(({ id }) => id !== this.id)
+    const [own] = await askSettings(newcomer, this.connector)
+    const missing = own === undefined ? [] : missingProtections(own, await askSettings(others, this.connector))
+    if (missing.length > 0)
+      throw new CommandError(
+        `Stop server ${this.id} now: it runs without the members' ${missing.join(', ')}. Start it from its new folder`,
+      )
+  }
+
+  private requireLeader(): void {
+    if (!this.view.standing.hasQuorum)
+      throw new CommandError(
+        'No quorum serves, so the members cannot be changed. Run tskeeper doctor, and see docs/operating/recovery.md',
+      )
+  }
+
+  private requirePlainList(): void {
+    if (this.view.membership.hierarchy !== null)
+      throw new CommandError(
+        'The ensemble has groups or weights, which this command cannot change. Edit the list in each zoo.cfg',
+      )
+  }
+
+  private requireQuorum(membership: Membership, up: readonly number[], condition: string): void {
+    const verifier = makeQuorumVerifier(membership)
+    if (verifier.voters.size === 0) throw new CommandError(`Server ${this.id} is the last voter, so it cannot be removed`)
+    if (verifier.containsQuorum(new Set(up))) return
+    const down = [...verifier.voters].filter((id) => id !== this.id && !up.includes(id))
+    const remedy = down.length === 0 ? 'Add another voter first' : `First start or replace ${serverNames(down)}`
+    throw new CommandError(`${condition}, the running voters would be no quorum, so nothing was changed. ${remedy}`)
+  }
+
+  /** The other running members whose own list meets the condition. */
+  private membersWhere(condition: (list: Membership) => boolean): number[] {
+    const { members, membership } = this.view
+    return members
+      .flatMap((facts) => (facts.id === null || facts.id === this.id ? [] : facts.id))
+      .filter((id) => condition(listOf(members.find((facts) => facts.id === id)) ?? membership))
+  }
+
+  private manualSteps(edit: string, pending: readonly number[]): string {
+    const leader = this.view.standing.leader?.facts.id
+    const order = pending.toSorted((one, other) => Number(one === leader) - Number(other === leader))
+    return `The members lack reconfigEnabled=true, so their list was not changed.
+${edit} the zoo.cfg of each other member.
+Restart them one at a time, in the order ${order.join(', ')}. Wait until each serves again. Then repeat this command to check the result.`
+  }
+
+  private async send(change: Change): Promise<void> {
+    const code = await reconfigure(change, this.view, this.connector)
+    if (code === 'RECONFIG_DISABLED') this.isManual = true
+    else if (code !== null) await this.pause(`the leader to accept the change (${code})`)
+    else {
+      // A change of the voters can move the leader.
+      await this.environment.sleep(POLL_MS)
+      this.view = await look(this.start, this.view.membership, this.connector)
+    }
+  }
+
+  private async pause(awaited: string): Promise<void> {
+    if (performance.now() >= this.endMs)
+      throw new CommandError(`Still waiting for ${awaited.trim()}\nRun the same command again to continue.`)
+    this.environment.progress?.(`Waiting for ${awaited}`)
+    await this.environment.sleep(POLL_MS)
+    this.view = await look(this.start, this.view.membership, this.connector)
+  }
+
+  /** Prints the text, and how many failures `result` tolerates once this member is in it or out of it. */
+  private report(outcome: Outcome, result: Membership, text: string): object {
+    const verifier = makeQuorumVerifier(result)
+    const { voterCount, upCount, spareCount } = quorumStatus(verifier, new Set([...reliableIds(this.view), this.id]), new Set())
+    const toleratedFailures = quorumStatus(verifier, verifier.voters, new Set()).spareCount
+    const [has, tolerates] = outcome === 'done' ? ['has', 'tolerates'] : ['will have', 'tolerate']
+    const now =
+      upCount === voterCount ? '' : ` Only ${upCount} of them are up, so ${spareCount === 0 ? 'no' : spareCount} more may fail.`
+    const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+    this.environment.out(
+      `${text}\nThe ensemble ${has} ${counted(voterCount, 'voter')}, and ${tolerates} ${counted(toleratedFailures, 'failure')}.${now}\n`,
+    )
+    if (outcome === 'done')
+      this.environment.out("Check that TSKEEPER_SERVER and the clients' connect strings name the present members.\n")
+    return { outcome, id: this.id, voters: { count: voterCount, upCount, spareCount }, toleratedFailures }
+  }
+}

@@ -1,0 +1,166 @@
+// Derives a new member's line and folder from the running ensemble and from the settings of a current member.
+
+import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { formatProperty, parseProperties } from '@tskeeper/server/config'
+import {
+  beginAwaitingLeader,
+  isAnyAddress,
+  locateDirectories,
+  type Member,
+  type Membership,
+  membershipLines,
+  portClashOf,
+} from '@tskeeper/server/tools'
+import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
+import { CommandError } from '../command-error.ts'
+import { isLoopbackHost, machineOf, PORT_MAX, readAddress } from '../init/init-members.ts'
+import { type Machine, type MemberFolder, placeFolder, writeAllOrNone } from '../init/member-folder.ts'
+import { readSettings, type Settings } from './settings.ts'
+
+const DEFAULT_ADMIN_PORT = 8080
+const ADDRESS_KEYS = ['clientPortAddress', 'secureClientPortAddress', 'admin.serverAddress', 'metricsProvider.httpHost']
+const PORT_KEYS = ['clientPort', 'secureClientPort', 'metricsProvider.httpPort', 'metricsProvider.httpsPort']
+
+export interface Wish {
+  readonly id: number
+  /** As for `init --members`. Without it, the member keeps its line. */
+  readonly address: string | undefined
+  readonly folder: string
+  readonly dataDir: string | undefined
+}
+
+export interface Newcomer extends Machine, MemberFolder {
+  readonly member: Member
+  /** The list of members that includes it. */
+  readonly next: Membership
+  readonly settings: Settings
+  readonly adminPort: number
+}
+
+/** Throws a `CommandError` for an address at which the member could not run. */
+export function planMember(wish: Wish, membership: Membership, source: Settings): Newcomer {
+  const { id } = wish
+  const old = membership.members.get(id)
+  const others = [...membership.members.values()].filter((each) => each.id !== id)
+  const given = wish.address === undefined ? null : readAddress(wish.address, 'The address')
+  const host = given?.host.replace(/[[\]]/g, '') ?? hostOf(old)
+  const isOnLoopback = isLoopbackHost(host)
+  const apart = others.find((each) => isLoopbackHost(hostOf(each)) !== isOnLoopback)
+  if (given !== null && apart !== undefined)
+    throw new CommandError(`${host} and ${hostOf(apart)} could not reach each other. Use loopback for all members or for none`)
+  const sharesHost = others.some((each) => machineOf(hostOf(each)) === machineOf(host))
+
+  // The ports in the file belong to its own member, so that member is the model.
+  const model = membership.members.get(idOf(source)) ?? others[0] ?? old
+  const portOf = (member: Member | undefined): number =>
+    (member?.client ?? member?.secureClient)?.port ?? Number(source.get('clientPort') ?? source.get('secureClientPort'))
+  const base = old ?? model
+  const [clientPort = portOf(base), quorumPort, electionPort, chosenAdminPort] = given?.ports ?? []
+  const movesPorts = sharesHost || isOnLoopback
+  const moved = (port: number, from: Member | undefined): number =>
+    port > 0 && (movesPorts || port === portOf(from)) ? port + clientPort - portOf(from) : port
+  // A listener that was closed to other machines stays closed.
+  const listener = (address: string): string =>
+    isAnyAddress(address) || (isLoopbackHost(address) && !isOnLoopback) ? address : host
+  const client = (address: Member['client'] | undefined): Member['client'] =>
+    address == null ? null : { host: listener(address.host), port: moved(address.port, base) }
+  const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
+  // `reconfig` accepts only lines with a client port.
+  const listed = {
+    host: source.get('clientPortAddress') ?? source.get('secureClientPortAddress') ?? '0.0.0.0',
+    port: portOf(base),
+  }
+  const hasNewAddress = old === undefined || host !== hostOf(old) || clientPort !== portOf(old) || quorumPort !== undefined
+  const member: Member = hasNewAddress
+    ? {
+        id,
+        role: old?.role ?? 'participant',
+        addresses: [
+          {
+            host,
+            quorumPort: quorumPort ?? moved(peer.quorumPort, base),
+            electionPort: electionPort ?? moved(peer.electionPort, base),
+          },
+        ],
+        client: client(base?.client ?? (base?.secureClient == null ? listed : null)),
+        secureClient: client(base?.secureClient),
+      }
+    : old
+
+  const machine = { id, host, isOnLoopback, sharesHost }
+  const folder = placeFolder(wish.folder, machine, wish.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
+  const adminPort = chosenAdminPort ?? moved(Number(source.get('admin.serverPort') ?? DEFAULT_ADMIN_PORT), model)
+  const settings = new Map(source)
+  for (const [key, value] of source) {
+    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, listener(value))
+    if (PORT_KEYS.includes(key)) settings.set(key, `${moved(Number(value), model)}`)
+    if (key === 'dataLogDir' && movesPorts) settings.set(key, folder.data === folder.dataDir ? folder.data : `${value}-${id}`)
+    // The server removes these keys, too, when it rewrites the file.
+    if (/^clientPort(Address)?$/.test(key) && member.client !== null) settings.delete(key)
+    if (/^secureClientPort(Address)?$/.test(key) && member.secureClient !== null) settings.delete(key)
+  }
+  settings.set('dataDir', folder.dataDir).set('admin.serverPort', `${adminPort}`)
+
+  const next = { ...membership, members: new Map([...membership.members, [id, member] as const].toSorted(([a], [b]) => a - b)) }
+  const ports = [clientPort, ...member.addresses.flatMap((each) => [each.quorumPort, each.electionPort]), adminPort || 1]
+  const invalid = ports.find((port) => !(port >= 1 && port <= PORT_MAX))
+  const neighbour = others.find((each) => machineOf(hostOf(each)) === machineOf(host) && portOf(each) === clientPort)
+  const problem =
+    (invalid === undefined ? null : `a port must be from 1 to ${PORT_MAX}, not ${invalid}`) ??
+    (neighbour === undefined ? portClashOf(next) : `server ${neighbour.id} has the client port ${clientPort} there`)
+  if (problem !== null)
+    throw new CommandError(`Server ${id} cannot run on ${host}: ${problem}. Name its ports, as in ${host}:2184:2891:3891:8083`)
+  return { ...machine, ...folder, member, next, settings, adminPort }
+}
+
+function hostOf(member: Member | undefined): string {
+  return member?.addresses[0]?.host.toLowerCase() ?? ''
+}
+
+/** NaN if the file was copied from another machine. */
+function idOf(settings: Settings): number {
+  try {
+    return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
+  } catch {
+    return Number.NaN
+  }
+}
+
+/** The member's `server.N` line. */
+export function lineOf(member: Member): string {
+  return membershipLines({ members: new Map([[member.id, member]]), hierarchy: null, version: 0 }).join()
+}
+
+/** Writes the folder, or keeps the one of an earlier run. Throws a `CommandError` if that one is out of date. */
+export function writeFolder({ id, config, settings, member, next }: Newcomer): void {
+  const folder = dirname(config)
+  if (existsSync(folder)) {
+    const found = existsSync(config) ? readSettings(config) : new Map<string, string>()
+    const keys = [...new Set([...settings.keys(), ...found.keys()])].filter((key) => settings.get(key) !== found.get(key))
+    // A server that runs in this folder has moved the lines to a dynamic file.
+    const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
+    if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== lineOf(member))
+      keys.push(`server.${id}`)
+    if (keys.length === 0) return
+    const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
+    throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
+  }
+  // The folder appears whole or not at all, because a zoo.cfg that is cut short could lack the logins.
+  const staged = `${folder}.incomplete`
+  const lines = [...[...settings].map(([key, value]) => formatProperty(key, value)), ...membershipLines(next)]
+  if (member.role === 'observer') lines.push('peerType=observer')
+  const files = new Map<string, string | Uint8Array>([
+    [join(staged, 'zoo.cfg'), `${lines.join('\n')}\n`],
+    [join(staged, 'data', 'myid'), `${id}\n`],
+  ])
+  // With this marker the server never begins with an empty tree, even if it meets only other new members.
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/version-2')
+  beginAwaitingLeader(disk, { ...locateDirectories('/data', '/data'), snapshotDirectory: '/version-2' })
+  for (const name of disk.list('/version-2'))
+    files.set(join(staged, 'data', 'version-2', name), disk.readFile(`/version-2/${name}`))
+  for (const path of files.keys()) rmSync(path, { force: true })
+  writeAllOrNone(files)
+  renameSync(staged, folder)
+}

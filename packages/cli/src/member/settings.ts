@@ -1,0 +1,117 @@
+// Reads the settings that a new member inherits, and compares them with those of the running members. A file can be out of date, and
+// a login can be set by a -D flag that the file does not show.
+
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { messageOf } from '@tskeeper/protocol/basics'
+import { entryOfFileKey, entryOfProperty, parseLaunchArguments, parseProperties, shownValue } from '@tskeeper/server/config'
+import { parseLoginFile } from '@tskeeper/server/logins'
+import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/tools'
+import { readText } from '@tskeeper/storage/disk/text-file'
+import { loginsOf } from '../admin-options.ts'
+import { CommandError } from '../command-error.ts'
+import type { Connector } from '../connector.ts'
+import { askFields } from '../members/ask-member.ts'
+import type { MemberFacts } from '../members/facts.ts'
+
+export type Settings = ReadonlyMap<string, string>
+
+/** The settings that decide which clients and members get access. */
+const PROTECTION = /auth|sasl|ssl|acl|super|password|https|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
+/** The settings that name a file, which may have another name on each member. */
+const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
+const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
+
+/** The settings of a configuration file, without the list of members. */
+export function readSettings(path: string): Map<string, string> {
+  try {
+    const lines = [...parseProperties(readFileSync(path), path)].map(([key, value]) => [usualName(key), value] as const)
+    return new Map(lines.filter(([key]) => !isMembershipKey(key) && key !== 'dynamicConfigFile' && key !== 'peerType'))
+  } catch (error) {
+    throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
+  }
+}
+
+function usualName(key: string): string {
+  const entry = entryOfFileKey(key)
+  return entry === null || entry.type === 'pattern' ? key : entry.key
+}
+
+/** Converts system properties to the keys of the file. */
+function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
+  return [...properties].flatMap(([name, value]): [string, string][] =>
+    entryOfProperty(name) === null || name === 'zookeeper.log.dir'
+      ? []
+      : [[usualName(name.replace(/^zookeeper\./, '')), String(value)]],
+  )
+}
+
+/** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
+export async function askSettings(members: readonly MemberFacts[], connector: Connector): Promise<Settings[]> {
+  const answers = members.map(async ({ diagnosis, place }): Promise<Settings[]> => {
+    const ask = (command: string) => askFields(diagnosis === null ? null : place.admin, command, connector)
+    const [{ initial_configuration: text }, flags] = await Promise.all([ask('initial_configuration'), ask('system_properties')])
+    if (typeof text !== 'string') return []
+    const lines = [...parseProperties(Buffer.from(text))].map(([key, value]) => [usualName(key), value] as const)
+    return [new Map([...settingsOfFlags(Object.entries(flags)), ...lines])]
+  })
+  return (await Promise.all(answers)).flat()
+}
+
+/** The protections that all running members have, and that `settings` lacks or sets to another value. */
+export function missingProtections(settings: Settings, running: readonly Settings[]): string[] {
+  return [...(running[0] ?? [])].flatMap(([key, value]) => {
+    if (!PROTECTION.test(key) || !running.every((each) => each.has(key))) return []
+    const own = settings.get(key)
+    const isAgreed = !FILE.test(key) && running.every((each) => each.get(key) === value)
+    return own === undefined || (isAgreed && shownValue(entryOfFileKey(key), own) !== value) ? [key] : []
+  })
+}
+
+/** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
+export function currentSettings(path: string, running: readonly Settings[], connector: Connector): Settings {
+  const { environment, target } = connector
+  // The flags of a machine that is no member may be those of a client.
+  const flags = settingsOfFlags(parseLaunchArguments([], environment.variables).properties).filter(
+    ([key]) => running.length === 0 || running.some((each) => each.has(key)),
+  )
+  const settings = new Map([...flags, ...readSettings(path)])
+  if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
+  const missing = missingProtections(settings, running)
+  // Servers hide their secrets, but the operator's own login shows whether this one is out of date.
+  const digest = settings.get(SUPER_DIGEST) ?? ''
+  const algorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
+  const login = loginsOf([target.auth ?? []].flat(), environment.variables).logins.at(-1) ?? ''
+  const isSuper = login.startsWith(`digest ${digest.split(':')[0]}:`) && isKnownHash(algorithm)
+  if (isSuper && generateDigest(login.slice('digest '.length), algorithm) !== digest)
+    throw new CommandError(`Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`)
+  if (missing.length > 0) {
+    throw new CommandError(
+      `${path} does not have the current ${missing.join(', ')} of the running members, so nothing was written. ` +
+        "Name a running member's file with --config. If the members get these settings from -D flags, set SERVER_JVMFLAGS as they do",
+    )
+  }
+  if (running.length === 0)
+    connector.warn(`no admin port shows the members' settings. Check that ${path} has all their logins, also those from -D flags`)
+  return settings
+}
+
+/** The certificates, login files and keytabs that the settings refer to. */
+export function filesToCopy(settings: Settings, workingDirectory: string): { path: string; setting: string }[] {
+  return [...settings].flatMap(([setting, value]) => {
+    if (!FILE.test(setting) || value === '') return []
+    const path = value.replace(/^=?(file:(\/\/)?)?/, '')
+    const keytabs = setting.endsWith('login.config') ? keytabsOf(resolve(workingDirectory, path)) : []
+    return [{ path, setting }, ...keytabs.map((keytab) => ({ path: keytab, setting: 'keyTab' }))]
+  })
+}
+
+function keytabsOf(path: string): string[] {
+  try {
+    const modules = [...parseLoginFile(readText(readFileSync(path), path), path).sections.values()].flat()
+    return [...new Set(modules.flatMap(({ options }) => options.get('keyTab') ?? []))]
+  } catch {
+    // The file may exist only on the members.
+    return []
+  }
+}

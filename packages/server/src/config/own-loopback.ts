@@ -1,0 +1,30 @@
+// Debian and Ubuntu map a machine's own name to 127.0.1.1. A member binds its peer ports to that name, so no other machine reaches them.
+
+import { isLoopback } from '../security/auth/ip-provider.ts'
+import type { ServerConfig } from './server-config.ts'
+
+export const LOOPBACK_REMEDY =
+  "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
+
+/** Null unless this member's name resolves only to loopback, while another member is on another machine. Never rejects. */
+export async function whyOnLoopbackOnly(
+  { isDistributed, membership, myId, quorum }: Pick<ServerConfig, 'isDistributed' | 'membership' | 'myId' | 'quorum'>,
+  addressesOf: (host: string) => Promise<readonly string[]> = lookUp,
+): Promise<string | null> {
+  if (!isDistributed || membership === null || myId === null || quorum.listensOnAllAddresses) return null
+  const hosts = membership.members.get(myId)?.addresses.map(({ host }) => host) ?? []
+  // A loopback address in the line itself is intended, for example behind a proxy.
+  if (hosts.some(isLoopback)) return null
+  const own = (await Promise.all(hosts.map(addressesOf))).flat()
+  if (own.length === 0 || !own.every(isLoopback)) return null
+  for (const { host } of [...membership.members.values()].flatMap(({ addresses }) => addresses)) {
+    if ((await addressesOf(host)).every(isLoopback)) continue
+    return `Server ${myId} listens for the other members on loopback only, because its name ${hosts.join(', ')} resolves to ${own.join(', ')} on this machine.`
+  }
+  return null
+}
+
+async function lookUp(host: string): Promise<string[]> {
+  const { lookup } = process.getBuiltinModule('node:dns/promises')
+  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address)
+}

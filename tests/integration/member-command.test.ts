@@ -1,0 +1,157 @@
+// `tskeeper member` on real processes, whose files come from `tskeeper init`.
+
+import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseEnv } from 'node:util'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { createServerDirectory, freePort, launchServer, removeServerDirectory } from '../support/server-process.ts'
+
+async function setUp(count: number, edit = (text: string) => text) {
+  const directory = createServerDirectory('member')
+  const servers = new Map()
+  onTestFinished(async () => {
+    await Promise.all([...servers.values()].map((server) => server.kill()))
+    removeServerDirectory(directory)
+  })
+  const variables: Record<string, string | undefined> = {}
+  const run = async (line: string, more = {}) => {
+    const environment = new FakeEnvironment({ ...variables, ...more }, directory)
+    environment.sleep = sleep
+    const code = await runCommand(line.split(' '), environment)
+    return { code, text: environment.stdout + environment.stderr, stdout: environment.stdout }
+  }
+  const json = async (line: string, more = {}) => {
+    const { code, text, stdout } = await run(`${line} --json`, more)
+    expect(code, text).toBe(0)
+    return JSON.parse(stdout)
+  }
+  const ports = await Promise.all(Array.from({ length: 20 }, freePort))
+  const address = (slot: number) => `127.0.0.1:${ports.slice(4 * slot - 4, 4 * slot).join(':')}`
+  const ids = Array.from({ length: count }, (_, index) => index + 1)
+  await json(`init . --members ${ids.map(address).join()}`)
+  Object.assign(variables, parseEnv(readFileSync(join(directory, 'admin.env'), 'utf8')))
+  const path = (name: string) => join(directory, name)
+  const read = (name: string) => readFileSync(path(name), 'utf8')
+  cpSync(path('server-1/zoo.cfg'), path('first.cfg'))
+  for (const id of ids) writeFileSync(path(`server-${id}/zoo.cfg`), edit(read(`server-${id}/zoo.cfg`)))
+  const launch = async (folder: string, slot: number, environment = {}) => {
+    const port = ports[4 * slot - 4] ?? 0
+    servers.set(slot, await launchServer({ target: 'ours', directory: path(folder), port, keepsConfig: true, environment }))
+  }
+  const start = async (environment = {}) => {
+    await Promise.all(ids.map((id) => launch(`server-${id}`, id, environment)))
+    await json('status --wait')
+  }
+  const kill = async (slot: number, upCount: number) => {
+    await servers.get(slot).kill()
+    await vi.waitFor(async () => expect(await json('status')).toMatchObject({ voters: { upCount } }), 30_000)
+  }
+  return { run, json, address, path, read, launch, start, kill, servers, variables }
+}
+
+const refusal = (text: string) => expect.objectContaining({ code: 1, text: expect.stringContaining(text) })
+
+test('add, remove the leader, and replace a member at a new address', { timeout: 120_000 }, async () => {
+  const { run, json, address, path, read, launch, start, kill, servers, variables } = await setUp(
+    3,
+    (text) => `${text}audit.enable=true\n`,
+  )
+  writeFileSync(path('jaas.conf'), 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_app="secret"; };')
+  const flags = { SERVER_JVMFLAGS: `-Djava.security.auth.login.config=${path('jaas.conf')}` }
+  await start(flags)
+
+  // Neither an old file, nor a file without the members' flags, nor an old password of the super user is accepted.
+  const add = `member add 4 ${address(4)} --config server-1/zoo.cfg`
+  expect(await run(`member add 4 ${address(4)} --config first.cfg`, flags)).toEqual(refusal('current audit.enable'))
+  expect(await run(add)).toEqual(refusal('current java.security.auth.login.config'))
+  Object.assign(variables, flags)
+  expect(await run(add, { TSKEEPER_AUTH: 'digest super:other' })).toEqual(refusal('does not match'))
+  expect(await run(`member add 2 ${address(4)} --config server-1/zoo.cfg`)).toEqual(refusal('The id 2 is taken'))
+  expect(existsSync(path('member-4'))).toBe(false)
+
+  // An interrupted run has left half a folder. Until the server runs, it does not become a voter.
+  mkdirSync(path('member-4.incomplete'), 0o700)
+  writeFileSync(path('member-4.incomplete/zoo.cfg'), 'tickTi')
+  expect(await run(`${add} --timeout 0`)).toEqual(refusal('Still waiting for server 4'))
+  expect(await json(`${add} --no-wait`)).toMatchObject({ outcome: 'prepared', filesToCopy: [{ path: path('jaas.conf') }] })
+  expect(await json('status')).toMatchObject({ voters: { count: 3 } })
+  expect(['member-4', 'member-4/zoo.cfg'].map((name) => statSync(path(name)).mode & 0o777)).toEqual([0o700, 0o600])
+  expect(read('member-4/zoo.cfg')).not.toContain('dynamicConfigFile')
+  expect(await run(`member add 4 ${address(5)} --config server-1/zoo.cfg`)).toEqual(
+    refusal('differs in admin.serverPort, server.4'),
+  )
+
+  // A server that was started with other settings does not become one either.
+  const written = read('member-4/zoo.cfg')
+  cpSync(path('member-4'), path('wrong'), { recursive: true })
+  writeFileSync(path('wrong/zoo.cfg'), written.replace(/^java.security.*\n/m, '').replace('member-4', 'wrong'))
+  await launch('wrong', 4)
+  expect(await run(add)).toEqual(refusal('Stop server 4 now'))
+  await servers.get(4).kill()
+
+  await launch('member-4', 4)
+  expect(await run(add, { TSKEEPER_AUTH: '' })).toEqual(refusal('NO_AUTH'))
+  const added = { outcome: 'done', voters: { count: 4, upCount: 4 }, toleratedFailures: 1 }
+  expect([await json(add), await json(add)]).toMatchObject([added, added])
+
+  await json('move-leader 3')
+  const removed = { outcome: 'done', voters: { count: 3 }, toleratedFailures: 1 }
+  expect(await json(`member remove 3 --server ${address(3).split(':', 2).join(':')}`)).toMatchObject(removed)
+  await kill(3, 3)
+  expect(await json('member remove 3')).toMatchObject(removed)
+
+  const replace = `member replace 2 ${address(5)} --config server-1/zoo.cfg`
+  expect(await run(replace)).toEqual(refusal('Server 2 still runs'))
+  await kill(2, 2)
+  expect(await run('member remove 4')).toEqual(refusal('no quorum, so nothing was changed. First start or replace server 2'))
+  expect(await run('member replace 4 --config server-1/zoo.cfg --dir new')).toEqual(refusal('no quorum'))
+  const replaced = json(replace)
+  await vi.waitFor(() => read('member-2/zoo.cfg'), 30_000)
+  await launch('member-2', 5)
+  expect(await replaced).toMatchObject({ outcome: 'done', voters: { count: 3, upCount: 3 } })
+})
+
+test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async () => {
+  const { run, json, address, launch, start } = await setUp(1)
+  await start()
+  expect(await run('member remove 1')).toEqual(refusal('last voter'))
+  const add = `member add 2 ${address(2)} --config server-1/zoo.cfg`
+  await json(`${add} --no-wait`)
+  await launch('member-2', 2)
+  expect((await run(add)).text).toContain('The ensemble has 2 voters, and tolerates 0 failures.')
+  expect(await json('member remove 2')).toMatchObject({ voters: { count: 1 } })
+})
+
+test('without reconfigEnabled it prints the steps, and then checks them', { timeout: 120_000 }, async () => {
+  const { run, json, address, path, read, launch, start, kill, servers } = await setUp(3, (text) =>
+    text.replace('reconfigEnabled=true', ''),
+  )
+  await start()
+  expect((await run('member remove 3')).text).toMatch(
+    /remove the line server\.3 from .*\n.*in the order [12], [12]\..*\n.*will have 2 voters/,
+  )
+
+  await kill(3, 2)
+  const replace = `member replace 3 ${address(3)} --config server-1/zoo.cfg`
+  await json(`${replace} --no-wait`)
+  rmSync(path('server-3'), { recursive: true })
+  await launch('member-3', 3)
+  expect(await json(replace)).toMatchObject({ outcome: 'done' })
+
+  const add = `member add 4 ${address(4)} --config server-1/zoo.cfg`
+  const [, line = '', order = ''] = /write the line (\S+) into .*\n.*in the order ([\d, ]+)/.exec((await run(add)).text) ?? []
+  expect(read('member-4/zoo.cfg')).toContain(`\n${line}\n`)
+  await launch('member-4', 4)
+  for (const id of order.split(', ').map(Number)) {
+    expect(await json(add)).toMatchObject({ outcome: 'manual' })
+    const folder = id === 3 ? 'member-3' : `server-${id}`
+    appendFileSync(path(`${folder}/zoo.cfg`), `${line}\n`)
+    await servers.get(id).stop()
+    await launch(folder, id)
+    await json('status --wait')
+  }
+  expect(await json(add)).toMatchObject({ outcome: 'done', voters: { count: 4, upCount: 4 } })
+})
