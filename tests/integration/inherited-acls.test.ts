@@ -85,8 +85,15 @@ const MIXED = {
   '/readable/open': OPEN,
   '/readable/open/deep': OPEN,
 }
-const WITHOUT_ADMIN = { ...MIXED, '': APP, '/leaf': APP }
-const WARNING = /^These nodes were open, but stay closed: \/app\/to, \/app\/to\/leaf\. .*acl\.inherit.*admin.*\n$/
+const WITHOUT_ADMIN = {
+  ...MIXED,
+  '': APP,
+  '/leaf': APP,
+  '/readable/open': 'world:anyone:r',
+  '/readable/open/deep': 'world:anyone:r',
+}
+const WARNING =
+  /^These nodes were open, but stay closed: \/app\/to, \/app\/to\/leaf(, \S+open, \S+deep)?\. .*acl\.inherit.*admin.*\n$/
 
 test.each(
   ['cp -r -a -c /from /app/to', 'mv /from /app/to', 'import nodes.jsonl /app/to'].flatMap((line) => [
@@ -95,13 +102,23 @@ test.each(
   ]),
 )('%s by the user %s opens the nodes that it may, and warns of the others', async (line, user, expected, warning) => {
   await using stage = await start(user)
-  // `mv` must be able to delete the source.
-  const readable = line.startsWith('mv') ? { '/readable': 'world:anyone:ra' } : {}
+  // `mv` must be able to delete the source. That ACL also lets every user open the nodes below it.
+  const readable = line.startsWith('mv')
+    ? { '/readable': 'world:anyone:ra', '/readable/open': OPEN, '/readable/open/deep': OPEN }
+    : {}
   await stage.make(below('/from', { ...MIXED, ...readable }))
   await stage.shell.ask('export -a /from nodes.jsonl')
   expect(await stage.shell.enter(line)).toMatchObject({ exitCode: 0, err: expect.stringMatching(warning) })
   expect(await stage.acls('/app/to')).toEqual({ ...expected, ...readable })
   expect((await stage.root.exists('/from')) === null).toBe(line.startsWith('mv'))
+})
+
+test('without admin, cp -a names the nodes that stay closed below a new parent, and opens them outside acl.inherit', async () => {
+  await using stage = await start('app')
+  await stage.make({ '/other': APP, '/from': 'world:anyone:r', '/from/open': OPEN })
+  expect((await stage.shell.enter('cp -r -a /from /app/to')).err).toContain('stay closed: /app/to/open. ')
+  expect(await stage.shell.enter('cp -r -a /from /other/to')).toMatchObject({ exitCode: 0, err: '' })
+  expect(await stage.acls('/other/to')).toEqual({ '': 'world:anyone:r', '/open': OPEN })
 })
 
 test('cp -a opens a large node', async () => {
@@ -205,7 +222,7 @@ test('doctor --security names the open nodes below a protected one, but only to 
     {
       severity: 'warning',
       problem: '3 nodes are open below a protected node:\n/app/closed/a\n/app/closed/a/b\n/free/db/key',
-      remedy: expect.stringMatching(/list \/app,\/free\/db in acl\.inherit.*setAcl -R \/app /),
+      remedy: expect.stringMatching(/list \/free\/db in acl\.inherit.*setAcl -R \/app /),
     },
   ])
   await stage.make({ '/public': OPEN })

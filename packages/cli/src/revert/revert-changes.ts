@@ -15,7 +15,7 @@ import { OpenNodes } from '../shell/subtree/open-nodes.ts'
 import { type CounterRaise, checkRaises, raiseOperations } from '../shell/subtree/sequence-counters.ts'
 import { TemporaryAccess } from '../shell/subtree/temporary-access.ts'
 import { describeFailure } from '../shell/text/error-text.ts'
-import { batchesOf, shorterBatches } from '../shell/transaction-batches.ts'
+import { batchesOf, shorterBatches, tryOut, UNUSED_VERSION } from '../shell/transaction-batches.ts'
 import { forEachWide } from '../shell/tree-walk.ts'
 import type { LiveNode } from './live-subtree.ts'
 import type { RevertPlan, RevertStep } from './revert-plan.ts'
@@ -33,20 +33,6 @@ export interface RevertOutcome {
 
 /** The error codes that mean that a node has changed since the preview. */
 const CHANGED: ReadonlySet<string> = new Set(['BAD_VERSION', 'NO_NODE', 'NODE_EXISTS', 'NOT_EMPTY', 'NO_CHILDREN_FOR_EPHEMERALS'])
-
-/** An ACL version that no node has in practice. */
-const UNUSED_VERSION = 0x7fffffff
-
-/** Dry-runs the operations in a transaction that always fails. Returns the error of the first refused operation, or null. */
-export async function tryOut(client: ZooKeeper, operations: readonly TransactionOperation[]): Promise<TransactionError | null> {
-  try {
-    await client.multi([...operations, { type: 'check', path: '/', version: 0 }, { type: 'check', path: '/', version: 1 }])
-  } catch (error) {
-    if (!(error instanceof TransactionError)) throw error
-    if (error.failedIndex < operations.length) return error
-  }
-  return null
-}
 
 /**
  * Throws if the servers would refuse a step, so that a revert does not fail halfway. It dry-runs one step for each combination of
@@ -140,6 +126,10 @@ class Revert {
   async run(warn: (line: string) => void): Promise<RevertOutcome> {
     const access = this.creations.size > 0 ? await TemporaryAccess.prepare(this.client, this.operation) : null
     try {
+      await this.openNodes.prepare(
+        this.client,
+        new Map(this.steps.flatMap((step) => (step.type === 'create' ? [[step.path, step.past.acl]] : []))),
+      )
       for (const batch of batchesOf(this.operations(access))) await this.commit(batch)
       for (const path of this.changed) if (!this.done.has(path)) access?.forget(path)
       await access?.end()
@@ -178,7 +168,8 @@ class Revert {
     for (const step of this.steps) {
       const { path } = step
       if (step.type === 'create') {
-        const { acl, data, kind } = step.past
+        const { data, kind } = step.past
+        const acl = this.openNodes.inherited.get(path) ?? step.past.acl
         const raise = this.raises.get(path)
         const hasChildren = this.creations.has(path)
         const list = access !== null && (hasChildren || raise !== undefined) ? access.listForNew(path, acl) : acl

@@ -13,8 +13,8 @@ import { openTree, type TreeView } from '../history/ask.ts'
 import type { HistoryPlace } from '../history/history-place.ts'
 import { DOUBT, pointText } from '../history/past-doubt.ts'
 import { counterAfter, counterOf } from '../shell/subtree/sequence-counters.ts'
+import { tryOut } from '../shell/transaction-batches.ts'
 import { forEachWide, walkTree } from '../shell/tree-walk.ts'
-import { tryOut } from './revert-changes.ts'
 import { addPins, pastNodes, unreadable } from './revert-plan.ts'
 
 export interface RevertRequest {

@@ -1,6 +1,6 @@
-// Groups many operations into few transactions, each small enough for the servers to accept.
+// Groups many operations into few transactions, each small enough for the servers to accept, and dry-runs them.
 
-import { isZooKeeperError, type TransactionOperation } from '@tskeeper/client'
+import { isZooKeeperError, TransactionError, type TransactionOperation, type ZooKeeper } from '@tskeeper/client'
 
 /** The default number of operations per transaction. */
 export const BATCH_SIZE = 1000
@@ -50,4 +50,18 @@ function sizeOf(operation: TransactionOperation): number {
   if ('data' in operation && operation.data) bytes += Buffer.byteLength(operation.data)
   if ('acl' in operation && operation.acl) for (const { scheme, id } of operation.acl) bytes += Buffer.byteLength(scheme + id)
   return bytes
+}
+
+/** An ACL version that no node has in practice. */
+export const UNUSED_VERSION = 0x7fffffff
+
+/** Dry-runs the operations in a transaction that always fails. Returns the error of the first refused operation, or null. */
+export async function tryOut(client: ZooKeeper, operations: readonly TransactionOperation[]): Promise<TransactionError | null> {
+  try {
+    await client.multi([...operations, { type: 'check', path: '/', version: 0 }, { type: 'check', path: '/', version: 1 }])
+  } catch (error) {
+    if (!(error instanceof TransactionError)) throw error
+    if (error.failedIndex < operations.length) return error
+  }
+  return null
 }

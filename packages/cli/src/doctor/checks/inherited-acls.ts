@@ -68,11 +68,12 @@ export async function openNodeChecks(facts: EnsembleFacts, caller: Caller): Prom
     meaning: 'There may be open nodes below protected ones.',
     remedy: 'Run tskeeper doctor --security again.',
   }
-  const findings = answer.error === null ? findingsOf(answer.fields as unknown as OpenNodes) : [failure]
+  const listed = member.diagnosis.acl_inherit?.match(/[^,]+/g) ?? []
+  const findings = answer.error === null ? findingsOf(answer.fields as unknown as OpenNodes, listed) : [failure]
   return [{ name: 'security: open nodes', needsDiagnosis: true, run: () => findings }]
 }
 
-function findingsOf({ count, nodes, open_inheriting_paths: openPaths }: OpenNodes): Finding[] {
+function findingsOf({ count, nodes, open_inheriting_paths: openPaths }: OpenNodes, listed: readonly string[]): Finding[] {
   const findings = openPaths.map(shownText).map(
     (path): Finding => ({
       severity: 'warning',
@@ -88,13 +89,14 @@ function findingsOf({ count, nodes, open_inheriting_paths: openPaths }: OpenNode
   else if (count > shown.length)
     lines.push(`${count - shown.length} that you may not list: set TSKEEPER_AUTH='digest super:PASSWORD' to see their names`)
   const tops = nodes.length === 0 ? ['PATH'] : [...new Set(nodes.map(({ below }) => shownText(below)))].sort()
+  const unlisted = tops.filter((top) => !listed.some((path) => `${top}/`.startsWith(`${shownText(path)}/`))).join()
   findings.push({
     severity: 'warning',
     problem: [`${count === 1 ? '1 node is' : `${count} nodes are`} open below a protected node:`, ...lines].join('\n'),
     meaning: "Everybody who knows such a node's path can read and overwrite it, and create and delete its children.",
     remedy:
-      `Unless they are meant to be open, list ${tops.join(',')} in acl.inherit on all members, which closes new nodes. ` +
-      `Then close the existing ones: setAcl -R ${tops[0]} ACL, with the ACL of that node. See ${GUIDE}.`,
+      `Unless they are meant to be open, ${unlisted && `list ${unlisted} in acl.inherit on all members, which closes new nodes. Then `}` +
+      `close the existing ones: setAcl -R ${tops[0]} ACL, with the ACL of that node. See ${GUIDE}.`,
   })
   return findings
 }

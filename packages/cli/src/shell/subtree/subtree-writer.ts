@@ -162,6 +162,10 @@ export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Prom
     }
   }
   try {
+    await openNodes.prepare(
+      client,
+      new Map(plan.steps.filter(({ isThere }) => !isThere).map(({ path, record }) => [path, record.acl])),
+    )
     if (access !== null) await openExisting(plan, access)
     for (const batch of batchesOf(operationsOf(plan, raises, access, openNodes))) await write(batch)
     await access?.end()
@@ -219,7 +223,8 @@ function* operationsOf(
   // The plan may have no step for `/`, so raise its counter here.
   if (!deferred.has('/')) yield* raiseOperations(raises.get('/'))
   for (const { path, record, isThere } of plan.steps) {
-    const { data, acl } = record
+    const { data } = record
+    const acl = openNodes.inherited.get(path) ?? record.acl
     if (isThere) yield { type: 'set', path, data }
     else if (acl === null || access === null) yield { type: 'create', path, data }
     else {
