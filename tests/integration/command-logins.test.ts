@@ -16,6 +16,7 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, freePort, freePortPair, removeServerDirectory } from '../support/server-process.ts'
 import { standIn } from '../support/stand-in.ts'
 import { ADMIN } from './admin-properties.ts'
+import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 const file = (name: string): string =>
@@ -91,6 +92,12 @@ test('after a refused certificate, commands use HTTP only with a warning, and ne
       })
   expect(await run(null, LOGIN, 'backup', 'file', '--admin', named, ...CA)).toMatchObject({ code: 0, error: '' })
   expect(admin.sent).not.toMatch(/a-secret|GET/)
+  const configured = ['backup', 'file', '--admin', named, '--client-configuration', 'tls.properties']
+  expect(await run(null, LOGIN, ...configured)).toMatchObject({
+    code: 0,
+    error: expect.stringMatching(/plain text.*--require-tls/),
+  })
+  expect(await run(null, LOGIN, ...configured, '--require-tls')).toMatchObject({ code: 0, error: '' })
 })
 
 test("every command takes an authority, and Java's variables supply one without requiring TLS", async () => {
@@ -168,6 +175,11 @@ test('an ensemble with only TLS ports is found from one address, and a guessed p
   expect([guessed, proved].map(({ out }) => JSON.parse(out).members.length)).toEqual([1, 3])
   expect([guessed, proved].map(({ error }) => error.match(/without your login/g)?.length)).toEqual([2, undefined])
   expect(proved.error).toContain('in plain text')
+  const backup = join(temporary(), 'file')
+  await run(null, LOGIN, 'backup', backup, ...admin)
+  expect((await run(null, LOGIN, 'restore', backup, '--yes', ...admin)).out).toMatch(
+    /server 1 at 127\.0\.0\.1 [^]*1 member of 3 has /,
+  )
 
   await third?.server.stop()
   expect((await run(null, {}, 'status', ...admin)).out).toContain('Server 3: Its client port does not answer: connection refused')
@@ -175,11 +187,27 @@ test('an ensemble with only TLS ports is found from one address, and a guessed p
   expect((await run(null, {}, 'status', ...admin)).out).toContain('Server 3: It has only a TLS port, and its admin port was not')
 }, 30_000)
 
-const membership = (port: number, peers: number, host = '127.0.0.1') =>
-  `server.1=${host}:${peers}:3881:participant\nserver.2=127.0.0.1:2882:3882:participant;127.0.0.1:${port}\nversion=0`
+test('the list of members is read without a login if possible, and with --ca the login needs TLS', async () => {
+  const properties = { ...STORES, ...superUser('a-secret'), 'client.portUnification': true, 'ssl.clientAuth': 'none' }
+  await using ensemble = await EnsembleFixture.start(2, { properties, tellsClientPorts: true })
+  const port = ensemble.clientPort(await ensemble.whenServing())
+  const named = await relay(port)
+  const ids = async (...words: string[]) =>
+    JSON.parse((await run(named.port, LOGIN, 'status', '--json', ...words)).out).members.map(({ id }: { id: number }) => id)
+  for (const words of [[], CA, [...CA, '--require-tls']]) expect([words, await ids(...words)]).toEqual([words, [1, 2]])
+  expect(await run(port, LOGIN, 'shell', 'setAcl', '/zookeeper/config', 'ip:10.9.9.9:r')).toMatchObject({ code: 0 })
+  expect(await ids(...CA)).toEqual([1, 2])
+  expect(await ids('--ca', file('stranger.pem'))).toEqual([null])
+  expect(named.sent).not.toContain('a-secret')
+  expect(await ids()).toEqual([1, 2])
+}, 30_000)
+
+const membership = (port: number, peers: number | null, host = '127.0.0.1') =>
+  `${peers === null ? '' : `server.1=${host}:${peers}:3881:participant\n`}server.2=127.0.0.1:2882:3882:participant;127.0.0.1:${port}\nversion=0`
 
 test.each([
   ['another list of members', 2, 2999, '127.0.0.1', 'its list of members differs'],
+  ['a list of only itself', 2, null, '127.0.0.1', 'its list of members differs'],
   ['another id', 7, 2881, '127.0.0.1', 'it has another id'],
   ['another name for the same host', 2, 2881, 'localhost', null],
 ])("a server at a member's address with %s", async (_name, id, peers, host, reason) => {
@@ -240,7 +268,8 @@ test('only revert and the shell go on without TLS, for the flags that 0.3.0 igno
   const revert = ['revert', '/a', '--to', '0x2', '--yes']
   const warned = { code: 0, error: expect.stringContaining('has no TLS, so the session is in plain text') }
   expect(await run(server.port, { CLIENT_JVMFLAGS: FLAGS }, ...revert)).toMatchObject(warned)
-  expect(await run(server.port, {}, ...revert, ...CA)).toMatchObject(warned)
+  const unreadable = { JAVA_TOOL_OPTIONS: FLAGS.replace('authority.pem', 'absent.pem') }
+  for (const words of [revert, ['shell', 'ls', '/']]) expect(await run(server.port, unreadable, ...words)).toMatchObject(warned)
   expect(await run(`${server.port}/a`, { JAVA_TOOL_OPTIONS: FLAGS }, 'shell', 'get', '/')).toMatchObject({
     ...warned,
     out: expect.stringContaining('old'),
@@ -249,12 +278,23 @@ test('only revert and the shell go on without TLS, for the flags that 0.3.0 igno
   for (const [variables, words] of [
     [{ CLIENT_JVMFLAGS: FLAGS }, ['shell', 'get', '/a']],
     [{ JAVA_TOOL_OPTIONS: FLAGS }, ['shell', '--require-tls', 'get', '/a']],
-    [{}, ['shell', ...CA, 'get', '/a']],
     [{ JAVA_TOOL_OPTIONS: FLAGS }, ['get', '/a']],
     [{}, [...revert, '--client-configuration', 'tls.properties']],
     [{}, [...revert, '--require-tls']],
   ] as const)
     expect([words, await run(plain.port, { ...LOGIN, ...variables }, ...words)]).toMatchObject([words, { code: 1 }])
+  for (const words of [
+    ...[CA, [`-ca=${CA[1]}`], ['-require-tls'], ['--require-tls=true']].map((option) => ['shell', ...option, 'get', '/a']),
+    [...revert, ...CA],
+    ...(process.platform === 'win32' ? [] : [['lock', '/a', ...CA, '--', 'true']]),
+  ]) {
+    const { code, error } = await run(plain.port, LOGIN, ...words)
+    expect([words, code > 0, error]).toEqual([
+      words,
+      true,
+      expect.stringContaining('it has no TLS, but your settings ask for it'),
+    ])
+  }
   expect(plain.sent).not.toContain('a-secret')
 })
 
@@ -276,6 +316,11 @@ test('revert and the shell fail with the cause after a refused certificate, and 
         code: 1,
         error: expect.stringContaining(cause),
       })
+  const unreadable = { JAVA_TOOL_OPTIONS: FLAGS.replace('authority.pem', 'absent.pem') }
+  expect(await run(server.port, unreadable, 'shell', 'ls', '/')).toMatchObject({
+    code: 2,
+    error: expect.stringContaining('absent.pem cannot be read'),
+  })
   expect(await run(server.port, { JAVA_TOOL_OPTIONS: FLAGS }, 'shell', 'whoami')).toMatchObject({
     code: 0,
     out: expect.stringContaining('x509'),
@@ -301,14 +346,17 @@ test('doctor --config reports the warnings that a start would log', async () => 
   }
   expect(await findings(file('server.pem'))).toEqual(
     [
-      /^warning: There is no log level LOUD/,
-      /^warning: -javaagent:jmx.jar in SERVER_JVMFLAGS has no effect/,
-      /^warning: skipACL=yes/,
       /^warning: ssl.ciphersuites has no suite of TLS 1.3/,
+      /^note: There is no log level LOUD/,
+      /^note: -javaagent:jmx.jar in SERVER_JVMFLAGS has no effect/,
+      /^note: skipACL=yes/,
       /^note: .* standalone mode/,
     ].map((pattern) => expect.stringMatching(pattern)),
   )
   expect((await findings(`${directory}/absent.pem`)).join('\n')).toMatch(
     /^error: ssl.keyStore.location=.*absent.pem[^]*warning: ssl.ciphersuites/,
   )
+  writeConfig(directory, { clientPort: server.port, 'admin.serverPort': new URL(server.adminUrl).port })
+  const { out } = await run(null, { ZOOCFGDIR: directory, JMXPORT: '9999' }, 'doctor', '--json')
+  expect([JSON.parse(out).members.length, out.includes('"next start"')]).toEqual([1, false])
 })

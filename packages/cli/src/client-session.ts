@@ -6,6 +6,7 @@ import { pathOnServer, type TlsValues } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { type Environment, mentionsSecureFlag } from './environment.ts'
 import type { HostPort } from './members/member-places.ts'
+import type { SessionOptions } from './shell/client-configuration.ts'
 import { readCredentials } from './shell/shell-credentials.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
@@ -16,8 +17,21 @@ export interface SessionValues extends TlsValues {
   readonly auth?: string | readonly string[] | undefined
 }
 
+/** Where a session may go on without TLS, although the settings ask for it. */
+export type PlainPlaces = 'nowhere' | 'on loopback'
+
+/** Release 0.3.0 ignored some TLS flags in Java's variables, so scripts that have no other TLS settings name a plain port. */
+export function plainPlaces(values: TlsValues): PlainPlaces {
+  return values['require-tls'] || (values.ca ?? values['client-configuration']) !== undefined ? 'nowhere' : 'on loopback'
+}
+
 /** The logins and TLS settings. With `hasFlags`, Java's variables count even if they do not mention TLS. */
-export async function clientOptions(values: SessionValues, environment: Environment, hasFlags = false): Promise<ClientOptions> {
+export async function clientOptions(
+  values: SessionValues,
+  environment: Environment,
+  plain: PlainPlaces = 'nowhere',
+  hasFlags = false,
+): Promise<SessionOptions> {
   const logins = readCredentials([values.auth ?? []].flat(), environment.variables)
   const { 'client-configuration': file = null, ca } = values
   const base: ClientOptions = { sessionTimeoutMs: SESSION_TIMEOUT_MS, ...logins }
@@ -25,13 +39,13 @@ export async function clientOptions(values: SessionValues, environment: Environm
   const isSecure = ca !== undefined || values['require-tls'] === true
   if (!isRead && !isSecure) return base
   const { readClientConfiguration, readTlsSettings } = await import('./shell/client-configuration.ts')
-  const read = isRead ? await readClientConfiguration(file, environment, ca) : {}
+  const read = isRead ? await readClientConfiguration(file, environment, ca, plain !== 'nowhere') : {}
   return { ...read, ...(isSecure && { tls: read.tls ?? (await readTlsSettings(values, environment)) }), ...base }
 }
 
 export interface SessionTarget {
   readonly servers: string
-  readonly options: ClientOptions
+  readonly options: SessionOptions
 }
 
 /**
@@ -39,12 +53,8 @@ export interface SessionTarget {
  * with the causes if servers run, but none accepts it. `plain` says where the session may go on without TLS instead: only at ports
  * that have no TLS and answer `srvr`, and never after a refused certificate.
  */
-export async function settleTls(
-  target: SessionTarget,
-  plain: 'nowhere' | 'on loopback' | 'anywhere',
-  environment: Environment,
-): Promise<SessionTarget> {
-  const { tls, ...options } = target.options
+export async function settleTls(target: SessionTarget, plain: PlainPlaces, environment: Environment): Promise<SessionTarget> {
+  const { tls, tlsFault, ...options } = target.options
   if (tls === undefined) return target
   const [{ askOverTls }, { askServer }, { clientAddresses, isOnLoopback }, { parseSrvrAnswer }] = await Promise.all([
     import('./tls-connection.ts'),
@@ -60,8 +70,10 @@ export async function settleTls(
     const fail = (problem: string | null): Promise<void> => Promise.reject<void>({ name: addressText(address), problem })
     if (answer.kind !== 'no TLS') return answer.kind === 'refused' ? fail(answer.message) : Promise.reject<void>(null)
     const { text } = await askServer({ ...address, isSecure: false }, 'srvr')
-    if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind)) return fail('it answers neither TLS nor srvr')
-    const isAllowed = plain === 'anywhere' || (plain === 'on loopback' && (await isOnLoopback(address.host)))
+    // A proxy in front of a restarting server is silent, too, and the client waits for that.
+    if (!['report', 'not serving'].includes(parseSrvrAnswer(text).kind))
+      return plain === 'nowhere' ? Promise.reject<void>(null) : fail('it answers neither TLS nor srvr')
+    const isAllowed = plain === 'on loopback' && (await isOnLoopback(address.host))
     return fail(isAllowed ? null : `it has no TLS, but your settings ask for it. ${TLS_PORT_ADVICE}`)
   }
   // The client reports an invalid connect string, and waits for servers that are down.
@@ -70,8 +82,9 @@ export async function settleTls(
     () => [],
     ({ errors }: AggregateError) => (errors as Failure[]).filter((failure) => failure !== null),
   )
-  if (failures.length === 0) return target
   const causes = failures.flatMap(({ name, problem }) => (problem === null ? [] : [`No TLS with ${name}: ${problem}`]))
+  if (tlsFault !== undefined && (failures.length === 0 || causes.length > 0)) throw tlsFault
+  if (failures.length === 0) return target
   if (causes.length > 0) throw new CommandError(causes.join('\n'))
   const names = failures.map(({ name }) => name).join(',')
   environment.error(`Warning: ${names} has no TLS, so the session is in plain text. ${TLS_PORT_ADVICE}\n`)

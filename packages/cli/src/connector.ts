@@ -107,8 +107,10 @@ export class Connector implements Caller {
     if (login.includes('\uFFFD')) throw new CommandError(`${loginSource} is not UTF-8. Convert it, for example with iconv`)
     if (/(?![\t\x80-\x9f])\p{Cc}/u.test(login))
       throw new CommandError(`${loginSource} has a line break or another control character, which HTTP cannot carry`)
-    if (!isSecure && (this.target.ca !== undefined || [...this.protocols.values()].includes(true)))
-      this.warn(`your login goes to ${host} in plain text. Turn on admin.forceHttps, or forbid this with --require-tls`)
+    if (!isSecure && this.hasTls)
+      this.warn(
+        `your login goes to ${host} in plain text. For HTTPS, add --require-tls, and set admin.portUnification on the servers`,
+      )
     // Node sends a header in Latin-1, which is all that earlier releases read. Today's server tries UTF-8 first.
     return isBeyondLatin1(login) || isUtf8(Buffer.from(login, 'latin1')) ? Buffer.from(login).toString('latin1') : login
   }

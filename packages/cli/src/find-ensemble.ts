@@ -120,21 +120,25 @@ export function knownFrom({ facts, config }: OwnFile): readonly KnownPlace[] {
   return [{ id: myId, host, clientPort, adminPort: config.admin.isEnabled ? config.admin.port : null }]
 }
 
-/** Reads `/zookeeper/config`. Null if the server refuses the session or the read. */
+/** Reads `/zookeeper/config`, which usually needs no login. Null if the server refuses the session or the read. */
 async function readMembership(
   address: string,
   connector: Connector,
+  withLogin = false,
 ): Promise<{ id: number | null; membership: Membership } | null> {
   const [{ clientOptions, openSession }, { isZooKeeperError }] = await Promise.all([
     import('./client-session.ts'),
     import('@tskeeper/client'),
   ])
   const { target, environment } = connector
-  // The authority may be meant for the admin ports alone.
-  const tls = connector.speaksTls(address) ? { 'require-tls': true } : { ca: undefined }
-  const values = { ...target, ...tls, auth: target.auth === 'ip' ? undefined : target.auth }
+  const isSecure = target['require-tls'] === true || connector.speaksTls(address)
+  // The authority may be meant for the admin ports alone, so a session without a login may do without it.
+  const ca = isSecure || withLogin ? target.ca : undefined
+  const values = { ...target, ca, 'require-tls': isSecure, auth: target.auth === 'ip' ? undefined : target.auth }
+  const options = await clientOptions(values, environment)
+  const { auth = [], sasl, ...anonymous } = options
   try {
-    await using client = await openSession(address, await clientOptions(values, environment), MEMBERSHIP_TIMEOUT_MS)
+    await using client = await openSession(address, withLogin ? options : anonymous, MEMBERSHIP_TIMEOUT_MS)
     const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
     if (text === '') return null
     const membership = parseMembershipText(text, true)
@@ -142,8 +146,8 @@ async function readMembership(
     const [id = null, other] = [...membership.members.keys()].filter((each) => each % 256 === topByte)
     return { id: other === undefined ? id : null, membership }
   } catch (error) {
-    if (isZooKeeperError(error) || error instanceof CommandError) return null
-    throw error
+    if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
+    return withLogin || (auth.length === 0 && sasl === undefined) ? null : readMembership(address, connector, true)
   }
 }
 

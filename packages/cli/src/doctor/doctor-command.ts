@@ -54,7 +54,7 @@ interface Examination {
   readonly keytabs: readonly Finding[] | null
   /** The problems of the name in the local server's certificate for other members. Null if it was not checked. */
   readonly ownName: readonly Finding[] | null
-  /** What the local server would log at its next start. Null without a usable file. */
+  /** What the local server would log at its next start. Null without a usable file in `--config`. */
   readonly nextStart: readonly Finding[] | null
   readonly searches: readonly Check[]
 }
@@ -93,7 +93,7 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
     searches: values.security ? await openNodeChecks(facts, connector) : [],
     keytabs,
     ownName,
-    nextStart: own?.config ? await examineStart(own.config, environment) : null,
+    nextStart: configPath !== null && own?.config ? await examineStart(own.config, environment) : null,
   }
 }
 

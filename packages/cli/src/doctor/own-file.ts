@@ -69,6 +69,9 @@ function loginFileWarnings({ sasl: { loginFile, loginProperties } }: ServerConfi
   }
 }
 
+/** The warnings about settings that are ignored, or that do what the operator has asked for. */
+const HARMLESS = /has no effect|is no log level|of TLS 1\.3 are accepted|^skipACL=/
+
 /** What a start would log, apart from the warnings of reading the file. */
 export async function examineStart(
   config: ServerConfig,
@@ -80,6 +83,7 @@ export async function examineStart(
     (severity: Severity, meaning: string, remedy: string) =>
     (problem: string): Finding => ({ severity, problem, meaning, remedy })
   const logged = finding('warning', 'The server logs this at its next start.', 'Correct this before you restart the server.')
+  const harmless = finding('note', 'The server logs this at its next start, and runs.', 'Remove the setting unless you need it.')
   const failing = finding(
     'error',
     'The next start fails, or leaves out the admin server.',
@@ -101,7 +105,7 @@ export async function examineStart(
   return [
     ...(loopback === null ? [] : [isolated(loopback)]),
     ...errors.map((error) => (/EACCES|permission denied/i.test(error) ? unread(error) : failing(error))),
-    ...[...warnings].map(logged),
+    ...[...warnings].map((warning) => (HARMLESS.test(warning) ? harmless(warning) : logged(warning))),
     ...(config.isDistributed ? [] : [alone('The file defines no quorum, so the server runs in standalone mode.')]),
   ]
 }

@@ -7,7 +7,7 @@ import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/clie
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock } from '@tskeeper/recipes'
 import { sessionServers, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
-import { clientOptions } from '../client-session.ts'
+import { clientOptions, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
 import { type Environment, withTextOnStderr } from '../environment.ts'
@@ -123,7 +123,7 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
   const { values, waitMs } = job
   const timeout = values['session-timeout']
   const servers = sessionServers(values.server, environment)
-  const options = await clientOptions(values, environment)
+  const { options } = await settleTls({ servers, options: await clientOptions(values, environment) }, 'nowhere', environment)
   const client = new ZooKeeper(servers, {
     ...options,
     ...(timeout === undefined ? {} : { sessionTimeoutMs: durationMs('--session-timeout', timeout, 1) }),

@@ -144,19 +144,22 @@ async function whyForeign(answer: MemberAnswer, own: Membership | null, membersh
 
 /**
  * The lists of one ensemble differ while members come and go, so one common member is enough. That cannot be the server `id`
- * itself, which may have moved to another ensemble. A line with 0.0.0.0, as servers have for themselves, has only ports to compare.
+ * itself, which may have moved to another ensemble, or the only member of one list, which forms a quorum of its own. A line with
+ * 0.0.0.0, as servers have for themselves, has only ports to compare.
  */
 async function isSameEnsemble(one: Membership, other: Membership, id: number | null): Promise<boolean> {
-  const pairs = [...one.members.values()].flatMap((member) =>
+  const isAlone = one.members.size === 1
+  if (isAlone !== (other.members.size === 1)) return false
+  const witnesses = [...one.members.values()].filter((member) => isAlone || member.id !== id)
+  const pairs = witnesses.flatMap((member) =>
     member.addresses.flatMap((left) =>
       (other.members.get(member.id)?.addresses ?? []).map((right) => ({
         hosts: [left.host, right.host],
         hasSamePorts: left.quorumPort === right.quorumPort && left.electionPort === right.electionPort,
-        isTelling: member.id !== id && !isAnyAddress(left.host) && !isAnyAddress(right.host),
       })),
     ),
   )
-  const telling = pairs.filter(({ isTelling }) => isTelling)
+  const telling = pairs.filter(({ hosts }) => !hosts.some(isAnyAddress))
   const candidates = (telling.length > 0 ? telling : pairs).filter(({ hasSamePorts }) => hasSamePorts)
   if (candidates.some(({ hosts }) => hosts[0] === hosts[1] || hosts.some(isAnyAddress))) return true
   const resolved = await Promise.all(candidates.map(({ hosts }) => Promise.all(hosts.map(addressesOf))))

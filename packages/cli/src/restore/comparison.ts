@@ -60,9 +60,10 @@ function compare({ members, node_count }: Forecast, digests: readonly string[]):
   const present = members.filter(({ state }) => state === 'up')
   const counts = new Set(present.flatMap((member) => (member.node_count === null ? [] : [member.node_count])))
   const isEqual = counts.size <= 1 && new Set(digests).size <= 1
-  const who = members.length === 1 ? 'The server has' : `${counted(present.length, 'member')} of ${members.length} have`
+  const who = members.length === 1 ? 'The server' : `${counted(present.length, 'member')} of ${members.length}`
+  const have = present.length === 1 ? 'has' : 'have'
   const digest = digests.length > 1 ? ` and the same digest on the ${digests.length} that report one` : ''
-  if (isEqual) return { text: `Restored. ${who} ${counted(node_count, 'node')}${digest}.${awayText(members)}\n`, isEqual }
+  if (isEqual) return { text: `Restored. ${who} ${have} ${counted(node_count, 'node')}${digest}.${awayText(members)}\n`, isEqual }
   const each = present.map(
     ({ id, node_count: count }) => `server ${id} has ${count === null ? 'an unknown number of' : count} nodes`,
   )

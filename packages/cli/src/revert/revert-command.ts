@@ -4,10 +4,10 @@ import { isZooKeeperError, ZooKeeper } from '@tskeeper/client'
 import { parentPath, ReservedPath } from '@tskeeper/protocol'
 import { hexText, shownText } from '@tskeeper/protocol/basics'
 import { DEFAULT_CLIENT_ADDRESS, sessionServers, withoutChroot } from '../admin-options.ts'
-import { clientOptions, settleTls } from '../client-session.ts'
+import { clientOptions, plainPlaces, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
-import { type Environment, mentionsSecureFlag, withTextOnStderr } from '../environment.ts'
+import { type Environment, withTextOnStderr } from '../environment.ts'
 import {
   connectorOf,
   type HistoryPlace,
@@ -74,7 +74,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
   const typed = onlyPath(given.positionals, SYNTAX)
   const moment = parseMoment('--to', values.to, Date.now())
   const servers = sessionServers(values.server, environment)
-  const options = await clientOptions(values, environment)
+  const options = await clientOptions(values, environment, plainPlaces(values))
   let client: ZooKeeper | null = null
   try {
     const counters = counterPolicy('--counters', values.counters ?? null)
@@ -82,7 +82,7 @@ export async function runRevert(args: readonly string[], environment: Environmen
     const path = placedPath(new ZooKeeper(servers).chroot || '/', typed)
     if (path === ReservedPath.zookeeper || path === ReservedPath.config)
       throw new CommandError(`${path} belongs to the servers. Change the members with reconfig, and quotas with setquota`)
-    const session = await settleTls({ servers: withoutChroot(servers), options }, plainPlaces(values, environment), environment)
+    const session = await settleTls({ servers: withoutChroot(servers), options }, plainPlaces(values), environment)
     client = new ZooKeeper(session.servers, session.options)
     await client.connect({ deadlineMs: CONNECT_DEADLINE_MS })
     const forText = values.json ? withTextOnStderr(environment) : environment
@@ -99,15 +99,6 @@ export async function runRevert(args: readonly string[], environment: Environmen
   } finally {
     await client?.close()
   }
-}
-
-/**
- * Release 0.3.0 ignored the TLS flags in Java's variables, so scripts that have them name a plain port. And `--ca` alone may be
- * meant for the admin port, which has the history.
- */
-function plainPlaces(values: Values<typeof SYNTAX.options>, environment: Environment): Parameters<typeof settleTls>[1] {
-  if (values['require-tls'] || values['client-configuration'] !== undefined) return 'nowhere'
-  return mentionsSecureFlag(environment) ? 'on loopback' : 'anywhere'
 }
 
 /** `--server` alone does not replace this machine's data directory, because Apache's servers have no history to ask for. */

@@ -16,22 +16,31 @@ export const EXIT_BAD_CONFIGURATION = 2
 
 type Properties = ReadonlyMap<string, string>
 
+/** `tlsFault` says why the TLS settings cannot be read. `settleTls` throws it unless the session goes on in plain text. */
+export type SessionOptions = ClientOptions & { readonly tlsFault?: unknown }
+
 /** Returns the client options for TLS, SASL, the maximum packet size and the request timeout. `ca` replaces the trust store. */
 export async function readClientConfiguration(
   file: string | null,
   environment: Environment,
   ca?: string,
-): Promise<ClientOptions> {
+  mayBePlain = false,
+): Promise<SessionOptions> {
   const { properties, unclear } = readProperties(file, environment)
   const maxPacketBytes = wholeNumber(properties, 'jute.maxbuffer')
   const requestTimeoutMs = wholeNumber(properties, 'zookeeper.request.timeout')
-  const tls = isSecure(properties, unclear, environment) ? await readTls(properties, environment, ca) : null
+  const secure = isSecure(properties, unclear, environment)
+    ? await readTls(properties, environment, ca).then(
+        (tls) => ({ tls }),
+        (tlsFault: unknown) => (mayBePlain ? { tls: {}, tlsFault } : Promise.reject(tlsFault)),
+      )
+    : {}
   const sasl = await readSasl(properties, environment)
   return {
     ...(maxPacketBytes === null ? {} : { maxPacketBytes }),
     // In the Java client, 0 means no timeout.
     ...(requestTimeoutMs === null || requestTimeoutMs === 0 ? {} : { requestTimeoutMs }),
-    ...(tls === null ? {} : { tls }),
+    ...secure,
     ...(sasl === null ? {} : { sasl }),
   }
 }

@@ -34,10 +34,10 @@ const AUTH = '--auth'
 /** Also accepted, because most of the shell's options have one dash. */
 const AUTH_ONE_DASH = '-auth'
 
-const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help', '--require-tls'])
+const flags: ReadonlySet<string> = new Set(['-r', '-waitforconnection', '--json', '--prompt', '--help'])
 const valued: ReadonlySet<string> = new Set(['-server', '-timeout', '-client-configuration', '-ca', AUTH, AUTH_ONE_DASH])
-/** The options that other commands have, too, and spell with two dashes. Ignoring one could send a login in plain text. */
-const SHARED = /^-(-(?:server|client-configuration|ca))(?:=(.*))?$/s
+/** The options that other commands have, too, in any spelling. Ignoring one could send a login in plain text. */
+const SHARED = /^-?(-(?:server|client-configuration|ca|require-tls))(?:=(.*))?$/s
 
 /** Unknown options are ignored, as in Apache's shell. */
 export function readShellArguments(args: readonly string[], variables: Environment['variables'] = {}): ShellArguments {
@@ -49,7 +49,7 @@ export function readShellArguments(args: readonly string[], variables: Environme
     const [, shared, attached] = SHARED.exec(args[at] ?? '') ?? []
     const word = shared ?? args[at] ?? ''
     if (!word.startsWith('-')) break
-    if (flags.has(word)) values.set(word, '')
+    if (flags.has(word) || (word === '-require-tls' && attached !== 'false')) values.set(word, '')
     else if (valued.has(word)) {
       const value = attached ?? args[++at]
       if (value === undefined) complaints.push(`Error: no argument found for option ${args[at - 1]}`)
@@ -67,7 +67,7 @@ export function readShellArguments(args: readonly string[], variables: Environme
     waitsForConnection: values.has('-waitforconnection'),
     configurationFile: values.get('-client-configuration') ?? null,
     authorityFile: values.get('-ca') ?? null,
-    isTlsRequired: values.has('--require-tls'),
+    isTlsRequired: values.has('-require-tls'),
     isJson: values.has('--json'),
     hasPrompt: values.has('--prompt'),
     isHelpWanted: values.has('--help'),

@@ -1,16 +1,15 @@
 // `tskeeper shell` and bin/zkCli.sh: sets up the session and the terminal, and runs one command or reads commands from the input.
 
 import { isatty } from 'node:tty'
-import type { ClientOptions } from '@tskeeper/client'
 import { TextError } from '@tskeeper/storage/disk/text-file'
-import { clientOptions, settleTls } from '../client-session.ts'
+import { clientOptions, plainPlaces, type SessionTarget, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { type Environment, mentionsSecureFlag, SCRIPT_VARIABLES } from '../environment.ts'
 import { commandNames, isExtraCommand } from './builtins.ts'
 import { Shell } from './shell.ts'
 import { readShellArguments, type ShellArguments } from './shell-arguments.ts'
 import { ShellError } from './shell-error.ts'
-import { ShellSession } from './shell-session.ts'
+import { ShellSession, type ShellSessionOptions } from './shell-session.ts'
 import { completeLine, InteractiveTerminal, PlainTerminal, type Terminal, type TerminalOptions } from './terminal.ts'
 
 // Use the descriptors directly. Accessing `process.stdout` or `process.stderr` makes their pipes non-blocking, and synchronous
@@ -50,8 +49,7 @@ export async function runShell(args: readonly string[], environment: Environment
   }
   for (const complaint of parsed.complaints) environment.error(`${complaint}\n`)
   try {
-    const client = await shellOptions(parsed, environment)
-    return await new ShellRun(parsed, client, environment).run()
+    return await new ShellRun(parsed, await shellOptions(parsed, environment), environment).run()
   } catch (error) {
     if (!(error instanceof ShellError || error instanceof TextError)) throw error
     const isVariableWrong = error.code === 'BAD_ARGUMENTS' && parsed.servers === environment.variables['TSKEEPER_SERVER']?.trim()
@@ -60,7 +58,9 @@ export async function runShell(args: readonly string[], environment: Environment
   }
 }
 
-async function shellOptions(parsed: ShellArguments, environment: Environment): Promise<ClientOptions> {
+type Connection = Pick<ShellSessionOptions, 'client' | 'settle'>
+
+async function shellOptions(parsed: ShellArguments, environment: Environment): Promise<Connection> {
   const { auth, configurationFile, authorityFile, isTlsRequired, sessionTimeoutMs } = parsed
   const values = {
     auth,
@@ -70,12 +70,16 @@ async function shellOptions(parsed: ShellArguments, environment: Environment): P
   }
   // Java's own variables are shared with other programs, so they count alone only if they turn TLS on.
   const hasFlags = SCRIPT_VARIABLES.some((name) => environment.variables[name]?.includes('-D'))
-  return { ...(await clientOptions(values, environment, hasFlags)), sessionTimeoutMs, readOnly: parsed.isReadOnlyAllowed }
-}
-
-/** Release 0.3.0 ignored the TLS flags in Java's own variables, so scripts that have them only there name a plain port. */
-function mayBePlain({ configurationFile, authorityFile, isTlsRequired }: ShellArguments, environment: Environment): boolean {
-  return (configurationFile ?? authorityFile) === null && !isTlsRequired && !mentionsSecureFlag(environment, SCRIPT_VARIABLES)
+  const plain = mentionsSecureFlag(environment, SCRIPT_VARIABLES) ? 'nowhere' : plainPlaces(values)
+  const options = await clientOptions(values, environment, plain, hasFlags)
+  const client = { ...options, sessionTimeoutMs, readOnly: parsed.isReadOnlyAllowed }
+  // With only the settings of Apache's shell, this shell also starts without a connection, and prints the same errors.
+  if (plain === 'nowhere' && authorityFile === null && !isTlsRequired) return { client }
+  const settle = (target: SessionTarget): Promise<SessionTarget> =>
+    settleTls(target, plain, environment).catch((cause: unknown) => {
+      throw cause instanceof CommandError ? new ShellError(cause.message, { code: 'CONNECTION_LOSS', cause }) : cause
+    })
+  return { client, settle }
 }
 
 /** One run of the program, from its first line of output to its exit code. */
@@ -87,7 +91,7 @@ class ShellRun {
   /** Whether stdout has only the command's result. That holds for our extra commands, whose output may be saved and read back. */
   private readonly hasPlainOutput: boolean
 
-  constructor(parsed: ShellArguments, client: ClientOptions, environment: Environment) {
+  constructor(parsed: ShellArguments, connection: Connection, environment: Environment) {
     this.parsed = parsed
     const isAlone = parsed.command !== null
     this.hasPlainOutput = isAlone && isExtraCommand(parsed.command)
@@ -96,13 +100,7 @@ class ShellRun {
     const isInteractive = isPersonHere && environment.variables['TERM'] !== 'dumb'
     this.session = new ShellSession({
       servers: parsed.servers,
-      client,
-      settle: async (target) => {
-        if (!mayBePlain(parsed, environment)) return target
-        return settleTls(target, 'on loopback', environment).catch((cause: unknown) => {
-          throw cause instanceof CommandError ? new ShellError(cause.message, { code: 'CONNECTION_LOSS', cause }) : cause
-        })
-      },
+      ...connection,
       patienceMs: parsed.sessionTimeoutMs,
       onEvent: (event) => this.shell.showEvent(event),
       onChange: () => this.terminal.refreshPrompt(),

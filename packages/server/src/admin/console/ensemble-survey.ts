@@ -98,7 +98,7 @@ const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
 
 async function ask(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
   const place = placeOf(view, ensemble, member)
-  const address = place === null ? (member.addresses[0]?.host ?? '') : addressText(place)
+  const address = place === null || place.port < 0 ? (member.addresses[0]?.host ?? '') : addressText(place)
   if (member.id === ensemble.serverId) return { member, address, state: 'up', problem: null, report: null }
   // A server without a plain port must not be told to open one.
   const isTlsOnly = member.secureClient !== null || view.clientPort < 0
