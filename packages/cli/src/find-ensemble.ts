@@ -126,7 +126,7 @@ async function readMembership(
   connector: Connector,
   withLogin = false,
 ): Promise<{ id: number | null; membership: Membership } | null> {
-  const [{ clientOptions, openSession }, { isZooKeeperError }] = await Promise.all([
+  const [{ clientOptions, openSession, settleTls }, { isZooKeeperError }] = await Promise.all([
     import('./client-session.ts'),
     import('@tskeeper/client'),
   ])
@@ -138,6 +138,7 @@ async function readMembership(
   const options = await clientOptions(values, environment)
   const { auth = [], sasl, ...anonymous } = options
   try {
+    await settleTls({ servers: address, options }, 'nowhere', environment)
     await using client = await openSession(address, withLogin ? options : anonymous, MEMBERSHIP_TIMEOUT_MS)
     const text = new TextDecoder().decode((await client.get('/zookeeper/config', { deadlineMs: MEMBERSHIP_TIMEOUT_MS })).data)
     if (text === '') return null
