@@ -2,11 +2,14 @@
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
 import { startServer, type TestServer } from '@tskeeper/testing'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { freePort } from '../support/server-process.ts'
@@ -87,6 +90,8 @@ test.each([
   [['no-such-program'], 127, 'no-such-program: command not found\n'],
   [[tmpdir()], 126, expect.stringContaining('cannot be run')],
   [['sh', '-c', 'kill -9 $$'], 137, ''],
+  [['sh', '-c', 'kill -INT $$'], 130, ''],
+  ...(process.platform === 'linux' ? [[['sh', '-c', 'kill -40 $$'], 168, ''] as [string[], number, string]] : []),
 ])('%j ends with %i', async (command, code, error) => {
   using run = start(['/codes', '--', ...command])
   expect(await run.ended).toEqual({ code, out: '', error })
@@ -103,10 +108,70 @@ test('a command waits for the lock without a limit, with one, or not at all, and
   using patient = start(['/busy', '--', 'echo', 'ran'])
   await until(async () => (await lock.contenders()).length === 3)
   interrupted.child.kill('SIGINT')
-  expect(await interrupted.ended).toEqual({ code: 130, out: '', error: '' })
+  expect([await interrupted.ended, interrupted.child.signalCode]).toEqual([{ code: null, out: '', error: '' }, 'SIGINT'])
   expect([patient.seen.out, (await lock.contenders()).length]).toEqual(['', 2])
   await lease.release()
   expect(await patient.ended).toEqual({ code: 0, out: 'ran\n', error: '' })
+})
+
+test.each([
+  ['dies of it', 'echo $$; exec sleep 100', null, 'SIGINT'],
+  ['exits with 130', 'trap "exit 130" INT; echo $$; while :; do sleep 0.1; done', 130, null],
+  ['exits with 0', 'trap "exit 0" INT; echo $$; while :; do sleep 0.1; done', 0, null],
+])('after SIGINT the lock is free, and ends like a command that %s', async (_, script, code, signal) => {
+  using run = start(['/interrupt', '--', 'sh', '-c', script])
+  await run.started()
+  run.child.kill('SIGINT')
+  expect([(await run.ended).code, run.child.signalCode]).toEqual([code, signal])
+  expect(await new Lock(zk, '/interrupt').contenders()).toEqual([])
+})
+
+test.runIf(process.platform === 'linux')("the command gets the caller's variables and descriptors, and no others", async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-lock-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  writeFileSync(join(directory, 'zookeeper-env.sh'), `PASSWORD=secret\nMINE=changed\nTSKEEPER_SERVER=${server.connectString}\n`)
+  const launcher = fileURLToPath(new URL('../../bin/tskeeper', import.meta.url))
+  const output = async (program: string, args: string[], env: NodeJS.ProcessEnv): Promise<string> => {
+    const child = spawn(program, args, { env, cwd: directory, stdio: ['ignore', 'pipe', 'inherit'] })
+    return Buffer.concat(await child.stdout.toArray()).toString()
+  }
+  const env = {
+    PATH: `${dirname(process.execPath)}:/usr/bin:/bin`,
+    MINE: 'a=b\n"é" $c',
+    'odd.name': '',
+    LONG: 'x'.repeat(100_000),
+    TSKEEPER_AUTH: 'digest bob:secret',
+  }
+  const lock = ['--config', directory, 'lock', '/inherit', '--']
+  const variables = (await output(launcher, [...lock, 'env', '-0'], env)).split('\0').slice(0, -1)
+  expect(Object.fromEntries(variables.map((each) => each.split(/=(.*)/s, 2)))).toEqual({
+    ...env,
+    TSKEEPER_FENCING_TOKEN: expect.stringMatching(/^\d+$/),
+  })
+  const command = ['bash', '-c', 'ls /proc/$$/fd; cat <&5; echo three >&3; echo forty >&40']
+  const redirected = (...words: string[]) => output('bash', ['-c', '"$@" 3> file 5< <(echo five) 40>&1', '-', ...words], env)
+  const direct = await redirected(...command)
+  expect(direct).toMatch(/\n40\n.*five\nforty\n$/s)
+  expect(await redirected(launcher, ...lock, ...command)).toBe(direct)
+  expect(readFileSync(join(directory, 'file'), 'utf8')).toBe('three\n')
+})
+
+test('--once-per runs the first call of a period, even if it fails, and locks the path itself', async () => {
+  const call = async () => {
+    using run = start(['/periodic', '--wait', '0', '--once-per', '366d', '--', 'sh', '-c', 'echo ran; exit 3'])
+    return await run.ended
+  }
+  const lease = await new Lock(zk, '/periodic').acquire()
+  expect(await call()).toMatchObject({ code: 75, error: expect.stringContaining('was not obtained') })
+  await lease.release()
+  expect(await call()).toEqual({ code: 3, out: 'ran\n', error: '' })
+  expect(await call()).toEqual({ code: 75, out: '', error: expect.stringMatching(/^\/periodic is skipped: it ran at/) })
+  expect(await zk.children('/periodic')).toEqual(['record'])
+  const periodMs = 366 * 86_400_000
+  await zk.set('/periodic/record', JSON.stringify({ timeMs: Math.floor(Date.now() / periodMs) * periodMs - 1 }))
+  expect((await call()).out).toBe('ran\n')
+  await zk.set('/periodic/record', 'other data')
+  expect(await call()).toEqual({ code: 125, out: '', error: expect.stringContaining('/periodic/record is not the record') })
 })
 
 test('a signal reaches the command, which keeps the lock until it ends', async () => {
@@ -237,6 +302,7 @@ test.each([
   ['job -- true', 'job'],
   ['/job --wait soon -- true', '--wait must be a time'],
   ['/job --session-timeout 0 -- true', '--session-timeout must be a time'],
+  ['/job --once-per 0 -- true', '--once-per must be a time'],
   ['/job --auth bob -- true', '--auth must be a scheme'],
 ])('lock %s is refused', async (words, message) => {
   const environment = new FakeEnvironment({ TSKEEPER_SERVER: server.connectString })

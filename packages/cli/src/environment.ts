@@ -11,6 +11,8 @@ export interface Environment {
   readonly hasTerminal?: boolean
   /** Writes to stdout, without adding a newline. Control characters are escaped on a terminal, but not in a pipe or file. */
   out(text: string): void
+  /** Whether `out` has found that the pipe's reader is gone. */
+  isOutClosed?(): boolean
   /** Like `out`, for stderr. */
   error(text: string): void
   /** If stderr is a terminal, shows a line there until the next output replaces it. The empty text removes it. */
@@ -27,6 +29,7 @@ export function processEnvironment(): Environment {
     hasOneOutput: isSameFile(1, 2),
     hasTerminal: isTerminal(1),
     out: writerTo(1, progress),
+    isOutClosed: () => closedPipes.has(1),
     error: writerTo(2, progress),
     progress,
     sleep: (timeMs) => new Promise((resolve) => setTimeout(resolve, timeMs)),
@@ -101,7 +104,7 @@ function write(descriptor: number, text: string): void {
       offset += writeSync(descriptor, bytes, offset)
     } catch (error) {
       const code = error instanceof Error && 'code' in error ? error.code : ''
-      if (code === 'EPIPE') return
+      if (code === 'EPIPE') return void closedPipes.add(descriptor)
       if (code !== 'EAGAIN') throw error
       // The pipe is full and another process has made it non-blocking. Wait for the reader.
       Atomics.wait(PAUSE, 0, 0, FULL_PIPE_PAUSE_MS)
@@ -109,6 +112,7 @@ function write(descriptor: number, text: string): void {
   }
 }
 
+const closedPipes = new Set<number>()
 const FULL_PIPE_PAUSE_MS = 5
 const PAUSE = new Int32Array(new SharedArrayBuffer(4))
 

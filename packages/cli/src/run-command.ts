@@ -117,6 +117,18 @@ const commands: readonly Command[] = [
     help: null,
     load: async () => (await import('./history/past-command.ts')).pastCommand(name),
   })),
+  ...(
+    [
+      ['create', '[-p] [-s] path [data|-] [acl]', 'create a node, and print its path'],
+      ['set', '[-v version] path [data|-]', 'replace the data of a node, by default with standard input'],
+      ['delete', '[-v version] path', 'delete a node that has no children'],
+      ['watch', '[-R] [-n count] path', 'print a node or a subtree, and then each change'],
+    ] as const
+  ).map(([name, operands, purpose]) => ({
+    name,
+    help: { usage: `${name} ${operands} [--json]`, purpose },
+    load: async (): Promise<Run> => (await import('./shell/command-for-scripts.ts')).runForScript.bind(null, name),
+  })),
   {
     name: 'why',
     help: {

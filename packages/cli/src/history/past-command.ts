@@ -7,7 +7,7 @@ import { clientOptions, openSession, type SessionValues, settleTls } from '../cl
 import { CommandError } from '../command-error.ts'
 import { readCommandLine } from '../command-line.ts'
 import type { Environment } from '../environment.ts'
-import { type Answer, CommandCall, optionLines, type ReadCommand, type ReadContext } from '../shell/command.ts'
+import { type Answer, CommandCall, contextAlone, LOGIN_ADVICE, optionLines, type ReadCommand } from '../shell/command.ts'
 import { getAclCommand } from '../shell/commands/access.ts'
 import { getCommand, lsCommand, statCommand } from '../shell/commands/read.ts'
 import { exportCommand } from '../shell/commands/transfer.ts'
@@ -27,8 +27,6 @@ type PastCommand = (args: readonly string[], environment: Environment) => Promis
 const COMMANDS: readonly ReadCommand[] = [
   ...[getCommand, lsCommand, statCommand, treeCommand, findCommand, duCommand, getAclCommand, exportCommand],
 ]
-
-const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"
 
 const OPTIONS = {
   at: { value: 'MOMENT', help: 'read the tree as it was at this moment (default: now)' },
@@ -63,8 +61,9 @@ async function runPast(command: ReadCommand, args: readonly string[], environmen
   try {
     const call = callOf(command, given.positionals)
     const moment = at === undefined ? null : parseMoment('--at', at, Date.now(), (line) => environment.error(line))
+    const printLine = (line: string): void => output.write(`${line}\n`)
     const run = async (client: TreeClient): Promise<number> =>
-      print(await command.run(call, contextOf(client, isJson, output, environment)), isJson, output, environment)
+      print(await command.run(call, contextAlone(client, isJson, printLine, environment)), isJson, output, environment)
     const path = call.words.length === 0 ? '/' : call.path
     const servers = await serversToAsk(given.values, environment)
     if (servers !== null && moment === null) {
@@ -109,22 +108,6 @@ function isDeep(call: CommandCall): boolean {
 }
 
 const DEEP_COMMANDS: ReadonlySet<string> = new Set(['tree', 'find', 'du', 'export'])
-
-function contextOf(client: TreeClient, isJson: boolean, output: LineOutput, environment: Environment): ReadContext {
-  const { signal } = new AbortController()
-  return {
-    client,
-    operation: { signal },
-    signal,
-    watcher: () => undefined,
-    isJson,
-    isAlone: true,
-    hasColour: false,
-    environment,
-    print: (line) => output.write(`${line}\n`),
-    warn: (line) => environment.error(`${line}\n`),
-  }
-}
 
 function print({ out, err, json, exitCode }: Answer, isJson: boolean, output: LineOutput, environment: Environment): number {
   if (isJson) {

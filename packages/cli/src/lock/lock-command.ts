@@ -1,11 +1,11 @@
 // `tskeeper lock`: runs a command under a lock. This process holds the session; watchdog.ts starts and ends the command.
 
-import { spawn } from 'node:child_process'
+import { type StdioOptions, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { hostname } from 'node:os'
-import { isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
+import { type Acl, isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
-import { type Lease, Lock } from '@tskeeper/recipes'
+import { type Lease, Lock, ScheduledJob } from '@tskeeper/recipes'
 import { sessionServers, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
 import { clientOptions, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
@@ -14,11 +14,12 @@ import { type Environment, withTextOnStderr } from '../environment.ts'
 import { inheritedAcl } from '../inherited-acl.ts'
 import { programArguments } from '../program-file.ts'
 import { ShellError } from '../shell/shell-error.ts'
+import { exitCodeOf } from './command-process.ts'
+import { callersDescriptors, stdioWith } from './inheritance.ts'
 import { ProcessGroup } from './process-group.ts'
 import {
   EXIT_LOST,
   EXIT_NOT_OBTAINED,
-  exitCodeOf,
   FORWARDED_SIGNALS,
   GROUP_POLL_MS,
   type HolderMessage,
@@ -40,9 +41,11 @@ const COURTESY_MS = 2000
 const PROBE_RETRY_MS = 50
 /** Other programs may store any data in their lock's node. */
 const NAME_BYTES_MAX = 200
-const UNITS_MS: Readonly<Record<string, number>> = { '': 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
+const UNITS_MS: Readonly<Record<string, number>> = { '': 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 /** Timers take 31 bits. */
 const DURATION_HOURS_MAX = 500
+/** A period needs no timer. */
+const PERIOD_HOURS_MAX = 366 * 24
 
 const SYNTAX = {
   command: 'tskeeper lock',
@@ -50,12 +53,16 @@ const SYNTAX = {
   description: `The command comes last, after two dashes: tskeeper lock /app/report --wait 0 -- ./report.sh
 Runs the command while it holds the lock at PATH, and passes on signals, input and output. The variable TSKEEPER_FENCING_TOKEN has a number that grows with each holder.
 If no server confirms the lock, the command's process group gets SIGTERM after 3/4 of the session timeout, and SIGKILL after 7/8.
-Exit code: that of the command; 75 if the lock was not obtained, 76 if it was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
+Exit code: that of the command; 75 if the lock was not obtained or the period has had its run, 76 if it was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
   options: {
     wait: {
       value: 'TIME',
       short: 'w',
       help: 'wait at most this long, in seconds or as in 5m; 0 does not wait (default: no limit)',
+    },
+    'once-per': {
+      value: 'TIME',
+      help: 'run at most once in each period of this length, such as 1h or 1d. Periods begin at its multiples since 1970 (UTC)',
     },
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
     server: {
@@ -77,19 +84,44 @@ interface Job {
   readonly values: Values<typeof SYNTAX.options>
   /** Null for no limit. */
   readonly waitMs: number | null
+  /** The period of `--once-per` in which the call was made, however long it then waits. */
+  readonly period: Period | null
+  readonly descriptors: readonly number[]
+}
+
+interface Period {
+  readonly startMs: number
+  readonly lengthMs: number
+}
+
+/** An internal method of the recipes, which their declarations omit. */
+interface PeriodClaims {
+  claim(
+    zk: ZooKeeper,
+    path: string,
+    period: Period,
+    options: { lease: Lease; signal: AbortSignal; acl?: readonly Acl[] },
+  ): Promise<Date | null>
 }
 
 export async function runLock(args: readonly string[], environment: Environment): Promise<number> {
   if (args[0] === WATCHDOG && process.send !== undefined) return runWatchdog(args.slice(1), (text) => environment.error(text))
+  const signals = new Signals()
+  let outcome: Outcome
   try {
     const job = readJob(args, environment)
-    return job === null ? 0 : await runJob(job, environment)
+    outcome = job === null ? { exitCode: 0 } : await runJob(job, signals, environment)
   } catch (error) {
     if (isZooKeeperError(error)) environment.error(`${failureText(error)}\n`)
     else if (error instanceof CommandError || error instanceof ShellError) environment.error(`${error.message}\n`)
     else environment.error(`${String(error)}\n`)
-    return EXIT_FAILED
+    outcome = { exitCode: EXIT_FAILED }
   }
+  // A shell stops its script after Ctrl-C only if the program has died of the signal. An exit with 130 is not enough.
+  const { ending } = outcome
+  const isInterrupted = ending === undefined || (ending.isBySignal && ending.exitCode === exitCodeOf('SIGINT'))
+  if (signals.hasReceivedSigint && isInterrupted) process.kill(process.pid, 'SIGINT')
+  return outcome.exitCode
 }
 
 /** Returns null after printing the help. */
@@ -107,19 +139,22 @@ function readJob(args: readonly string[], environment: Environment): Job | null 
   if (garbled !== undefined) throw new CommandError(`${garbled} is not UTF-8. Put such arguments into a script`)
   if (process.platform === 'win32')
     throw new CommandError('tskeeper lock needs process groups, which Windows lacks. Use WSL, or Lock of @tskeeper/recipes')
-  return { path, command, values, waitMs: values.wait === undefined ? null : durationMs('--wait', values.wait, 0) }
+  const waitMs = values.wait === undefined ? null : durationMs('--wait', values.wait, 0)
+  const lengthMs = values['once-per'] === undefined ? null : durationMs('--once-per', values['once-per'], 1, PERIOD_HOURS_MAX)
+  const period = lengthMs === null ? null : { startMs: Math.floor(Date.now() / lengthMs) * lengthMs, lengthMs }
+  return { path, command, values, waitMs, period, descriptors: callersDescriptors() }
 }
 
-function durationMs(option: string, text: string, leastMs: number): number {
-  const [, number, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text) ?? []
+function durationMs(option: string, text: string, leastMs: number, hoursMax: number = DURATION_HOURS_MAX): number {
+  const [, number, unit = ''] = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text) ?? []
   const timeMs = Math.ceil(Number(number) * (UNITS_MS[unit] ?? 0))
-  if (timeMs >= leastMs && timeMs <= DURATION_HOURS_MAX * 3_600_000) return timeMs
+  if (timeMs >= leastMs && timeMs <= hoursMax * 3_600_000) return timeMs
   throw new CommandError(
-    `${option} must be a time from ${leastMs}ms to ${DURATION_HOURS_MAX}h, such as 30 (seconds), 500ms or 5m, not ${text}`,
+    `${option} must be a time from ${leastMs}ms to ${hoursMax}h, such as 30 (seconds), 500ms or 5m, not ${text}`,
   )
 }
 
-async function runJob(job: Job, environment: Environment): Promise<number> {
+async function runJob(job: Job, signals: Signals, environment: Environment): Promise<Outcome> {
   const { values, waitMs } = job
   const timeout = values['session-timeout']
   const servers = sessionServers(values.server, environment)
@@ -134,7 +169,7 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
   const data = `${hostname()}, process ${process.pid}`
   // The constructor checks the path.
   const { path } = new Lock(client, job.path)
-  const signals = new Signals()
+  signals.open()
   const { interrupted } = signals
   try {
     const deadlineMs = Math.min(CONNECT_MS_MAX, Math.max(CONNECT_MS_MIN, waitMs ?? CONNECT_MS_MAX))
@@ -142,19 +177,21 @@ async function runJob(job: Job, environment: Environment): Promise<number> {
     // A member that hangs delays the search, so that may end in the background.
     if (options.tls === undefined && !/[,;]|^dns-srv:/.test(servers))
       await Promise.race([addOtherMembers(client, servers, values, environment), environment.sleep(COURTESY_MS)])
-    const lock = new Lock(client, path, { data, ...(await inheritedAcl(client, path, { deadlineMs, signal: interrupted })) })
+    const access = await inheritedAcl(client, path, { deadlineMs, signal: interrupted })
+    const lock = new Lock(client, path, { data, ...access })
     const lease = await acquire(lock, waitMs, interrupted)
     interrupted.throwIfAborted()
-    const { exitCode, message } = await (lease === null
-      ? refusal(lock)
-      : supervise(client, lease, job.command, signals, environment))
+    const skipped = lease === null ? null : await claimPeriod(client, job, { lease, signal: interrupted, ...access })
+    interrupted.throwIfAborted()
+    const outcome = skipped ?? (await (lease === null ? refusal(lock) : supervise(client, lease, job, signals, environment)))
+    const { exitCode, message } = outcome
     if (message !== undefined) environment.error(`${message}\n`)
     // Unlike `close`, this waits for a connection, so that a short outage does not keep the lock until the session expires.
     if (lease !== null && exitCode !== EXIT_LOST && !interrupted.aborted)
       await Promise.race([lease.release().catch(() => undefined), once(interrupted, 'abort')])
-    return exitCode
+    return outcome
   } catch (error) {
-    if (interrupted.aborted) return exitCodeOf(interrupted.reason as NodeJS.Signals)
+    if (interrupted.aborted) return { exitCode: exitCodeOf(interrupted.reason as NodeJS.Signals) }
     throw error
   } finally {
     await client.close({ deadlineMs: COURTESY_MS })
@@ -185,16 +222,18 @@ async function addOtherMembers(client: ZooKeeper, server: string, values: TlsVal
 /** Passes signals to the command while it runs. Before and after that they interrupt this process. */
 class Signals {
   forward: ((signal: NodeJS.Signals) => void) | null = null
+  hasReceivedSigint = false
   private readonly controller = new AbortController()
   /** Its reason is the name of the signal. */
   readonly interrupted: AbortSignal = this.controller.signal
 
   private readonly receive = (signal: NodeJS.Signals): void => {
+    if (signal === 'SIGINT') this.hasReceivedSigint = true
     if (this.forward !== null) this.forward(signal)
     else if (signal !== 'SIGWINCH') this.controller.abort(signal)
   }
 
-  constructor() {
+  open(): void {
     for (const signal of FORWARDED_SIGNALS) process.on(signal, this.receive)
   }
 
@@ -214,6 +253,25 @@ async function acquire(lock: Lock, waitMs: number | null, signal: AbortSignal): 
   }
 }
 
+/** Returns null if the command may run. */
+async function claimPeriod(
+  client: ZooKeeper,
+  { path, period }: Job,
+  options: Parameters<PeriodClaims['claim']>[3],
+): Promise<Outcome | null> {
+  if (period === null) return null
+  const skip = (reason: string): Outcome => ({ exitCode: EXIT_NOT_OBTAINED, message: shownText(`${path} is skipped: ${reason}`) })
+  try {
+    const last = await (ScheduledJob as unknown as PeriodClaims).claim(client, path, period, options)
+    if (last === null) return null
+    const nextMs = (Math.floor(last.getTime() / period.lengthMs) + 1) * period.lengthMs
+    return skip(`it ran at ${last.toISOString()}, and the next period begins at ${new Date(nextMs).toISOString()}`)
+  } catch (error) {
+    if (options.lease.signal.aborted) return skip('the lock was lost before the command started')
+    throw error
+  }
+}
+
 async function refusal(lock: Lock): Promise<Outcome> {
   const reason = await lock.contenders({ deadlineMs: COURTESY_MS }).then(
     ([holder]) => `it is held by ${new TextDecoder().decode(holder?.data.subarray(0, NAME_BYTES_MAX)) || 'another client'}`,
@@ -226,16 +284,19 @@ async function refusal(lock: Lock): Promise<Outcome> {
 async function supervise(
   client: ZooKeeper,
   lease: Lease,
-  command: readonly string[],
+  { command, descriptors }: Job,
   signals: Signals,
   environment: Environment,
 ): Promise<Outcome> {
-  const watchdog = spawn(process.execPath, [...programArguments([]), 'lock', WATCHDOG, ...command], {
+  const stdio: StdioOptions = stdioWith(descriptors)
+  stdio[stdio.includes('ignore') ? stdio.indexOf('ignore') : stdio.length] = 'ipc'
+  const args = ['lock', WATCHDOG, `${lease.fencingToken}`, JSON.stringify(descriptors), ...command]
+  const watchdog = spawn(process.execPath, [...programArguments([]), ...args], {
     cwd: environment.workingDirectory,
-    env: { ...environment.variables, TSKEEPER_FENCING_TOKEN: `${lease.fencingToken}` },
+    env: environment.variables,
     // Signals for this process's group, such as Ctrl-Z, must not reach the watchdog.
     detached: true,
-    stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+    stdio,
   })
   // Sending fails only if the watchdog has ended, which `close` reports.
   const send = (message: HolderMessage): void => void watchdog.send(message, () => undefined)
@@ -264,7 +325,8 @@ async function supervise(
   if (outcome !== undefined) return outcome
   group?.signal('SIGKILL')
   while (group?.hasEnded() === false) await environment.sleep(GROUP_POLL_MS)
-  return { exitCode: EXIT_LOST, message: "The lock's watchdog was killed, so the command was ended" }
+  const ending = group && { ending: { exitCode: exitCodeOf('SIGKILL'), isBySignal: true } }
+  return { exitCode: EXIT_LOST, ...ending, message: "The lock's watchdog was killed, so the command was ended" }
 }
 
 /** Asks until a quorum confirms the lease, or until it is lost. A server that is cut off could answer an ordinary read. */

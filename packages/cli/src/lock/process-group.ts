@@ -3,10 +3,14 @@
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 
-interface SessionMember {
+interface ProcessStatus {
   readonly pid: string
+  readonly parentId: number
   readonly groupId: number
+  readonly sessionId: number
   readonly isZombie: boolean
+  /** Of a zombie, as `waitpid` reports it. It is 0 for another user's process. */
+  readonly waitStatus: number
 }
 
 export class ProcessGroup {
@@ -35,22 +39,27 @@ export class ProcessGroup {
     return true
   }
 
-  private members(): SessionMember[] {
+  private members(): ProcessStatus[] {
     return processIds().flatMap((pid) => this.memberOf(pid) ?? [])
   }
 
-  private memberOf(pid: string): SessionMember | null {
-    try {
-      const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-      const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-      const [state, , groupId, sessionId] = fields
-      // A process whose main thread has ended looks like a zombie while its other threads run.
-      const isZombie = state === 'Z' && Number(fields[17]) <= 1
-      return Number(sessionId) === this.id ? { pid, groupId: Number(groupId), isZombie } : null
-    } catch {
-      // The process is gone.
-      return null
-    }
+  private memberOf(pid: string): ProcessStatus | null {
+    const status = readStatus(pid)
+    return status?.sessionId === this.id ? status : null
+  }
+}
+
+/** Null if the process is gone, and without Linux's /proc. */
+export function readStatus(pid: string): ProcessStatus | null {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    const at = (index: number): number => Number(fields[index])
+    // A process whose main thread has ended looks like a zombie while its other threads run.
+    const isZombie = fields[0] === 'Z' && at(17) <= 1
+    return { pid, parentId: at(1), groupId: at(2), sessionId: at(3), isZombie, waitStatus: at(49) }
+  } catch {
+    return null
   }
 }
 

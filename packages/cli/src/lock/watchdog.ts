@@ -9,9 +9,9 @@
 //
 // The watchdog writes nothing to stdout or stderr while the command runs, because a full pipe would block its timers.
 
-import { spawn } from 'node:child_process'
-import { constants } from 'node:os'
 import { EXIT_NOT_FOUND } from '../command-error.ts'
+import { CommandProcess, type Ending, exitCodeOf } from './command-process.ts'
+import { callersVariables, stdioWith } from './inheritance.ts'
 import { ProcessGroup } from './process-group.ts'
 
 /** The command has not run. This is EX_TEMPFAIL of sysexits.h. */
@@ -48,19 +48,25 @@ export interface Outcome {
   readonly exitCode: number
   /** A line for stderr. */
   readonly message?: string
+  /** Unset if the command has not started. */
+  readonly ending?: Ending
 }
 
-/** The exit code with which shells report a signal. */
-export function exitCodeOf(signal: NodeJS.Signals): number {
-  return 128 + constants.signals[signal]
-}
-
-export async function runWatchdog(command: readonly string[], report: (text: string) => void): Promise<number> {
+/** The arguments are the fencing token, the caller's descriptors as JSON, and the command. */
+export async function runWatchdog(args: readonly string[], report: (text: string) => void): Promise<number> {
+  const [token, descriptors = '[]', ...command] = args
   // `killall node` and `pkill -f tskeeper` must not end this process together with the holder.
   process.title = 'lock-watchdog'
   // Service managers signal every process of a service.
   for (const signal of FORWARDED_SIGNALS) process.on(signal, () => undefined)
-  const outcome = await new Promise<Outcome>((resolve) => new Watchdog(command, resolve).begin())
+  const child = new CommandProcess(command, {
+    env: { ...callersVariables(process.env), TSKEEPER_FENCING_TOKEN: token },
+    // `detached` is Node's only way to create a process group.
+    detached: true,
+    stdio: stdioWith(JSON.parse(descriptors)),
+  })
+  await child.ready
+  const outcome = await new Promise<Outcome>((resolve) => new Watchdog(command[0] ?? '', child, resolve).begin())
   const isDelivered = await send({ type: 'ended', outcome })
   if (!isDelivered && outcome.message !== undefined) report(`${outcome.message}\n`)
   return outcome.exitCode
@@ -71,9 +77,12 @@ function send(message: WatchdogMessage): Promise<boolean> {
 }
 
 class Watchdog {
-  private readonly command: readonly string[]
+  private readonly program: string
+  private readonly child: CommandProcess
   private readonly end: (outcome: Outcome) => void
   private group: ProcessGroup | null = null
+  /** Also true if the start has failed, which is reported a moment later. */
+  private isStarted = false
   private hasEnded = false
   /** When the latest probe was sent. At most one is unanswered. */
   private probedMs = 0
@@ -82,8 +91,9 @@ class Watchdog {
   /** Why the command is being ended. Once this is set, no answer moves the deadlines. */
   private loss: string | null = null
 
-  constructor(command: readonly string[], end: (outcome: Outcome) => void) {
-    this.command = command
+  constructor(program: string, child: CommandProcess, end: (outcome: Outcome) => void) {
+    this.program = program
+    this.child = child
     this.end = end
   }
 
@@ -121,26 +131,22 @@ class Watchdog {
       at(timeOf(TERM_SHARE), () => this.lose(reason, 'SIGTERM')),
       at(this.killAtMs, () => this.lose(reason, 'SIGKILL')),
     ]
-    if (this.group === null) this.start()
+    if (this.group === null && !this.isStarted) this.start()
   }
 
   private start(): void {
-    const [program = '', ...args] = this.command
+    const { program } = this
     const failed = ({ code, message }: NodeJS.ErrnoException): void => {
       if (code === 'ENOENT') this.finish({ exitCode: EXIT_NOT_FOUND, message: `${program}: command not found` })
       else this.finish({ exitCode: EXIT_NOT_EXECUTABLE, message: `${program} cannot be run: ${message}` })
     }
-    try {
-      // `detached` is Node's only way to create a process group.
-      const child = spawn(program, args, { detached: true, stdio: 'inherit' }).once('error', failed)
-      if (child.pid === undefined) return
-      const group = new ProcessGroup(child.pid)
-      this.group = group
-      child.once('exit', (code, signal) => this.awaitGroup(group, signal === null ? (code ?? 0) : exitCodeOf(signal)))
-      void send({ type: 'started', groupId: group.id })
-    } catch (error) {
-      failed(error as NodeJS.ErrnoException)
-    }
+    this.isStarted = true
+    const { pid, ended } = this.child.start()
+    if (pid === null) return void ended.catch(failed)
+    const group = new ProcessGroup(pid)
+    this.group = group
+    void ended.then((ending) => this.awaitGroup(group, ending))
+    void send({ type: 'started', groupId: group.id })
   }
 
   private lose(reason: string, signal: 'SIGTERM' | 'SIGKILL'): void {
@@ -151,12 +157,12 @@ class Watchdog {
     this.loss ??= reason
   }
 
-  private awaitGroup(group: ProcessGroup, exitCode: number): void {
-    if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, exitCode), GROUP_POLL_MS)
+  private awaitGroup(group: ProcessGroup, ending: Ending): void {
+    if (!group.hasEnded()) return void setTimeout(() => this.awaitGroup(group, ending), GROUP_POLL_MS)
     // After a pause of this process, the exit may be reported before the timers run.
     if (performance.now() > this.killAtMs) this.loss ??= 'its watchdog was paused'
-    if (this.loss === null) this.finish({ exitCode })
-    else this.finish({ exitCode: EXIT_LOST, message: `The lock was lost, so the command was ended: ${this.loss}` })
+    if (this.loss === null) this.finish({ exitCode: ending.exitCode, ending })
+    else this.finish({ exitCode: EXIT_LOST, ending, message: `The lock was lost, so the command was ended: ${this.loss}` })
   }
 
   private finish(outcome: Outcome): void {

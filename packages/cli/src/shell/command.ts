@@ -41,10 +41,13 @@ export interface ReadContext {
   warn(line: string): void
 }
 
-/** The context of any command. */
-export interface CommandContext extends ReadContext {
-  /** The client of the shell's session. */
+/** The context of a command that needs a session, but nothing else of the shell. */
+export interface NodeContext extends ReadContext {
   readonly client: ZooKeeper
+}
+
+/** The context of any command. */
+export interface CommandContext extends NodeContext {
   /** Adds an identity to the session. */
   addAuth(credentials: AuthCredentials): Promise<void>
   /** Connects to another ensemble with the same identities. The client is closed when the command ends. */
@@ -81,6 +84,36 @@ export interface ShellCommand {
 /** A command that also works on a past tree. */
 export interface ReadCommand extends ShellCommand {
   readonly run: (call: CommandCall, context: ReadContext) => Promise<Answer>
+}
+
+/** A command that also works without the shell. */
+export interface NodeCommand extends ShellCommand {
+  readonly run: (call: CommandCall, context: NodeContext) => Promise<Answer>
+}
+
+export const LOGIN_ADVICE = "To log in, set TSKEEPER_AUTH='digest user:password'"
+
+/** The context of a command that runs without the shell, as in `tskeeper get`. */
+export function contextAlone<Client extends TreeClient>(
+  client: Client,
+  isJson: boolean,
+  print: (line: string) => void,
+  environment: Environment,
+  signal: AbortSignal = new AbortController().signal,
+): ReadContext & { readonly client: Client } {
+  const warn = (line: string): void => environment.error(`${line}\n`)
+  return {
+    client,
+    operation: { signal },
+    signal,
+    watcher: () => undefined,
+    isJson,
+    isAlone: true,
+    hasColour: false,
+    environment,
+    print,
+    warn,
+  }
 }
 
 /** A command with its parsed arguments and options. */

@@ -4,15 +4,15 @@ import { once } from 'node:events'
 import { createReadStream } from 'node:fs'
 import { resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import type { CommandCall, CommandContext } from './command.ts'
+import type { CommandCall, ReadContext } from './command.ts'
 import type { OptionSpec } from './option-parser.ts'
 import { ShellError } from './shell-error.ts'
 
 /** The file name that means standard input. */
-const STANDARD_INPUT = '-'
+export const STANDARD_INPUT = '-'
 
 /** Opens a file, or standard input for `-`. Standard input is available only to a command given on the command line. */
-export async function openInput(file: string, context: CommandContext): Promise<AsyncIterable<Uint8Array>> {
+export async function openInput(file: string, context: ReadContext): Promise<AsyncIterable<Uint8Array>> {
   if (file === STANDARD_INPUT) {
     if (context.isAlone) return process.stdin
     throw new ShellError(
@@ -29,7 +29,7 @@ export async function openInput(file: string, context: CommandContext): Promise<
 }
 
 /** All bytes of the file, or of the standard input for `-`. */
-export async function readInput(file: string, context: CommandContext): Promise<Uint8Array> {
+export async function readInput(file: string, context: ReadContext): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   for await (const chunk of await openInput(file, context)) chunks.push(chunk)
   return Buffer.concat(chunks)
@@ -61,7 +61,7 @@ export const DATA_FILE: OptionSpec = {
 export async function dataOf(
   call: CommandCall,
   word: string | undefined,
-  context: CommandContext,
+  context: ReadContext,
 ): Promise<Uint8Array | string | null> {
   const file = call.value(DATA_FILE.name)
   return file === null ? (word ?? null) : readInput(file, context)

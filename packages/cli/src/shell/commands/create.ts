@@ -1,6 +1,6 @@
 import { type CreateOptions, isZooKeeperError } from '@tskeeper/client'
 import { parentPath } from '@tskeeper/protocol'
-import { type Answer, type CommandCall, type CommandContext, type ShellCommand, validPath } from '../command.ts'
+import { type Answer, type CommandCall, type NodeCommand, type NodeContext, validPath } from '../command.ts'
 import { DATA_FILE, dataOf } from '../input.ts'
 import { ShellError } from '../shell-error.ts'
 import { inSteps, type NoteChanges } from '../steps.ts'
@@ -12,7 +12,7 @@ import { atMostToAcl, refuseGarbled } from '../word-checks.ts'
 /** The largest TTL that fits into the 40 bits reserved for it in an ephemeralOwner. */
 const TTL_MS_MAX = 1_099_511_627_775
 
-export const createCommand: ShellCommand = {
+export const createCommand: NodeCommand = {
   name: 'create',
   synopsis: '[-s] [-e] [-c] [-t ttl] path [data] [acl]',
   purpose: 'Creates a node. The ACL is a comma-separated list of scheme:id:perms.',
@@ -36,7 +36,7 @@ function checkCreate(call: CommandCall): void {
   refuseGarbled(call.words[1] ?? '', 'The data')
 }
 
-async function create(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function create(call: CommandCall, context: NodeContext): Promise<Answer> {
   const kind = createKind(call)
   const path = call.rawPath
   // A sequential path such as `/queue/` becomes valid when the number is appended.
@@ -65,7 +65,7 @@ async function create(call: CommandCall, context: CommandContext): Promise<Answe
 async function withParents(
   path: string,
   { acl }: CreateOptions,
-  { client, operation }: CommandContext,
+  { client, operation }: NodeContext,
   createNode: () => Promise<string>,
   note: NoteChanges,
 ): Promise<string> {

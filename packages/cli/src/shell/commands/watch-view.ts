@@ -1,8 +1,8 @@
 import { decodeText, isZooKeeperError, type NodeValue } from '@tskeeper/client'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { Answer, CommandCall, NodeCommand, NodeContext } from '../command.ts'
 import { dataJson, type JsonValue } from '../text/json-values.ts'
 
-export const watchCommand: ShellCommand = {
+export const watchCommand: NodeCommand = {
   name: 'watch',
   synopsis: '[-R] [-n count] path',
   purpose: 'Shows a node, or with -R everything at and below it, and then each change, until Ctrl-C.',
@@ -22,7 +22,7 @@ type Known = Pick<NodeValue, 'data' | 'isNull'> | null
 /** Data is truncated to this many characters. */
 const DATA_WIDTH = 100
 
-async function watch(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function watch(call: CommandCall, context: NodeContext): Promise<Answer> {
   const changesMax = call.int('n') ?? Number.POSITIVE_INFINITY
   const view = new WatchView(context, changesMax)
   try {
@@ -35,7 +35,7 @@ async function watch(call: CommandCall, context: CommandContext): Promise<Answer
   return { json: null }
 }
 
-async function watchNode(path: string, view: WatchView, context: CommandContext): Promise<void> {
+async function watchNode(path: string, view: WatchView, context: NodeContext): Promise<void> {
   for await (const { value, gap } of context.client.observe(path, { signal: context.signal })) {
     if (gap) view.showGap()
     view.show(path, value)
@@ -44,7 +44,7 @@ async function watchNode(path: string, view: WatchView, context: CommandContext)
   }
 }
 
-async function watchTree(root: string, view: WatchView, context: CommandContext): Promise<void> {
+async function watchTree(root: string, view: WatchView, context: NodeContext): Promise<void> {
   for await (const { nodes, changed, gap } of context.client.observeTree(root, { signal: context.signal })) {
     if (gap) view.showGap()
     for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
@@ -55,13 +55,13 @@ async function watchTree(root: string, view: WatchView, context: CommandContext)
 
 /** Prints each node with a mark: `=` for its initial state, then `+` created, `~` changed and `-` deleted. */
 class WatchView {
-  private readonly context: CommandContext
+  private readonly context: NodeContext
   private readonly changesMax: number
   private readonly known = new Set<string>()
   private isFirstStep = true
   private changes = 0
 
-  constructor(context: CommandContext, changesMax: number) {
+  constructor(context: NodeContext, changesMax: number) {
     this.context = context
     this.changesMax = changesMax
   }

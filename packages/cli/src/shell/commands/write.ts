@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, type TransactionOperation } from '@tskeeper/client'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import type { Answer, CommandCall, CommandContext, ShellCommand } from '../command.ts'
+import type { Answer, CommandCall, NodeCommand, NodeContext } from '../command.ts'
 import { DATA_FILE, dataOf } from '../input.ts'
 import { ShellError } from '../shell-error.ts'
 import { inSteps } from '../steps.ts'
@@ -12,7 +12,7 @@ import { BATCH_SIZE, inBatches } from '../transaction-batches.ts'
 import { walkTree } from '../tree-walk.ts'
 import { atMost, refuseGarbled, SuperfluousWordsError } from '../word-checks.ts'
 
-export const setCommand: ShellCommand = {
+export const setCommand: NodeCommand = {
   name: 'set',
   synopsis: 'path data [-s] [-v version] [-b]',
   purpose: 'Sets the data of a node.',
@@ -30,7 +30,7 @@ export const setCommand: ShellCommand = {
   run: set,
 }
 
-export const deleteCommand: ShellCommand = {
+export const deleteCommand: NodeCommand = {
   name: 'delete',
   synopsis: '[-v version] path',
   purpose: 'Deletes a node that has no children.',
@@ -40,7 +40,7 @@ export const deleteCommand: ShellCommand = {
   run: remove,
 }
 
-export const deleteAllCommand: ShellCommand = {
+export const deleteAllCommand: NodeCommand = {
   name: 'deleteall',
   synopsis: 'path [-b batch size]',
   purpose: 'Deletes a node and everything below it, children first, with one transaction per batch.',
@@ -67,7 +67,7 @@ function checkSet(call: CommandCall): void {
   )
 }
 
-async function set(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function set(call: CommandCall, context: NodeContext): Promise<Answer> {
   const data = (await dataOf(call, call.words[1], context)) ?? ''
   const bytes = call.has('b')
     ? decodeBase64(typeof data === 'string' ? data : readText(data, call.value(DATA_FILE.name) ?? '').trim())
@@ -82,7 +82,7 @@ function decodeBase64(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, 'base64'))
 }
 
-async function remove(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function remove(call: CommandCall, context: NodeContext): Promise<Answer> {
   const [, versionWord] = call.words
   let version = call.int('v') ?? -1
   if (versionWord !== undefined) {
@@ -93,7 +93,7 @@ async function remove(call: CommandCall, context: CommandContext): Promise<Answe
   return { json: { path: call.path } }
 }
 
-async function removeAll(call: CommandCall, context: CommandContext): Promise<Answer> {
+async function removeAll(call: CommandCall, context: NodeContext): Promise<Answer> {
   const batchSize = batchSizeOf(call)
   const paths: string[] = []
   for await (const node of walkTree(context.client, call.path, { ...context.operation, withPin: true })) paths.push(node.path)

@@ -1,0 +1,62 @@
+// The environment and the descriptors that the command of `tskeeper lock` inherits from its caller.
+
+import { constants, lstatSync, readdirSync, readlinkSync } from 'node:fs'
+import type { Environment } from '../environment.ts'
+
+/** bin/tskeeper saves the environment in base64, in variables with this prefix and a number, before it reads zkEnv.sh. */
+const SAVED_PREFIX = 'TSKEEPER_CALLER_'
+
+/** The variables without the changes of bin/tskeeper. Other launchers change nothing. */
+export function callersVariables(variables: Environment['variables']): Environment['variables'] {
+  const parts: string[] = []
+  for (let part = variables[`${SAVED_PREFIX}1`]; part !== undefined; part = variables[SAVED_PREFIX + (parts.length + 1)])
+    parts.push(part)
+  if (parts.length === 0) return variables
+  const entries = Buffer.from(parts.join(''), 'base64').toString().split('\0')
+  return Object.fromEntries(entries.filter((entry) => entry.includes('=')).map((entry) => entry.split(/=(.*)/s, 2)))
+}
+
+/**
+ * The caller's descriptors above stderr; none without Linux's /proc. Call this before opening anything.
+ *
+ * Node marks inherited descriptors as close-on-exec, so that flag does not tell them from its own. Its own are anonymous inodes,
+ * and pipes of which it has both ends. A caller may pass both ends, too, as make does, but then it has the pipe itself.
+ */
+export function callersDescriptors(): number[] {
+  const open = descriptorsOf('self')
+  const ofParent = new Set(descriptorsOf(`${process.ppid}`).map(({ target }) => target))
+  const isNodes = ({ target, isWritable }: Descriptor): boolean =>
+    target.startsWith('pipe:')
+      ? !ofParent.has(target) && open.some((other) => other.target === target && other.isWritable !== isWritable)
+      : target.startsWith('anon_inode:')
+  return open.filter((each) => each.number > 2 && !isNodes(each)).map(({ number }) => number)
+}
+
+/** The `stdio` option of `spawn` that passes on the standard streams and these descriptors, under their own numbers. */
+export function stdioWith(descriptors: readonly number[]): (number | 'ignore')[] {
+  const length = Math.max(2, ...descriptors) + 1
+  return Array.from({ length }, (_, number) => (number <= 2 || descriptors.includes(number) ? number : 'ignore'))
+}
+
+interface Descriptor {
+  readonly number: number
+  readonly target: string
+  readonly isWritable: boolean
+}
+
+function descriptorsOf(pid: string): Descriptor[] {
+  // The process may be hidden from us, and the descriptor that lists the directory is closed by now.
+  const orNone = <T>(read: () => T[]): T[] => {
+    try {
+      return read()
+    } catch {
+      return []
+    }
+  }
+  return orNone(() => readdirSync(`/proc/${pid}/fd`)).flatMap((name) => {
+    const link = `/proc/${pid}/fd/${name}`
+    return orNone(() => [
+      { number: Number(name), target: readlinkSync(link), isWritable: (lstatSync(link).mode & constants.S_IWUSR) !== 0 },
+    ])
+  })
+}

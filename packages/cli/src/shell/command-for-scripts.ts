@@ -1,0 +1,167 @@
+// `tskeeper create`, `set`, `delete` and `watch`: the shell's commands with nothing but their result on stdout, and with an exit
+// code for each kind of failure.
+
+import { once } from 'node:events'
+import { fstatSync } from 'node:fs'
+import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
+import { SERVER_OPTIONS, serverVariable, TLS_OPTIONS } from '../admin-options.ts'
+import { clientOptions, openSession, type SessionValues, settleTls } from '../client-session.ts'
+import { CommandError } from '../command-error.ts'
+import { readCommandLine } from '../command-line.ts'
+import type { Environment } from '../environment.ts'
+import { ownClientAddress, refuseUnreachable } from '../find-ensemble.ts'
+import { CommandCall, contextAlone, LOGIN_ADVICE, type NodeCommand, optionLines, validPath } from './command.ts'
+import { createCommand } from './commands/create.ts'
+import { watchCommand } from './commands/watch-view.ts'
+import { deleteCommand, setCommand } from './commands/write.ts'
+import { DATA_FILE, STANDARD_INPUT } from './input.ts'
+import { parseOptions } from './option-parser.ts'
+import { ShellError } from './shell-error.ts'
+import { describeFailure } from './text/error-text.ts'
+
+type Name = 'create' | 'set' | 'delete' | 'watch'
+
+const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
+  // An ephemeral node would end with the command.
+  create: {
+    ...createCommand,
+    synopsis: '[-s] [-c] [-t ttl] [-p] path [data|-] [acl]',
+    purpose: `${createCommand.purpose} Prints the path. The data - stands for standard input.`,
+    options: createCommand.options.filter(({ name }) => name !== 'e'),
+  },
+  set: {
+    ...setCommand,
+    synopsis: '[-s] [-v version] [-b] path [data|-]',
+    purpose: 'Sets the data of a node. Without data, or with -, reads standard input.',
+  },
+  delete: { ...deleteCommand, wordsMax: 1 },
+  watch: watchCommand,
+}
+
+const OPTIONS = {
+  json: { help: 'print the result or the error as JSON' },
+  server: { value: 'HOST:PORT,...', help: "client ports (default: TSKEEPER_SERVER, or else this machine's server)" },
+  auth: { ...SERVER_OPTIONS.auth, multiple: true },
+  ...TLS_OPTIONS,
+} as const
+
+const EXIT_CODES: Readonly<Record<string, number>> = {
+  USAGE: 2,
+  BAD_ARGUMENTS: 2,
+  BAD_ENCODING: 2,
+  INVALID_ACL: 2,
+  NO_NODE: 3,
+  NODE_EXISTS: 4,
+  NOT_EMPTY: 4,
+  BAD_VERSION: 5,
+  NO_AUTH: 6,
+  AUTH_FAILED: 6,
+  NO_SESSION: 75,
+}
+const EXIT_UNKNOWN_OUTCOME = 76
+const EXIT_HELP =
+  'Exit code: 2 for invalid arguments, 3 if the node or its parent is missing, 4 if it exists or has children, 5 for another version, 6 without permission, 75 without a session, 76 if the change may have been made, 1 for other errors.'
+
+export async function runForScript(name: Name, args: readonly string[], environment: Environment): Promise<number> {
+  const command = COMMANDS[name]
+  const description = [command.purpose, ...optionLines(command.options).map((line) => ` ${line}`), EXIT_HELP].join('\n')
+  const syntax = { command: `tskeeper ${name}`, operands: command.synopsis, description, options: OPTIONS }
+  const isJson = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined).includes('--json')
+  let path: string | null = null
+  try {
+    const given = readCommandLine({ ...syntax, hasLongOptionsOnly: true }, args, environment)
+    if (given === null) return 0
+    const call = await callOf(command, given.positionals, environment)
+    path = call.rawPath
+    await using client = await connect(given.values, environment)
+    const outputClosed = new AbortController()
+    const print = (line: string): void => {
+      environment.out(`${line}\n`)
+      // `watch` ends when its reader has, as in `tskeeper watch /app | head -2`.
+      if (environment.isOutClosed?.()) outputClosed.abort()
+    }
+    const { out = [], json } = await command.run(call, contextAlone(client, isJson, print, environment, outputClosed.signal))
+    const lines = isJson
+      ? json === null
+        ? []
+        : [JSON.stringify(json)]
+      : name === 'create'
+        ? [(json as { path: string }).path]
+        : out
+    lines.forEach(print)
+    return 0
+  } catch (error) {
+    return report(
+      error instanceof CommandError ? new ShellError(error.message) : describeFailure(error, path),
+      isJson,
+      environment,
+    )
+  }
+}
+
+async function callOf(command: NodeCommand, args: readonly string[], environment: Environment): Promise<CommandCall> {
+  const parsed = parse(command, args)
+  const [words, options] = [[...parsed.words], new Map(parsed.options)]
+  if (words.length < command.wordsMin || words.length > (command.wordsMax ?? words.length))
+    throw new ShellError(`Usage: tskeeper ${command.name} ${command.synopsis}`)
+  if (command.options.includes(DATA_FILE) && !options.has(DATA_FILE.name)) {
+    const hasNoData = words.length === 1
+    if (hasNoData && command.name === 'set') {
+      // An unset variable, or a failed program before the pipe, must not erase the node.
+      if (!(await hasInput()))
+        throw new ShellError("The data is missing. Pass it after the path or on standard input, or '' for none")
+      options.set(DATA_FILE.name, STANDARD_INPUT)
+    } else if (words[1] === STANDARD_INPUT && !args.includes('--')) {
+      // After `--` a dash is data, so that a script can pass any value.
+      words.splice(1, 1)
+      options.set(DATA_FILE.name, STANDARD_INPUT)
+    } else if (hasNoData && (fstatSync(0).isFIFO() || fstatSync(0).isFile())) {
+      // Data is optional for `create`, and the input may belong to a loop around it.
+      environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)
+    }
+  }
+  const call = new CommandCall(command, { words, options })
+  validPath(command.name === 'create' && call.has('s') ? `${call.rawPath}1` : call.rawPath)
+  command.check?.(call)
+  return call
+}
+
+/** Waits for the first byte of a pipe or file, and leaves it unread. */
+async function hasInput(): Promise<boolean> {
+  if (fstatSync(0).isCharacterDevice()) return false
+  await once(process.stdin, 'readable')
+  return process.stdin.readableLength > 0
+}
+
+/** Replaces the name of Java's exception, which only scripts for Apache's shell expect. */
+function parse(command: NodeCommand, args: readonly string[]): ReturnType<typeof parseOptions> {
+  try {
+    return parseOptions(args, command.options)
+  } catch (error) {
+    const problem = describeFailure(error, null).message.replace(/^\S+Exception: /, '')
+    throw new ShellError(`${problem}. Data that starts with a dash goes after --. See tskeeper ${command.name} --help`)
+  }
+}
+
+async function connect(
+  values: SessionValues & { readonly server: string | undefined },
+  environment: Environment,
+): Promise<ZooKeeper> {
+  const servers = values.server?.trim() ?? serverVariable(environment) ?? ownClientAddress(environment)
+  const wanted = await clientOptions(values, environment)
+  try {
+    await refuseUnreachable(servers)
+    const { options } = await settleTls({ servers, options: wanted }, 'nowhere', environment)
+    // `watch` outlives an outage, and a write finds out its result after a lost connection.
+    return await openSession(servers, { ...options, renewSession: true, retryWrites: true })
+  } catch (error) {
+    throw error instanceof CommandError ? new ShellError(error.message, { code: 'NO_SESSION' }) : error
+  }
+}
+
+function report({ code, message, path, hint, remedy, cause }: ShellError, isJson: boolean, environment: Environment): number {
+  const advice = code === 'NO_AUTH' && !environment.variables['TSKEEPER_AUTH'] ? LOGIN_ADVICE : (remedy ?? hint)
+  environment.error(`${message}\n${advice === null ? '' : `${advice}\n`}`)
+  if (isJson) environment.out(`${JSON.stringify({ error: { code, message, path } })}\n`)
+  return isZooKeeperError(cause) && cause.mayHaveBeenApplied ? EXIT_UNKNOWN_OUTCOME : (EXIT_CODES[code] ?? 1)
+}

@@ -1,0 +1,117 @@
+// Tests `tskeeper create`, `set`, `delete` and `watch`. Those that need standard input or a pipe run as real processes.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { connect, type ZooKeeper } from '@tskeeper/client'
+import { startServer, type TestServer } from '@tskeeper/testing'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { runCommand } from '../../packages/cli/src/run-command.ts'
+import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { freePort } from '../support/server-process.ts'
+import { until } from '../support/waiting.ts'
+import { PROGRAM } from './installation.ts'
+
+vi.setConfig({ testTimeout: 60_000, hookTimeout: 60_000 })
+
+let server: TestServer
+let zk: ZooKeeper
+
+beforeAll(async () => {
+  server = await startServer()
+  zk = await connect(server.connectString)
+  await zk.create('/parent/child', 'kept', { withParents: true })
+  await zk.create('/closed', '', { acl: [{ scheme: 'world', id: 'anyone', perms: 1 }] })
+})
+
+afterAll(async () => {
+  await zk.close()
+  await server[Symbol.asyncDispose]()
+})
+
+async function run(line: string, environment = new FakeEnvironment({ TSKEEPER_SERVER: server.connectString })) {
+  return { code: await runCommand(line.split(' '), environment), out: environment.stdout, error: environment.stderr }
+}
+
+/** Runs a line of bash, in which `t` is the program. */
+async function script(line: string) {
+  const env = { ...process.env, TSKEEPER_SERVER: server.connectString, NODE: process.execPath, PROGRAM }
+  const child = spawn('bash', ['-c', `t() { "$NODE" "$PROGRAM" "$@"; }; ${line}`], { env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const [out, error, [code]] = await Promise.all([child.stdout.toArray(), child.stderr.toArray(), once(child, 'close')])
+  return { code, out: out.join(''), error: error.join('') }
+}
+
+const textOf = async (path: string) => Buffer.from((await zk.get(path)).data).toString('latin1')
+
+test('the commands print only their result', async () => {
+  expect(await run('create -p -s /jobs/job- one')).toEqual({ code: 0, out: '/jobs/job-0000000000\n', error: '' })
+  expect(await run('create --json /plain one')).toEqual({ code: 0, out: '{"path":"/plain"}\n', error: '' })
+  expect(await run('set /plain -- -')).toEqual({ code: 0, out: '', error: '' })
+  expect(await textOf('/plain')).toBe('-')
+  expect(JSON.parse((await run('set /plain two --json')).out)).toMatchObject({ path: '/plain', stat: { version: 2 } })
+  expect(await run('delete -v 2 /plain')).toEqual({ code: 0, out: '', error: '' })
+  expect(await zk.exists('/plain')).toBeNull()
+})
+
+test.each([
+  ['set /parent/child two words', 2, 'one word of data'],
+  ['set /parent/child -x', 2, /^Unrecognized option: -x/],
+  ['create -e /brief x', 2, /^Unrecognized option: -e/],
+  ['delete /parent/child /other', 2, 'Usage: tskeeper delete'],
+  ['delete --force /parent/child', 2, '--force'],
+  ['watch relative', 2, 'must start with /'],
+  ['set /missing x', 3, 'Node does not exist: /missing'],
+  ['create /parent x', 4, 'Node already exists: /parent'],
+  ['delete /parent', 4, 'Node not empty: /parent'],
+  ['set -v 7 /parent/child x', 5, 'version'],
+  ['set /closed x', 6, 'TSKEEPER_AUTH'],
+])('%s exits with %i', async (line, code, message) => {
+  expect(await run(line)).toEqual({ code, out: '', error: expect.stringMatching(message) })
+  expect(await textOf('/parent/child')).toBe('kept')
+})
+
+test('an unreachable server gives 75, and --json prints the error', async () => {
+  const address = `127.0.0.1:${await freePort()}`
+  const { code, out } = await run(`delete /x --json --server ${address}`)
+  expect([code, JSON.parse(out).error]).toEqual([
+    75,
+    { code: 'NO_SESSION', message: expect.stringContaining(address), path: null },
+  ])
+})
+
+test('data comes from standard input byte for byte, and missing data erases nothing', async () => {
+  expect(await script(String.raw`printf '\377\0\n' | t create /piped -`)).toEqual({ code: 0, out: '/piped\n', error: '' })
+  expect(await textOf('/piped')).toBe('\xff\0\n')
+  expect(await script('echo new | t set /piped')).toEqual({ code: 0, out: '', error: '' })
+  expect((await script('t set /piped; echo $?; true | t set /piped; echo $?')).out).toBe('2\n2\n')
+  expect(await textOf('/piped')).toBe('new\n')
+})
+
+test('create leaves the input of a loop alone, and says so', async () => {
+  expect(await script('echo rest | { t create /looped; cat; }')).toEqual({
+    code: 0,
+    out: '/looped\nrest\n',
+    error: expect.stringContaining('Add - to read standard input'),
+  })
+})
+
+test('watch prints the state and each change at once', async () => {
+  const environment = new FakeEnvironment({ TSKEEPER_SERVER: server.connectString })
+  const watching = run('watch --json -n 1 /watched', environment)
+  await until(() => environment.stdout !== '')
+  await zk.create('/watched', 'here')
+  const { code, out } = await watching
+  const lines = out.trim().split('\n')
+  expect([code, ...lines.map((line) => JSON.parse(line))]).toMatchObject([
+    0,
+    { type: 'missing' },
+    { type: 'created', data: 'here' },
+  ])
+})
+
+test('watch ends when its reader has', async () => {
+  await zk.create('/busy', '')
+  let isOver = false
+  const watching = script('t watch /busy | head -1').finally(() => (isOver = true))
+  await until(() => zk.set('/busy', 'x').then(() => isOver))
+  expect(await watching).toEqual({ code: 0, out: expect.stringContaining('= /busy'), error: '' })
+})
