@@ -1,6 +1,8 @@
 // An admin server for tests, with fixed values and without a port.
 
+import { EphemeralMarks, type Steps } from '@tskeeper/core'
 import { Perm } from '@tskeeper/protocol/server'
+import { Workbench } from '../../../../core/test/txn/workbench.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
 import type { DataControl, DataDescription, SnapshotFile } from '../../../src/admin/data-control.ts'
 import type { AdminContext } from '../../../src/admin/http/admin-context.ts'
@@ -31,6 +33,10 @@ export class FakeData implements DataControl {
 
   describe(): DataDescription {
     return { sessionIds: [1n, -1n], restoredAt: 0x1ffffffff, pathsWithoutAcl: [] }
+  }
+
+  ephemeralMarks(): Steps<EphemeralMarks> {
+    return EphemeralMarks.of(new Workbench().database)
   }
 
   async takeSnapshot(): Promise<SnapshotFile> {
