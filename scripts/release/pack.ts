@@ -43,7 +43,7 @@ function packPackages(): void {
 function packStandAlone(): void {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-release-'))
   try {
-    for (const folder of ['bin', 'conf']) cpSync(join(ROOT, folder), join(directory, folder), { recursive: true })
+    for (const folder of ['bin', 'conf', 'docs']) cpSync(join(ROOT, folder), join(directory, folder), { recursive: true })
     // So that the first start finds a configuration.
     cpSync(join(ROOT, 'conf', 'zoo_sample.cfg'), join(directory, 'conf', 'zoo.cfg'))
     cpSync(join(ROOT, 'packages', 'cli', 'dist', 'bundle'), join(directory, 'bundle'), { recursive: true })

@@ -56,7 +56,9 @@ test('the unpacked archive starts with its included configuration', async () => 
     'bin',
     'bundle',
     'conf',
+    'docs',
   ])
+  expect((await machine.must(join(directory, 'bin', 'tskeeper'), 'help')).stdout).toContain(join(directory, 'docs'))
   const [server, shell] = [join(directory, 'bin', 'zkServer.sh'), join(directory, 'bin', 'zkCli.sh')]
   const configPath = join(directory, 'conf', 'zoo.cfg')
   await useServer(machine, [server], [shell], configPath)

@@ -118,6 +118,7 @@ test('the all-in-one tarball installs no other package and no sources, and its c
   const modules = join(folderOf('whole'), 'node_modules')
   expect(readdirSync(modules).filter((name) => !name.startsWith('.'))).toEqual(['tskeeper'])
   expect(readdirSync(join(modules, 'tskeeper/packages/client'))).toEqual(['dist'])
+  expect((await machine.must(join(modules, '.bin/tskeeper'), 'help')).stdout).toContain(join(modules, 'tskeeper/docs'))
   expect(await quickstart(machine, join(modules, '.bin/tskeeper'))).toContain('<title>tskeeper</title>')
 })
 

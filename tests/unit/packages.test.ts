@@ -77,6 +77,11 @@ test('every entry point of a published package has a source file, and its types 
   }
 })
 
+test('the package tskeeper includes the manual, whose pages its messages cite', () => {
+  const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Manifest
+  expect(isPublished(files, './docs/operating/runbook.md')).toBe(true)
+})
+
 /** Whether the list `files` of a manifest includes a file. It supports only the patterns in our manifests. */
 function isPublished(files: readonly string[], file: string): boolean {
   return files.some((pattern) => {

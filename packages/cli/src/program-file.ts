@@ -1,7 +1,8 @@
 // Finds the command line that starts this program again, as a background server or as a member of a local ensemble. The program
 // can be a bundle of several files, a single file, or an executable that includes Node.
 
-import { dirname } from 'node:path'
+import { existsSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 /** Whether this program is a single executable application (`node --build-sea`). */
@@ -25,6 +26,13 @@ export function programDirectory(): string {
 /** An ancestor directory of this module. Null for a single executable, which can be installed anywhere. */
 export function directoryAbove(levels: number): string | null {
   return isExecutable() ? null : fileURLToPath(new URL('../'.repeat(levels), import.meta.url))
+}
+
+/** The directory of the manual. Null for `@tskeeper/cli`, the single file and the executable, which come without it. */
+export function manualDirectory(): string | null {
+  // The root of the installation is one level up in the archive, three in the sources, and four in the npm package.
+  const roots = [1, 3, 4].flatMap((levels) => directoryAbove(levels) ?? [])
+  return roots.map((root) => join(root, 'docs')).find((docs) => existsSync(join(docs, 'using', 'divergence.md'))) ?? null
 }
 
 /** The entry file of the bundle. A single-file build, recognized by its `.mjs` extension, is its own entry. */

@@ -246,7 +246,7 @@ const commands: readonly Command[] = [
 export async function runCommand(argv: readonly string[], environment: Environment): Promise<number> {
   const [name, ...rest] = argv
   if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
-    environment.out(helpText())
+    environment.out(helpText((await import('./program-file.ts')).manualDirectory()))
     return 0
   }
   const wanted = name === '--version' ? 'version' : name
@@ -288,9 +288,11 @@ function refuse(name: string, environment: Environment): number {
 const VARIABLES_HELP =
   "TSKEEPER_SERVER=host:port names a member for all commands, and TSKEEPER_AUTH='digest user:password' is your login.\n"
 
-function helpText(): string {
+function helpText(manual: string | null): string {
   const rows = visible().map(({ help }) => `  tskeeper ${help.usage}\n      ${help.purpose}\n`)
-  return `A coordination service that is compatible with Apache ZooKeeper.\n\n${rows.join('')}\n${VARIABLES_HELP}`
+  const place = manual ?? 'the folder docs of the npm package tskeeper'
+  const manualHelp = `The manual, which messages cite as docs/..., is in ${place}\n`
+  return `A coordination service that is compatible with Apache ZooKeeper.\n\n${rows.join('')}\n${VARIABLES_HELP}${manualHelp}`
 }
 
 function visible(): (Command & { readonly help: NonNullable<Command['help']> })[] {

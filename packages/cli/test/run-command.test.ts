@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { runCommand } from '../src/run-command.ts'
 import { FakeEnvironment } from './fake-environment.ts'
@@ -16,6 +17,11 @@ test.each([[], ['--help'], ['-h'], ['help']])('the help lists the commands: %j',
   expect(stdout).toContain('tskeeper cleanup -n count [config]')
   expect(stdout).not.toContain('zkServer-initialize')
   expect(stderr).toBe('')
+})
+
+test('the help names the directory of the manual that messages cite', async () => {
+  const manual = fileURLToPath(new URL('../../../docs', import.meta.url))
+  expect((await run('help')).stdout).toContain(`The manual, which messages cite as docs/..., is in ${manual}\n`)
 })
 
 test('an unknown command gets a suggestion of the most similar one', async () => {
