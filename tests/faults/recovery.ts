@@ -178,9 +178,12 @@ const scenarios: Readonly<Record<string, Scenario>> = {
   },
 
   'Add a member': async (lab, [add = '']) => {
-    for (const id of [1, 2, 3, 4]) lab.writeConfig(id, 'zoo.cfg', [1, 2, 3], RECONFIGURABLE)
+    for (const id of [1, 2, 3]) lab.writeConfig(id, 'zoo.cfg', [1, 2, 3], RECONFIGURABLE)
     await lab.startEnsemble()
     await lab.create(1, '/kept')
+    await lab.run(`${add.trim()} --no-wait`)
+    cpSync(join(lab.directory, 'member-4/zoo.cfg'), lab.path(4, '/etc/tskeeper/zoo.cfg'))
+    await lab.run('# zk4\nzkServer.sh start')
     await lab.run(add)
     await lab.whenServing([1, 2, 3, 4])
     expect(await lab.has(4, '/kept'), 'the new member has no data')

@@ -65,8 +65,8 @@ test('add, remove the leader, and replace a member at a new address', { timeout:
 
   // Neither an old file, nor a file without the members' flags, nor an old password of the super user is accepted.
   const add = `member add 4 ${address(4)} --config server-1/zoo.cfg`
-  expect(await run(`member add 4 ${address(4)} --config first.cfg`, flags)).toEqual(refusal('current audit.enable'))
-  expect(await run(add)).toEqual(refusal('current java.security.auth.login.config'))
+  expect(await run(`member add 4 ${address(4)} --config first.cfg`, flags)).toEqual(refusal('members in audit.enable'))
+  expect(await run(add)).toEqual(refusal('members in java.security.auth.login.config'))
   Object.assign(variables, flags)
   expect(await run(add, { TSKEEPER_AUTH: 'digest super:other' })).toEqual(refusal('does not match'))
   expect(await run(`member add 2 ${address(4)} --config server-1/zoo.cfg`)).toEqual(refusal('The id 2 is taken'))
@@ -125,13 +125,23 @@ test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async
   expect(await json('member remove 2')).toMatchObject({ voters: { count: 1 } })
 })
 
+test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {
+  const { json, address, launch, start } = await setUp(2, (text) => `${text}quorum.auth.kerberos.servicePrincipal=zk/_HOST\n`)
+  await start()
+  const add = `member add 3 ${address(3)} --config server-1/zoo.cfg`
+  await json(`${add} --no-wait`)
+  expect(await json('status')).toMatchObject({ voters: { count: 2 }, members: { length: 3 } })
+  await launch('member-3', 3)
+  expect(await json(add)).toMatchObject({ outcome: 'done', voters: { count: 3, upCount: 3 } })
+})
+
 test('without reconfigEnabled it prints the steps, and then checks them', { timeout: 120_000 }, async () => {
   const { run, json, address, path, read, launch, start, kill, servers } = await setUp(3, (text) =>
     text.replace('reconfigEnabled=true', ''),
   )
   await start()
   expect((await run('member remove 3')).text).toMatch(
-    /remove the line server\.3 from .*\n.*in the order [12], [12]\..*\n.*will have 2 voters/,
+    /remove the line server\.3 from .*\n.*in the order [12], [12]\..*\n.*\n.*will have 2 voters/,
   )
 
   await kill(3, 2)

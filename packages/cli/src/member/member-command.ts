@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { isAnyAddress, type Membership, makeQuorumVerifier, quorumStatus, serverNames } from '@tskeeper/server/tools'
+import { isAnyAddress, type Member, type Membership, makeQuorumVerifier, quorumStatus, serverNames } from '@tskeeper/server/tools'
 import { SERVER_OPTIONS } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
@@ -18,7 +18,7 @@ import { whyNot } from '../members/facts.ts'
 import { isReliable } from '../members/standing.ts'
 import { type Change, listOf, look, lookAt, reconfigure, reliableIds, type View } from './live-ensemble.ts'
 import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
-import { askSettings, currentSettings, filesToCopy, missingProtections } from './settings.ts'
+import { accessDifferences, askSettings, currentSettings, filesToCopy } from './settings.ts'
 
 const TIMEOUT_SECONDS = 1800
 const POLL_MS = 500
@@ -107,10 +107,21 @@ class Job {
       const pending = this.isManual ? this.membersWhere((list) => list.members.has(id)) : []
       if (!standing.hasQuorum) await this.pause('a leader')
       else if (!membership.members.has(id) && pending.length === 0)
-        return this.report('done', next, `Server ${id} is not a member any more. If it still runs, stop it for good.`)
+        return this.report(
+          'done',
+          next,
+          `The list has ${serverNames([...next.members.keys()])}, and no server ${id}. If it still runs, stop it for good.`,
+        )
       else {
         this.requirePlainList()
         this.requireQuorum(next, reliableIds(this.view), `Without server ${id}`)
+        // Until their restart, the others count the stopped server.
+        if (this.isManual)
+          this.requireQuorum(
+            membership,
+            reliableIds(this.view).filter((each) => each !== id),
+            `With server ${id} stopped`,
+          )
         if (this.isManual)
           return this.report(
             'manual',
@@ -128,6 +139,8 @@ class Job {
     const { member, next, config, settings } = newcomer
     const files = { folder: resolve(config, '..'), filesToCopy: filesToCopy(settings, this.environment.workingDirectory) }
     const line = lineOf(member)
+    const isHostChecked = settings.get('quorum.auth.kerberos.servicePrincipal')?.includes('_HOST') === true
+    const observer: Member = { ...member, role: 'observer' }
     let isExplained = false
     for (;;) {
       const { membership, standing } = this.view
@@ -136,8 +149,10 @@ class Job {
       const isOutdated = (list: Membership): boolean => lineOf(list.members.get(id) ?? { ...member, addresses: [] }) !== line
       const pending = this.isManual ? this.membersWhere(isOutdated) : []
       // The old server is down and a new disk counts for no quorum, so a replacement's address can change before it starts.
-      if (isReplacement && !isListed && !this.isManual) {
-        await this.send({ joining: member })
+      // With Kerberos the members accept only hosts that they list, so a new member is an observer until it is in sync.
+      if (!this.isManual && (isReplacement ? !isListed : isHostChecked && listed === undefined)) {
+        if (!isReplacement) this.requireQuorum(next, reliableIds(this.view), `Until server ${id} has a vote`)
+        await this.send({ joining: isReplacement ? member : observer })
         continue
       }
       const own = await lookAt(newcomer, this.view, this.connector)
@@ -158,7 +173,8 @@ class Job {
           [...reliableIds(this.view), id],
           `With server ${id}`,
         )
-        if (listed !== undefined) throw new CommandError(`Another server has become server ${id} meanwhile: ${lineOf(listed)}`)
+        if (listed !== undefined && lineOf(listed) !== lineOf(observer))
+          throw new CommandError(`Another server has become server ${id} meanwhile: ${lineOf(listed)}`)
         await this.send({ joining: member })
       } else if (this.options['no-wait'])
         return { ...this.report('prepared', next, `When server ${id} runs, repeat this command without --no-wait.`), ...files }
@@ -183,21 +199,16 @@ class Job {
       options.config === undefined ? usualConfigPath(environment) : resolve(environment.workingDirectory, options.config)
     if (path === null)
       throw new CommandError("This machine has no zoo.cfg. Name a running member's file with --config, or set ZOOCFGDIR")
-    const source = currentSettings(
-      path,
-      await askSettings(
-        view.members.filter((each) => each.id !== id),
-        connector,
-      ),
-      connector,
-    )
+    const staying = view.members.filter((each) => each.id !== id)
+    const source = currentSettings(path, await askSettings(staying, connector), connector)
     const folder = resolve(environment.workingDirectory, options.dir ?? `member-${id}`)
-    const newcomer = planMember({ id, address, folder, dataDir: options['data-dir'] }, membership, source)
-    const isMoved = old === undefined || lineOf(old) !== lineOf(newcomer.member)
+    const role = isReplacement && old !== undefined ? old.role : 'participant'
+    const newcomer = planMember({ id, address, role, folder, dataDir: options['data-dir'] }, membership, source)
+    const isMoved = old === undefined || lineOf({ ...old, role }) !== lineOf(newcomer.member)
     if (isMoved) this.requirePlainList()
     // A folder shows that an earlier run has passed these checks, so a server that runs is the new one.
     const isResumed = !isMoved && existsSync(folder)
-    if (!isReplacement && old !== undefined && (isMoved || old.role === 'observer'))
+    if (!isReplacement && old !== undefined && (isMoved || (old.role === 'observer' && !isResumed)))
       throw new CommandError(
         `The id ${id} is taken by ${lineOf(old)}. Choose an id that no server has had, or use member replace`,
       )
@@ -205,11 +216,8 @@ class Job {
     if (!isReplacement) this.requireQuorum(newcomer.next, [...others, id], `With server ${id}`)
     else if (!isResumed) {
       this.requireQuorum(membership, others, `While server ${id} is replaced`)
-      if (
-        view.members.some(
-          (each) => each.id === id && (each.diagnosis !== null || !['silent', 'unasked'].includes(each.client.kind)),
-        )
-      )
+      const own = view.members.find((each) => each.id === id)
+      if (own !== undefined && (own.diagnosis !== null || !['silent', 'unasked'].includes(own.client.kind)))
         throw new CommandError(
           `Server ${id} still runs. The others have a quorum, so stop it for good, and run this command again`,
         )
@@ -221,7 +229,11 @@ class Job {
   }
 
   private explainStart(newcomer: Newcomer, files: ReturnType<typeof filesToCopy>): void {
-    const { id, host, config } = newcomer
+    const { id, host, config, data, dataDir, settings } = newcomer
+    const logs =
+      data !== dataDir && settings.has('dataLogDir')
+        ? `Create the empty directory ${settings.get('dataLogDir')} for that server's user.\n`
+        : ''
     const rows = files.map(({ path, setting }) => {
       const isOwn = /keyStore\.location$|keyTab$/.test(setting)
       return `  ${path} (${setting}${isOwn ? `; it must be valid for ${host}` : ''})\n`
@@ -230,7 +242,7 @@ class Job {
       rows.length === 0 ? '' : `First copy these files to ${host}, readable only by the server's user:\n${rows.join('')}`
     this.environment.out(
       `The files of server ${id} are in ${resolve(config, '..')}. They contain the ensemble's secrets.\n` +
-        `${copying}Start server ${id}, with no older data in its directories:\n${startSteps(newcomer)}\n`,
+        `${copying}${logs}Start server ${id}, with no older data in its directories:\n${startSteps(newcomer)}\n`,
     )
   }
 
@@ -238,10 +250,10 @@ class Job {
   private async requireProtections(newcomer: View['members']): Promise<void> {
     const others = this.view.members.filter(({ id }) => id !== this.id)
     const [own] = await askSettings(newcomer, this.connector)
-    const missing = own === undefined ? [] : missingProtections(own, await askSettings(others, this.connector))
+    const missing = own === undefined ? [] : accessDifferences(own, await askSettings(others, this.connector))
     if (missing.length > 0)
       throw new CommandError(
-        `Stop server ${this.id} now: it runs without the members' ${missing.join(', ')}. Start it from its new folder`,
+        `Stop server ${this.id} now: it differs from the members in ${missing.join(', ')}. Start it from its new folder`,
       )
   }
 
@@ -264,7 +276,8 @@ class Job {
     if (verifier.voters.size === 0) throw new CommandError(`Server ${this.id} is the last voter, so it cannot be removed`)
     if (verifier.containsQuorum(new Set(up))) return
     const down = [...verifier.voters].filter((id) => id !== this.id && !up.includes(id))
-    const remedy = down.length === 0 ? 'Add another voter first' : `First start or replace ${serverNames(down)}`
+    const remedy =
+      down.length === 0 ? 'The ensemble has too few voters for this step' : `First start or replace ${serverNames(down)}`
     throw new CommandError(`${condition}, the running voters would be no quorum, so nothing was changed. ${remedy}`)
   }
 
@@ -281,7 +294,8 @@ class Job {
     const order = pending.toSorted((one, other) => Number(one === leader) - Number(other === leader))
     return `The members lack reconfigEnabled=true, so their list was not changed.
 ${edit} the zoo.cfg of each other member.
-Restart them one at a time, in the order ${order.join(', ')}. Wait until each serves again. Then repeat this command to check the result.`
+Restart them one at a time, in the order ${order.join(', ')}. Wait until each serves again. Then repeat this command to check the result.
+While no further voter may fail, each restart interrupts the service.`
   }
 
   private async send(change: Change): Promise<void> {

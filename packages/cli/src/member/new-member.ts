@@ -26,6 +26,7 @@ export interface Wish {
   readonly id: number
   /** As for `init --members`. Without it, the member keeps its line. */
   readonly address: string | undefined
+  readonly role: Member['role']
   readonly folder: string
   readonly dataDir: string | undefined
 }
@@ -40,11 +41,11 @@ export interface Newcomer extends Machine, MemberFolder {
 
 /** Throws a `CommandError` for an address at which the member could not run. */
 export function planMember(wish: Wish, membership: Membership, source: Settings): Newcomer {
-  const { id } = wish
+  const { id, role } = wish
   const old = membership.members.get(id)
   const others = [...membership.members.values()].filter((each) => each.id !== id)
   const given = wish.address === undefined ? null : readAddress(wish.address, 'The address')
-  const host = given?.host.replace(/[[\]]/g, '') ?? hostOf(old)
+  const host = given === null ? hostOf(old) : shortest(given.host)
   const isOnLoopback = isLoopbackHost(host)
   const apart = others.find((each) => isLoopbackHost(hostOf(each)) !== isOnLoopback)
   if (given !== null && apart !== undefined)
@@ -62,7 +63,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
     port > 0 && (movesPorts || port === portOf(from)) ? port + clientPort - portOf(from) : port
   // A listener that was closed to other machines stays closed.
   const listener = (address: string): string =>
-    isAnyAddress(address) || (isLoopbackHost(address) && !isOnLoopback) ? address : host
+    isAnyAddress(address) || (isLoopbackHost(shortest(address)) && !isOnLoopback) ? address : host
   const client = (address: Member['client'] | undefined): Member['client'] =>
     address == null ? null : { host: listener(address.host), port: moved(address.port, base) }
   const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
@@ -75,7 +76,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const member: Member = hasNewAddress
     ? {
         id,
-        role: old?.role ?? 'participant',
+        role,
         addresses: [
           {
             host,
@@ -86,7 +87,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
         client: client(base?.client ?? (base?.secureClient == null ? listed : null)),
         secureClient: client(base?.secureClient),
       }
-    : old
+    : { ...old, role }
 
   const machine = { id, host, isOnLoopback, sharesHost }
   const folder = placeFolder(wish.folder, machine, wish.dataDir ?? (movesPorts ? undefined : source.get('dataDir')))
@@ -115,7 +116,13 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
 }
 
 function hostOf(member: Member | undefined): string {
-  return member?.addresses[0]?.host.toLowerCase() ?? ''
+  return shortest(member?.addresses[0]?.host ?? '')
+}
+
+/** The list of members spells out IPv6 addresses, and operators abbreviate them. */
+function shortest(host: string): string {
+  const bare = host.replace(/[[\]]/g, '').toLowerCase()
+  return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
 }
 
 /** NaN if the file was copied from another machine. */

@@ -8,16 +8,19 @@ import { entryOfFileKey, entryOfProperty, parseLaunchArguments, parseProperties,
 import { parseLoginFile } from '@tskeeper/server/logins'
 import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
-import { loginsOf } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import type { Connector } from '../connector.ts'
 import { askFields } from '../members/ask-member.ts'
 import type { MemberFacts } from '../members/facts.ts'
+import { readCredentials } from '../shell/shell-credentials.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
 /** The settings that decide which clients and members get access. */
-const PROTECTION = /auth|sasl|ssl|acl|super|password|https|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
+const PROTECTION =
+  /auth|sasl|ssl|skipACL|^acl\.|super|password|forceHttps|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
+/** Those of them that grant access by being present. */
+const OPENING = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
 const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
@@ -58,14 +61,16 @@ export async function askSettings(members: readonly MemberFacts[], connector: Co
   return (await Promise.all(answers)).flat()
 }
 
-/** The protections that all running members have, and that `settings` lacks or sets to another value. */
-export function missingProtections(settings: Settings, running: readonly Settings[]): string[] {
-  return [...(running[0] ?? [])].flatMap(([key, value]) => {
+/** The keys about access in which `settings` departs from all running members. */
+export function accessDifferences(settings: Settings, running: readonly Settings[]): string[] {
+  const isDropped = (key: string): boolean => OPENING.test(key) && running.length > 0 && !running.some((each) => each.has(key))
+  const changed = [...(running[0] ?? [])].flatMap(([key, value]) => {
     if (!PROTECTION.test(key) || !running.every((each) => each.has(key))) return []
     const own = settings.get(key)
     const isAgreed = !FILE.test(key) && running.every((each) => each.get(key) === value)
     return own === undefined || (isAgreed && shownValue(entryOfFileKey(key), own) !== value) ? [key] : []
   })
+  return [...changed, ...[...settings.keys()].filter(isDropped)]
 }
 
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
@@ -77,17 +82,17 @@ export function currentSettings(path: string, running: readonly Settings[], conn
   )
   const settings = new Map([...flags, ...readSettings(path)])
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
-  const missing = missingProtections(settings, running)
+  const missing = accessDifferences(settings, running)
   // Servers hide their secrets, but the operator's own login shows whether this one is out of date.
   const digest = settings.get(SUPER_DIGEST) ?? ''
   const algorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
-  const login = loginsOf([target.auth ?? []].flat(), environment.variables).logins.at(-1) ?? ''
-  const isSuper = login.startsWith(`digest ${digest.split(':')[0]}:`) && isKnownHash(algorithm)
-  if (isSuper && generateDigest(login.slice('digest '.length), algorithm) !== digest)
+  const { auth = [] } = readCredentials(target.auth === 'ip' ? [] : [target.auth ?? []].flat(), environment.variables)
+  const login = auth.map((each) => String(each.auth)).find((text) => text.startsWith(`${digest.split(':')[0]}:`))
+  if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest)
     throw new CommandError(`Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`)
   if (missing.length > 0) {
     throw new CommandError(
-      `${path} does not have the current ${missing.join(', ')} of the running members, so nothing was written. ` +
+      `${path} differs from the running members in ${missing.join(', ')}, so nothing was written. ` +
         "Name a running member's file with --config. If the members get these settings from -D flags, set SERVER_JVMFLAGS as they do",
     )
   }

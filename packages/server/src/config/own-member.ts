@@ -12,7 +12,7 @@ export function ownMember(config: ServerConfig): Member {
   throw new StartupError(
     `My id ${myId} not in the peer list: ${file} names the servers ${ids} and has no line for this id. ` +
       `Is this a new member? Then add its line, server.${myId}=<its host>:2888:3888;2181, to this server's configuration, and to the ensemble: ` +
-      `with reconfig -add, or in the configuration of each member. Never give it the id of another server. ` +
+      `with reconfig -add, or in the configuration of each member. tskeeper member add does both. Never give it the id of another server. ` +
       `Only if ${config.dataDir}/myid holds a wrong number, correct it there`,
     1,
   )
