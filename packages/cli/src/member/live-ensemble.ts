@@ -106,7 +106,7 @@ export async function reconfigure(change: Change, { standing, membership }: View
       `Name a running member with --server. ${standing.members.map(({ facts }) => whyNoAdmin(facts)).join('\n')}`,
     )
   const { target, environment } = connector
-  const tls = connector.speaksTls(address) ? { 'require-tls': true } : { ca: undefined }
+  const tls = connector.speaksTls(address) && { 'require-tls': true }
   const options = await clientOptions({ ...target, ...tls, auth: target.auth === 'ip' ? undefined : target.auth }, environment)
   await using client = await openSession(address, options)
   try {
