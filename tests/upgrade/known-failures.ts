@@ -19,10 +19,10 @@ function within(prefix: string, names: readonly string[]): string[] {
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
-    versions: ['0.2.0', '0.3.0', '0.4.0'],
-    reason: 'It expects a session to outlive a restore that takes its ephemeral node away (docs/operating/backup.md).',
+    versions: ['0.3.0', '0.4.0'],
+    reason: 'It expects `status` to advise a plain port beside the TLS port. Only that line of advice is gone.',
     tests: [
-      'tests/integration/restore-command.test.ts: restores a backup on all members through any one of them, and compares the members',
+      'tests/integration/launcher-status.test.ts: status uses the certificate in CLIENT_JVMFLAGS if the server does not trust its own',
     ],
   },
   {
