@@ -50,6 +50,7 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   await Promise.all([0, 1, 2].map(launch))
   expect(await run('status', '--wait')).toMatchObject({ voters: { upCount: 3, spareCount: 1 } })
   await using app = await connect(all, { auth: [{ scheme: 'digest', auth: login.split(' ')[1] ?? '' }], retryWrites: true })
+  await run('create', '-p', '/app/config', 'at first')
   await fill(app)
 
   // Tuesday: back up, which a stranger cannot.
@@ -65,7 +66,8 @@ test('set up, back up, restart all members, find load and growth, replace a memb
     await servers[index]?.stop()
     await launch(index)
     await run('status', '--wait')
-    await app.set('/app/config', `after ${index + 1}`)
+    await run('set', '/app/config', `after ${index + 1}`)
+    await app.sync('/app/config')
   }
   expect(app.sessionId).toBe(sessionId)
 
@@ -104,7 +106,9 @@ test('set up, back up, restart all members, find load and growth, replace a memb
   expect(await run('move-leader', '3')).toMatchObject({ leaderId: 3 })
   expect(await run('get', '/app/config')).toMatchObject({ data: 'after 3' })
 
-  // Saturday: restore.
+  // Saturday: delete the wrong node, and restore.
+  await run('delete', '/app/config')
+  expect((await attempt(['set', '/app/config', 'again'])).code).toBe(3)
   expect(await run('restore', backup.path, '--yes')).toEqual({
     outcome: 'restored',
     zxid: backup.zxid,
@@ -115,7 +119,6 @@ test('set up, back up, restart all members, find load and growth, replace a memb
 })
 
 async function fill(app: ZooKeeper): Promise<void> {
-  await app.create('/app/config', 'at first', { withParents: true })
   for (let shard = 0; shard < SHARD_COUNT; shard++) {
     await app.create(`/app/shards/${shard}/leak`, '', { withParents: true })
     await app.multi(

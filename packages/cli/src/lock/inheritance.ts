@@ -5,6 +5,8 @@ import type { Environment } from '../environment.ts'
 
 /** bin/tskeeper saves the environment in base64, in variables with this prefix and a number, before it reads zkEnv.sh. */
 const SAVED_PREFIX = 'TSKEEPER_CALLER_'
+/** Beyond this descriptor, Node marks inherited ones as close-on-exec only up to the first gap. */
+const ALWAYS_MARKED_MAX = 15
 
 /** The variables without the changes of bin/tskeeper. Other launchers change nothing. */
 export function callersVariables(variables: Environment['variables']): Environment['variables'] {
@@ -20,15 +22,20 @@ export function callersVariables(variables: Environment['variables']): Environme
  * The caller's descriptors above stderr; none without Linux's /proc. Call this before opening anything.
  *
  * Node marks inherited descriptors as close-on-exec, so that flag does not tell them from its own. Its own are anonymous inodes,
- * and pipes of which it has both ends. A caller may pass both ends, too, as make does, but then it has the pipe itself.
+ * and pipes of which it has both ends. A caller may pass both ends, too, as make does, but then it has the pipe itself. Node
+ * may also have opened the terminal and /dev/null, after the rest. A caller's descriptor that high is not marked, and passes anyway.
  */
 export function callersDescriptors(): number[] {
   const open = descriptorsOf('self')
   const ofParent = new Set(descriptorsOf(`${process.ppid}`).map(({ target }) => target))
-  const isNodes = ({ target, isWritable }: Descriptor): boolean =>
-    target.startsWith('pipe:')
-      ? !ofParent.has(target) && open.some((other) => other.target === target && other.isWritable !== isWritable)
-      : target.startsWith('anon_inode:')
+  const isAnonymous = ({ target }: Descriptor): boolean => target.startsWith('anon_inode:')
+  const lastAnonymous = Math.max(...open.filter(isAnonymous).map(({ number }) => number))
+  const isNodes = (each: Descriptor): boolean => {
+    const { number, target, isWritable } = each
+    if (target.startsWith('/dev/')) return number > Math.max(lastAnonymous, ALWAYS_MARKED_MAX)
+    if (!target.startsWith('pipe:')) return isAnonymous(each)
+    return !ofParent.has(target) && open.some((other) => other.target === target && other.isWritable !== isWritable)
+  }
   return open.filter((each) => each.number > 2 && !isNodes(each)).map(({ number }) => number)
 }
 
