@@ -11,7 +11,6 @@ import { explainConfig } from './config/explain-config.ts'
 import { listeningPorts } from './config/listening-ports.ts'
 import { configFromProperties, loadConfig } from './config/load-config.ts'
 import { findLogFormat } from './config/log-format.ts'
-import { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './config/own-loopback.ts'
 import { QUICKSTART_OPTION, readQuickstart } from './config/quickstart.ts'
 import { hasClientTls, type ServerConfig } from './config/server-config.ts'
 import {
@@ -22,6 +21,7 @@ import {
   warnOfJavaLogging,
 } from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
+import { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './own-loopback.ts'
 import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
 import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
 import { explainListening } from './runtime/node/listen-trouble.ts'
