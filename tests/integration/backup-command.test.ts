@@ -172,7 +172,7 @@ test.each([
   expect(await backUp(1, ...words)).toEqual({ code: 1, out: '', error: expect.stringContaining(message) })
 })
 
-test.each([0, 1, 30])('after a loss of all data and %i new writes, the last good backup leaves the rotation', async (writes) => {
+test.each([0, 1, 30])('after a loss of all data and %i new nodes, the last good backup leaves the rotation', async (writes) => {
   const rotate = async (server: ServerFixture) => {
     const { out, error } = await backUp(server.port, '.', '--keep', '1', '--json')
     return { path: JSON.parse(out).path, error }
@@ -181,14 +181,38 @@ test.each([0, 1, 30])('after a loss of all data and %i new writes, the last good
   const client = await lost.connect()
   await client.create('/app')
   await rotate(lost)
-  // The same history, although no node stays.
-  await client.delete('/app')
-  await client.create('/app')
+  await client.create('/other')
+  await client.delete('/other')
   const good = await rotate(lost)
   await using fresh = await ServerFixture.start(UNLIMITED)
   const writer = await fresh.connect()
   for (let count = 0; count < writes; count++) await writer.create(count === 0 ? '/app' : `/app/${count}`)
+  // The zxid and the root's counter pass those of the old history.
+  for (let count = 1; count < writes; count++) await writer.create('/probe').then(() => writer.delete('/probe'))
   const [first, , last] = [await rotate(fresh), await rotate(fresh), await rotate(fresh)]
-  expect([good.error, first.error, last.error]).toEqual(['', expect.stringContaining('have lost their data'), ''])
+  expect([good.error, first.error, last.error]).toEqual(['', expect.stringContaining('does not continue the history'), ''])
   expect(readdirSync(directory).map((name) => join(directory, name))).toEqual([good.path, `${good.path}.keep`, last.path])
+})
+
+test('after an older backup was restored into a new ensemble, the newest one leaves the rotation', async () => {
+  await using old = await EnsembleFixture.start(3, { properties: UNLIMITED, tellsClientPorts: true })
+  await fetch(`${old.adminUrl(await old.whenServing())}/commands/move_leader`, {
+    method: 'POST',
+    headers: { authorization: 'ip' },
+  })
+  const leader = await old.whenServing()
+  const client = await old.connect(leader)
+  await client.create('/app')
+  await backUp(old.clientPort(leader), 'older')
+  await client.create('/app/later')
+  const { path } = JSON.parse((await backUp(old.clientPort(leader), '.', '--keep', '1', '--json')).out)
+  await using fresh = await EnsembleFixture.start(3, { properties: UNLIMITED, tellsClientPorts: true })
+  const admin = fresh.adminUrl(await fresh.whenServing())
+  await fetch(`${admin}/commands/restore`, {
+    method: 'POST',
+    headers: { authorization: 'ip' },
+    body: readFileSync(join(directory, 'older')),
+  })
+  const { out } = await backUp(fresh.clientPort(await fresh.whenServing()), '.', '--keep', '1', '--json')
+  expect(JSON.parse(out)).toMatchObject({ kept: path, removed: [] })
 })

@@ -52,7 +52,7 @@ export interface BackupOrigin {
   restoredAt: number
   /** How many children the root has ever had. */
   rootCreateCount: number
-  /** The czxid, ctime and path of each child of the root, as one text. */
+  /** The czxid, ctime and path of each persistent child of the root, as one text. */
   readonly rootChildren: Set<string>
 }
 
@@ -242,7 +242,7 @@ class LookingTarget implements SnapshotTarget {
     if (reader.sliceLength <= 0) this.isRootOpen = this.openAclIds.has(numberAt(view, end - ACL_ID_FROM_END))
     const owner = view.getBigInt64(end - OWNER_FROM_END)
     if (owner !== 0n && this.sessionIds.has(owner)) this.marks.add(owner, pathOf(reader), numberAt(view, end - CZXID_FROM_END))
-    this.noteOrigin(reader)
+    if (owner === 0n) this.noteOrigin(reader)
     reader.position = end
   }
 

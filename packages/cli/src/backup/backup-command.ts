@@ -49,14 +49,15 @@ export async function runBackup(args: readonly string[], environment: Environmen
   environment.progress?.('Asking the members')
   const connector = await Connector.open(targetOf(given.values, addresses), environment)
   const standing = await measure(await findEnsemble(connector), connector)
-  const { backup, source } = await takeBackup(standing, path, connector, environment)
+  const { backup, source, kept } = await takeBackup(standing, path, connector, environment)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const mayBeDamaged = standing.dataWarnings.length > 0 && (standing.difference?.minority.length ?? 0) === 0
   if (keep !== undefined && mayBeDamaged) environment.error('The older backups stay, because this one may hold damaged data.\n')
   const removed = keep === undefined || mayBeDamaged ? [] : rotate(path, Number(keep))
   const { nodeCount, sizeBytes } = backup
   const zxid = hexText(backup.zxid)
-  if (isJson) environment.out(`${JSON.stringify({ path, serverId: source.facts.id, zxid, nodeCount, sizeBytes, removed })}\n`)
+  if (isJson)
+    environment.out(`${JSON.stringify({ path, serverId: source.facts.id, zxid, nodeCount, sizeBytes, removed, kept })}\n`)
   else {
     const content = `${counted(nodeCount, 'node')} of zxid ${zxid}, ${sizeBytes} bytes, from ${source.facts.name}`
     environment.out([`Saved and checked ${path}: ${content}.\n`, ...removed.map((each) => `Removed ${each}\n`)].join(''))
@@ -70,7 +71,7 @@ async function takeBackup(
   path: string,
   connector: Connector,
   environment: Environment,
-): Promise<{ backup: Backup; source: MemberStanding }> {
+): Promise<{ backup: Backup; source: MemberStanding; kept: string | undefined }> {
   const { members, leader, difference } = standing
   const failures: string[] = []
   for (const source of members.filter(({ isMember }) => isMember).toSorted((one, other) => rankOf(one) - rankOf(other))) {
@@ -88,12 +89,12 @@ async function takeBackup(
         environment.progress?.('Checking the backup')
         const backup = await check(file.path, admin)
         refuseIfBehind(source, backup.zxid, leader?.zxid ?? null, admin)
-        await keepIfReplaced(backup, path, file, environment)
+        const kept = await keepIfReplaced(backup, path, file, environment)
         file.publish()
         const doubt = doubtOf(standing, source, backup.zxid)
         if (doubt !== null) environment.error(`${doubt}, so it is unknown whether ${facts.name} was up to date.\n`)
         for (const warning of standing.dataWarnings) environment.error(`${warning}\n`)
-        return { backup, source }
+        return { backup, source, kept }
       } catch (error) {
         if (!(error instanceof CommandError) || error instanceof LocalDiskError) throw error
         failures.push(error.message)
@@ -103,25 +104,34 @@ async function takeBackup(
   throw new CommandError(`No backup was taken.\n${failures.join('\n')}`)
 }
 
-/** After a loss of all data, the new backups would otherwise push out all good ones. */
-async function keepIfReplaced(backup: Backup, path: string, file: PartialBackup, environment: Environment): Promise<void> {
+/** After a loss of all data, the new backups would otherwise push out all good ones. Returns the backup that it keeps. */
+async function keepIfReplaced(
+  backup: Backup,
+  path: string,
+  file: PartialBackup,
+  environment: Environment,
+): Promise<string | undefined> {
   for (const earlier of backupsBefore(path)) {
     const last = await openBackup(earlier, null, dirname(path)).catch(() => null)
     if (last === null) continue
     const reason = whyNoContinuation(backup, last)
-    if (reason === null) return
+    if (reason === null) break
     const problem = `${basename(path)} does not continue the history of ${basename(earlier)}: ${reason}`
-    return environment.error(`Warning: ${problem}. That backup stays until you delete ${file.keep(earlier, problem)}\n`)
+    environment.error(`Warning: ${problem}. That backup stays until you delete ${file.keep(earlier, problem)}\n`)
+    return earlier
   }
+  return undefined
 }
 
 function whyNoContinuation({ zxid, origin }: Backup, last: Backup): string | null {
   if (origin === undefined || last.origin === undefined) return null
-  if (origin.restoredAt > last.zxid && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
+  if (origin.restoredAt !== 0 && origin.restoredAt !== last.origin.restoredAt) return 'a backup was restored meanwhile'
   // The root counts its children, also the deleted ones. A new history starts that count again.
   const newCount = [...origin.rootChildren].filter((child) => last.origin?.rootChildren.has(child) === false).length
   const isCounted = origin.rootCreateCount >= Math.min(last.origin.rootCreateCount + newCount, 2 ** 31 - 1)
-  return zxid >= last.zxid && isCounted ? null : 'the servers have lost their data, or belong to another ensemble'
+  if (zxid < last.zxid || !isCounted) return 'the servers have lost their data, or belong to another ensemble'
+  const isAnyLeft = last.origin.rootChildren.size === 0 || newCount < origin.rootChildren.size
+  return isAnyLeft ? null : 'all persistent children of the root are gone'
 }
 
 /** The backup must hold all that the leader had committed when the command began. */

@@ -1,6 +1,7 @@
 // Predicts what a restore does to sessions. The leader decides at the moment of the restore: see `restored-sessions.ts`.
 
 import type { Backup } from '@tskeeper/server/backup'
+import { CommandError } from '../command-error.ts'
 import type { Forecast } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { counted } from './restore-text.ts'
@@ -23,7 +24,11 @@ export function sessionForecast(forecast: Forecast, backup: Backup, asked: Resto
   const isAskedOld = session_marks === undefined
   const leader = members.find(({ id }) => id === leader_id)
   const isLeaderOld = server_id === leader_id ? isAskedOld : EARLIER_RELEASE.test(leader?.software ?? '')
-  const ending = isLeaderOld ? 'none' : isAskedOld ? 'changed' : asked
+  if (isAskedOld && !isLeaderOld && asked !== 'changed')
+    throw new CommandError(
+      `Server ${server_id} runs a release before 0.5.0, and would ignore your option for sessions. Name the leader`,
+    )
+  const ending = isLeaderOld ? 'none' : asked
   const warnings: string[] = []
   if (isLeaderOld && asked !== 'none') {
     const who = leader_id === null ? 'the server' : `the leader, server ${leader_id},`
@@ -32,7 +37,7 @@ export function sessionForecast(forecast: Forecast, backup: Backup, asked: Resto
     )
   } else if (isAskedOld && !isLeaderOld) {
     warnings.push(
-      `server ${server_id} runs a release before 0.5.0. It cannot tell which sessions will end, and ignores --keep-sessions and --end-sessions. Name the leader instead`,
+      `server ${server_id} runs a release before 0.5.0. It does not count the sessions that will end because their ephemeral nodes have changed. Name the leader instead`,
     )
   } else if (ending === 'none' && changed.length > 0) {
     warnings.push(

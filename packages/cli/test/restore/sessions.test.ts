@@ -23,3 +23,8 @@ test.each([
     warnings: warning === null ? [] : [expect.stringContaining(warning)],
   })
 })
+
+test('an option for sessions is refused if an earlier release would have to forward it', () => {
+  const forecast = { server_id: 1, leader_id: 2, session_ids: [], members: [{ id: 2, software: 'tskeeper 0.5.0' }] }
+  expect(() => sessionForecast(forecast as unknown as Forecast, BACKUP, 'none')).toThrow('would ignore your option')
+})

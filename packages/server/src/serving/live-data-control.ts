@@ -154,7 +154,7 @@ export class LiveDataControl implements DataControl {
     const summary = await this.load(pieces, restorer.target)
     database.onDigestMismatch = onDigestMismatch
     const backupZxid = database.lastZxid
-    const name = nameOfBackup(database, summary)
+    const name = `${nameOfBackup(database, summary)} ${ending}`
     const what = `a snapshot of ${hexText(backupZxid)} with ${summary.nodeCount} nodes`
     if (!isAnew && this.restored?.takesTurn(name, replica.database, runtime.clock.monotonicMs(), member) === true) {
       const placed = { backupZxid, restoredAt: this.restored.zxid }
