@@ -5,24 +5,17 @@ import { fileURLToPath } from 'node:url'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
 import { simulate } from '../run/simulation.ts'
-import { burstScenario, hasBurst } from '../scenario/burst-plan.ts'
-import { EXTRAS, extrasOf, withExtras } from '../scenario/extras-plan.ts'
-import { hasKeeper, withKeeper } from '../scenario/keeper-plan.ts'
-import { hasLeases, leaseScenario } from '../scenario/lease-plan.ts'
-import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
-import { withOperators } from '../scenario/operator-plan.ts'
-import { hasRetries, withRetries } from '../scenario/retry-plan.ts'
-import { hasRoaming, withRoaming } from '../scenario/roaming-plan.ts'
+import { EXTRAS } from '../scenario/extras-plan.ts'
 import type { Scenario } from '../scenario/scenario.ts'
+import { scenarioOfSeed } from '../scenario/seed-scenario.ts'
 import { shrink } from '../scenario/shrink.ts'
-import { hasStalls, stallingScenario } from '../scenario/stall-plan.ts'
-import { unsettled } from '../scenario/unsettled.ts'
 import { checkNumbers, parseOptions, refuse } from './command-options.ts'
 import { runSeries, serveSeries } from './seed-series.ts'
 import { summaryOf } from './summary.ts'
 
 const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
              --seed N --shrink [--output FILE]     searches for a shorter scenario with the same failure
+             --seed N --output FILE                also writes the scenario, for the playground
              --scenario FILE [--transcript]        runs a scenario that --shrink has written
              --seeds COUNT [--from N]              runs COUNT seeds from N (1); stops at the first failure
              --minutes M [--from N]                runs seeds for M minutes, by default from a new seed
@@ -92,26 +85,15 @@ async function run(): Promise<number> {
   else if (options.minutes !== undefined) return runMany(freshSeed(), Number.POSITIVE_INFINITY, Number(options.minutes) * 60_000)
   else {
     const scenario = scenarioOf(Number(options.seed ?? 1))
-    return options.shrink ? runShrinker(scenario) : runOne(scenario)
+    if (options.shrink) return runShrinker(scenario)
+    if (options.output !== undefined) writeFileSync(options.output, `${JSON.stringify(scenario, null, 1)}\n`)
+    return runOne(scenario)
   }
   return 0
 }
 
 function scenarioOf(seed: number): Scenario {
-  if (hasBurst(seed) && scenarioWords().length === 0) return burstScenario(seed)
-  if (hasStalls(seed) && scenarioWords().length === 0) return stallingScenario(seed)
-  if (options.leases || (hasLeases(seed) && scenarioWords().length === 0)) return leaseScenario(seed)
-  const plain = plainScenario(seed)
-  const roaming = options.roaming || hasRoaming(seed) ? withRoaming(plain) : plain
-  const scenario = options.keeper || hasKeeper(seed) ? withKeeper(roaming) : roaming
-  const retrying = options.retries || hasRetries(seed) ? withRetries(scenario) : scenario
-  return withExtras(retrying, namedExtras ?? extrasOf(seed, options.extras === 'any'))
-}
-
-function plainScenario(seed: number): Scenario {
-  if (options.changes === undefined) return makeScenario(seed, DEFAULT_INTENSITY, options.operators ? 1 : undefined)
-  const scenario = unsettled(makeScenario(seed, DEFAULT_INTENSITY, 0), Number(options.changes))
-  return options.operators ? withOperators(scenario) : scenario
+  return scenarioOfSeed(seed, scenarioWords().length === 0 ? null : options)
 }
 
 /** The options that change the scenario of a seed, for the command that repeats a run. */

@@ -32,6 +32,20 @@ export function lastDurable(disk: MemoryDisk): number {
   return Math.max(0, ...filesOn(copy).map(({ path, isLog, zxid }) => (isLog ? lastIn(copy, path) : zxid)))
 }
 
+/** The last `count` durable log entries of the server, oldest first. */
+export function durableEntries(disk: MemoryDisk, count: number): Uint8Array[] {
+  const copy = disk.lookAfterCrash()
+  const logs = filesOn(copy).filter(({ isLog }) => isLog)
+  const entries: Uint8Array[] = []
+  for (const { path } of logs.sort((a, b) => b.zxid - a.zxid)) {
+    if (entries.length >= count) break
+    const own: Uint8Array[] = []
+    readLog(copy, path, (_, { buffer, start, end }) => own.push(buffer.bytes.slice(start, end)) > 0)
+    entries.unshift(...own.slice(-count))
+  }
+  return entries.slice(-count)
+}
+
 /** The first leader names its snapshot of the empty tree after this zxid. */
 const FIRST_EPOCH_START = 2 ** 32
 
@@ -73,11 +87,11 @@ function holds(disk: MemoryDisk, path: string, zxid: number): boolean {
 }
 
 /** Calls `visit` for the transactions of a log, up to its end or the first damage, or until `visit` returns false. */
-function readLog(disk: MemoryDisk, path: string, visit: (zxid: number) => boolean): void {
+function readLog(disk: MemoryDisk, path: string, visit: (zxid: number, cursor: LogCursor) => boolean): void {
   let reader: LogCursor | null = null
   try {
     reader = new LogCursor(disk, path, ENTRY_LENGTH_MAX)
-    while (reader.next() && visit(reader.zxid));
+    while (reader.next() && visit(reader.zxid, reader));
   } catch (error) {
     if (!(error instanceof Error) || !/^Corrupt|^DiskError/.test(error.name)) throw error
   } finally {

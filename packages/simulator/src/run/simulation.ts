@@ -77,6 +77,15 @@ export interface SimulationOptions {
   readonly areLogsKept?: boolean
   /** Whether to build the tree of every zxid from the files of one server at the end. That takes longer than the run. */
   readonly isPastCompared?: boolean
+  /** Called before the first event, for a viewer. It must not change the run. */
+  readonly onStart?: (parts: RunParts) => void
+}
+
+export interface RunParts {
+  readonly network: VirtualNetwork
+  readonly nodes: readonly ServerNode[]
+  readonly clients: readonly Machine[]
+  readonly transcript: Transcript
 }
 
 /** Runs the scenario. It never rejects: the outcome contains the failure. */
@@ -226,6 +235,7 @@ class Simulation {
       service,
       note,
     })
+    options.onStart?.({ network, nodes: ensemble.nodes, clients: machines, transcript: this.transcript })
   }
 
   private placeBurst(network: VirtualNetwork): void {

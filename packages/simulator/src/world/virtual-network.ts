@@ -32,6 +32,7 @@ export interface ConnectionTap {
   readonly clientSent: (bytes: Uint8Array) => void
   readonly serverSent: (bytes: Uint8Array) => void
   readonly clientReceived: (length: number) => void
+  readonly serverReceived?: (length: number) => void
   readonly clientClosed: () => void
   /** The server closes a connection whose client has not closed it, as far as the server can know. */
   readonly serverCloses: () => void
@@ -74,7 +75,7 @@ export class VirtualNetwork {
   }
   readonly random: SeededRandom
   /** Called for each new connection; null leaves it unobserved. */
-  tap: (server: Machine, serverPort: number, clientPort: number) => ConnectionTap | null = () => null
+  tap: (server: Machine, serverPort: number, clientPort: number, client: Machine) => ConnectionTap | null = () => null
   /** The listeners, by "address:port". */
   private readonly bindings = new Map<string, readonly Binding[]>()
   private readonly machines = new Map<string, Machine>()
@@ -355,10 +356,10 @@ export class VirtualNetwork {
     const nearPort = this.nextPort++
     const near = new Stream(this, machine, incarnation, binding.machine.address, port)
     const far = new Stream(this, binding.machine, binding.incarnation, machine.address, nearPort)
-    const tap = this.tap(binding.machine, port, nearPort)
+    const tap = this.tap(binding.machine, port, nearPort, machine)
     if (tap !== null) {
       near.tap = { sent: tap.clientSent, received: tap.clientReceived, closed: tap.clientClosed }
-      far.tap = { sent: tap.serverSent, closes: tap.serverCloses, closed: tap.serverClosed }
+      far.tap = { sent: tap.serverSent, received: tap.serverReceived, closes: tap.serverCloses, closed: tap.serverClosed }
     }
     near.bytesToBreak = this.fragile.get(machine.address) ?? Number.POSITIVE_INFINITY
     this.fragile.delete(machine.address)
@@ -376,8 +377,12 @@ export class VirtualNetwork {
 
   latencyMs(from: string, to: string): number {
     const { latencyMinMs, latencyMaxMs } = this.weather
-    const extraMs = this.delays.size > 0 ? (this.delays.get(`${from}>${to}`) ?? 0) : 0
-    return extraMs + latencyMinMs + this.random.next() * (latencyMaxMs - latencyMinMs)
+    return this.extraMs(from, to) + latencyMinMs + this.random.next() * (latencyMaxMs - latencyMinMs)
+  }
+
+  /** The delay that `delay` has added. */
+  extraMs(from: string, to: string): number {
+    return this.delays.size > 0 ? (this.delays.get(`${from}>${to}`) ?? 0) : 0
   }
 }
 
@@ -395,7 +400,8 @@ class Stream implements NetworkConnection {
   peer: Stream | null = null
   isForgotten = false
   bytesToBreak: number = Number.POSITIVE_INFINITY
-  tap: { sent?(bytes: Uint8Array): void; received?(length: number): void; closes?(): void; closed?(): void } = {}
+  tap: { sent?(bytes: Uint8Array): void; received?: ((length: number) => void) | undefined; closes?(): void; closed?(): void } =
+    {}
   private readonly network: VirtualNetwork
   private readonly incarnation: Incarnation
   /** Sent data that have not arrived yet. */

@@ -28,6 +28,11 @@ export class World {
   active: Incarnation | null = null
   /** Called after each event, when its promises have settled, to check conditions that must always hold. */
   afterEvent: () => void = () => {}
+  /**
+   * Called between two events with the time of the next one. If it returns a promise, `runUntil` waits for it and then asks again. So a
+   * viewer can suspend a run without changing it.
+   */
+  hold: ((nextMs: number) => Promise<void> | null) | null = null
   /** True during `interrupt`, while the I/O threads are suspended. */
   isInterrupted = false
   /** The limits of the servers that start from now on. */
@@ -67,6 +72,12 @@ export class World {
       const turn = (): void => {
         if (isOver) return
         try {
+          const held = this.hold?.(Math.min(this.queue.peek()?.dueMs ?? untilMs, untilMs)) ?? null
+          if (held !== null) {
+            isOver = true
+            resolve(held.then(() => this.runUntil(untilMs, isDone)))
+            return
+          }
           const outcome = this.turn(untilMs, isDone)
           if (outcome === null) return
           isOver = true

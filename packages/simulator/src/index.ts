@@ -1,0 +1,15 @@
+// The parts on which the playground builds.
+
+export { durableEntries } from './invariants/durable-log.ts'
+export { readTransaction } from './invariants/transaction.ts'
+export { databaseOf } from './probe/observer.ts'
+export { ELECTION_PORT, serverLine } from './run/ensemble.ts'
+export { type Outcome, type RunParts, simulate } from './run/simulation.ts'
+export { Transcript } from './run/transcript.ts'
+export type { Scenario } from './scenario/scenario.ts'
+export { scenarioOfSeed } from './scenario/seed-scenario.ts'
+export { Machine } from './world/machine.ts'
+export { machineClientRuntime } from './world/machine-client-runtime.ts'
+export { CLIENT_PORT, DATA_DIRECTORY, ServerNode, serverAddress } from './world/server-node.ts'
+export { type ConnectionTap, VirtualNetwork } from './world/virtual-network.ts'
+export { World } from './world/world.ts'
