@@ -86,6 +86,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   'old-servers-3.4': recipesAgainst('3.4'),
   'old-servers-3.5': recipesAgainst('3.5'),
   operations: { globalSetup: [COMPILE, PACK], ...timeouts(2) },
+  playground: timeouts(3),
   release: { globalSetup: [COMPILE, PACK], ...timeouts(1) },
   runtimes: timeouts(1, 10),
   upgrade: { globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], fileParallelism: false, ...timeouts(30) },

@@ -1,4 +1,4 @@
-# Makes a release from a tag such as v0.4.0: packages, archives, checksums and the container image.
+# Makes a release from a tag such as v0.4.0: packages, archives, the playground, checksums and the container image.
 name: Release
 
 on:
@@ -24,6 +24,7 @@ jobs:
         run: mkdir "$RUNNER_TEMP/tools" && tests/operations/install.sh "$RUNNER_TEMP/tools" nfpm && echo "$RUNNER_TEMP/tools" >> "$GITHUB_PATH"
       - run: npm run release:address
       - run: npm run release:linux
+      - run: npm run playground
       - name: Checksums
         working-directory: release
         run: sha256sum -- * > ../SHA256SUMS && mv ../SHA256SUMS .

@@ -77,6 +77,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     command: 'npm run --silent test:operations',
   },
   { stage: 2, lane: 1, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },
+  { stage: 2, lane: 2, name: 'playground', packages: 'chromium', command: 'npm run --silent test:playground' },
   { stage: 2, lane: 2, name: 'previous release', command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}` },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
   { stage: 2, lane: 2, name: 'models', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },

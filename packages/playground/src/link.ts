@@ -1,0 +1,97 @@
+// The part of the address after `#`. It holds all that a replay needs. Anybody can write a link, so each value is checked.
+
+import { masterWorker, sessions, watches } from './lessons/client-lessons.ts'
+import type { Lesson } from './lessons/lesson.ts'
+import { election, leaderChange, quorum, write } from './lessons/server-lessons.ts'
+import { parseCommand } from './run/commands.ts'
+import { TIME_MAX_MS } from './run/run.ts'
+import type { Setup, TimedAction } from './run/sandbox.ts'
+
+export const LESSONS: readonly Lesson[] = [election, write, quorum, sessions, watches, masterWorker, leaderChange]
+export const LINK_LENGTH_MAX = 8000
+export const ACTIONS_MAX = 200
+export const SEED_MAX: number = 2 ** 48
+
+export interface Link {
+  /** A lesson's id, `free` or `simulator`. */
+  readonly view: string
+  readonly seed: number
+  /** The size of the ensemble in free play. */
+  readonly voters: number
+  readonly observers: number
+  readonly actions: readonly TimedAction[]
+  readonly atMs: number
+}
+
+export const START: Link = { view: 'election', seed: 1, voters: 3, observers: 0, actions: [], atMs: 0 }
+
+export function lessonOf({ view, voters, observers }: Link): Pick<Lesson, 'setup' | 'steps'> {
+  return LESSONS.find(({ id }) => id === view) ?? { setup: { voters, observers, homes: [1, voters + observers, 2] }, steps: [] }
+}
+
+export function linkText({ view, seed, voters, observers, actions, atMs }: Link): string {
+  const values = new URLSearchParams({ view, seed: String(seed) })
+  if (view === 'free') for (const [name, value] of Object.entries({ voters, observers })) values.set(name, String(value))
+  if (atMs > 0) values.set('at', String(atMs))
+  if (actions.length > 0) values.set('do', JSON.stringify(actions))
+  return `#${values}`
+}
+
+/** Throws an error for the visitor if the link is not valid. */
+export function parseLink(text: string): Link {
+  if (text.length > LINK_LENGTH_MAX) throw new Error(`A link may have ${LINK_LENGTH_MAX} characters, not ${text.length}.`)
+  const values = new URLSearchParams(text.replace(/^#/, ''))
+  const view = values.get('view') ?? START.view
+  const views = [...LESSONS.map(({ id }) => id), 'free', 'simulator']
+  if (!views.includes(view)) throw new Error(`There is no view "${view.slice(0, 60)}". Use ${views.join(', ')}.`)
+  const numberOf = (name: string, min: number, max: number, fallback: number): number => {
+    const given = values.get(name) ?? String(fallback)
+    const value = given === '' ? Number.NaN : Number(given)
+    if (value >= min && value <= max && (name === 'at' || Number.isInteger(value))) return value
+    throw new Error(
+      `"${name}" must be a ${name === 'at' ? '' : 'whole '}number from ${min} to ${max}, not "${given.slice(0, 60)}".`,
+    )
+  }
+  const link = {
+    view,
+    seed: numberOf('seed', 0, SEED_MAX, START.seed),
+    voters: numberOf('voters', 3, 5, START.voters),
+    observers: numberOf('observers', 0, 1, START.observers),
+    atMs: numberOf('at', 0, TIME_MAX_MS, 0),
+    actions: [],
+  }
+  return { ...link, actions: parseActions(values.get('do') ?? '[]', lessonOf(link).setup) }
+}
+
+function parseActions(text: string, setup: Setup): TimedAction[] {
+  let actions: unknown[]
+  try {
+    actions = [...JSON.parse(text)]
+  } catch {
+    throw new Error('"do" must be a list of actions in JSON. The link may have been cut short.')
+  }
+  if (actions.length > ACTIONS_MAX) throw new Error(`A link may have ${ACTIONS_MAX} actions, not ${actions.length}.`)
+  let lastMs = 0
+  for (const [index, action] of actions.entries()) {
+    const [atMs, ...words] = Array.isArray(action) ? action : []
+    if (!Number.isInteger(atMs) || atMs < lastMs || atMs > TIME_MAX_MS)
+      throw new Error(`Action ${index + 1} must begin with a time from ${lastMs} to ${TIME_MAX_MS} ms.`)
+    if (!isAction(words, setup)) throw new Error(`Action ${index + 1} is not possible with these servers and clients.`)
+    lastMs = atMs
+  }
+  return actions as TimedAction[]
+}
+
+function isAction(words: readonly unknown[], { voters, observers, homes }: Setup): boolean {
+  if (!words.every((word) => typeof word === 'string')) return false
+  const [verb = '', first = '', second = ''] = words
+  const servers = ['1', '2', '3', '4', '5', '6'].slice(0, voters + observers)
+  const clients = ['A', 'B', 'C', 'D', 'E'].slice(0, homes.length)
+  const all = [...servers, ...clients]
+  if (words.length === 1) return verb === 'step'
+  if (words.length === 2 && verb === 'lead') return servers.includes(first)
+  if (words.length === 2) return ['kill', 'start', 'pause', 'resume', 'isolate', 'rejoin'].includes(verb) && all.includes(first)
+  if (words.length !== 3) return false
+  if (verb === 'type') return clients.includes(first) && Boolean(parseCommand(second))
+  return ['cut', 'mend'].includes(verb) && all.includes(first) && all.includes(second) && first !== second
+}

@@ -1,0 +1,62 @@
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { LESSONS } from '../link.ts'
+import { Clients, Server } from './cards.tsx'
+import { Guide } from './guide.tsx'
+import { MessageDetails, Records } from './lists.tsx'
+import { Picture, TimeBar } from './picture.tsx'
+import type { Player } from './player.ts'
+import { Honest } from './controls.tsx'
+
+const INTRODUCTION = 'How do servers keep the same data while some fail? Real ZooKeeper-compatible servers run in this tab, on a simulated network.'
+const VIEWS = [...LESSONS.map(({ id, name }, index) => [id, `${index + 1}. ${name}`]), ['free', 'Free play']] as const
+
+export function App({ player }: { readonly player: Player }): JSX.Element {
+  const { run, link, sandbox } = player
+  const [selection, select] = useState<{ readonly id: number; readonly view: string } | null>(null)
+  const [hasHeartbeats, showHeartbeats] = useState(false)
+  const known = run === null || selection?.view !== link.view ? [] : [...run.traffic.underWay, ...run.traffic.history]
+  const selected = known.find(({ id }) => id === selection?.id)
+  const onSelect = (id: number): void => {
+    select({ id, view: link.view })
+    void player.pause()
+  }
+  const isFree = link.view === 'free'
+  const guide = <Guide player={player} />
+  const clients = sandbox && <Clients key={link.view} player={player} run={sandbox} />
+  return (
+    <>
+      <header>
+        <h1>tskeeper playground</h1>
+        <p class="faint">{INTRODUCTION}</p>
+        <nav aria-label="Lessons">
+          {VIEWS.map(([id, name]) => <a key={id} href={`#view=${id}`} aria-current={id === link.view ? 'page' : undefined}>{name}</a>)}
+        </nav>
+      </header>
+      <main aria-busy={player.pendingCount > 0}>
+        {player.problem !== '' && <p class="problem-box wide" role="alert"><Honest text={player.problem} /></p>}
+        {run === null ? (
+          <p class="waiting wide">Starting the servers…</p>
+        ) : (
+          <>
+            {isFree ? clients : guide}
+            <section class="panel stage" aria-label="The servers, their clients, and the messages between them">
+              <Picture run={run} hasHeartbeats={hasHeartbeats} selectedId={selected?.id} onSelect={onSelect} />
+              {selected && <MessageDetails message={selected} onClose={() => select(null)} />}
+              <TimeBar player={player} run={run} hasHeartbeats={hasHeartbeats} showHeartbeats={showHeartbeats} />
+            </section>
+            <div class="wide servers">{run.members.map((one) => <Server key={one.id} player={player} run={run} member={one} />)}</div>
+            <div class="wide lower">
+              {isFree ? guide : clients}
+              <Records run={run} onSelect={onSelect} />
+            </div>
+          </>
+        )}
+      </main>
+      <footer class="hint">
+        The address of this page holds the seed and your actions, so a link replays the same run. Seed {link.seed}, hash{' '}
+        <code id="hash">{run?.hash}</code>. For contributors: <a href="#view=simulator">open a run of the simulator</a>.
+      </footer>
+    </>
+  )
+}

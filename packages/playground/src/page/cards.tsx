@@ -1,0 +1,137 @@
+// The state of each server and client, and the controls that act on them.
+
+import { asError } from '@tskeeper/protocol/basics'
+import type { Machine } from '@tskeeper/simulator'
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import { parseCommand } from '../run/commands.ts'
+import type { Member } from '../run/member.ts'
+import type { Run } from '../run/run.ts'
+import type { Action, Sandbox } from '../run/sandbox.ts'
+import { shortPath, zxidText } from '../run/words.ts'
+import { stateOf } from './picture.tsx'
+import type { Player } from './player.ts'
+import { Button, Honest, Prose, Select } from './controls.tsx'
+
+const ENTRIES_SHOWN = 4
+const NODES_SHOWN = 40
+const PLAIN_TEXT = { autocapitalize: 'off', autocomplete: 'off', spellcheck: false } as const
+
+type Props<R = Run> = { readonly player: Player; readonly run: R }
+
+export function Server({ player, run, member }: Props & { readonly member: Member }): JSX.Element {
+  const log = member.log(ENTRIES_SHOWN)
+  const tree = member.tree(NODES_SHOWN)
+  const state = stateOf(member)
+  return (
+    <section class="panel server-card" aria-label={`Server ${member.id}`}>
+      <div class="row">
+        <h2>Server {member.id}</h2>
+        <span class="badge" data-state={state}>{state}</span>
+        <small>epoch <b>{member.epoch}</b>, last zxid <b>{zxidText(member.lastZxid)}</b></small>
+      </div>
+      <h3>Log: the latest changes on its disk</h3>
+      <ol class="log">
+        {log.length === 0 && <li class="nothing">empty</li>}
+        {log.map(({ zxid, text }) => (
+          <li key={zxid} class={zxid <= member.committedZxid ? '' : 'open'}>
+            <code>{zxidText(zxid)}</code>
+            <Honest text={shortPath(text)} />
+            <small>{zxid <= member.committedZxid ? 'committed' : 'uncommitted'}</small>
+          </li>
+        ))}
+      </ol>
+      <h3>Tree: the data that clients read</h3>
+      <ul class="tree" tabIndex={(tree?.length ?? 0) > 6 ? 0 : undefined}>
+        {!tree?.length && <li class="nothing">{tree === null ? 'not in memory' : 'empty'}</li>}
+        {tree?.map(({ path, data, isEphemeral }) => (
+          <li key={path}>
+            <code><Honest text={shortPath(path)} /></code>
+            {data !== '' && <Honest text={`"${data}"`} />}
+            {isEphemeral && <small>ephemeral</small>}
+          </li>
+        ))}
+        {tree?.length === NODES_SHOWN && <li class="nothing">at most {NODES_SHOWN} nodes are shown</li>}
+      </ul>
+      {player.sandbox && <Controls player={player} run={run} machine={member.machine} canLead={state === 'follower'} />}
+    </section>
+  )
+}
+
+const idOf = ({ name }: Machine): string => name.split(' ')[1] ?? ''
+
+function Controls({ player, run, machine, canLead }: Props & { readonly machine: Machine; readonly canLead?: boolean }): JSX.Element {
+  const isAlone = run.members.every(({ machine: to }) => to === machine || run.traffic.isCut({ from: machine, to }))
+  const button = (label: string, verb: Extract<Action, { length: 2 }>[0], isEnabled = true): JSX.Element => (
+    <Button aria-label={`${label}: ${machine.name}`} aria-disabled={!isEnabled} run={() => isEnabled && player.act([verb, idOf(machine)])}>
+      {label}
+    </Button>
+  )
+  return (
+    <div class="row controls">
+      {machine.isUp ? button('Kill', 'kill') : button('Start', 'start')}
+      {machine.isHeldUp ? button('Resume', 'resume') : button('Pause', 'pause', machine.isUp)}
+      {isAlone ? button('Reconnect', 'rejoin') : button('Cut off', 'isolate')}
+      {canLead !== undefined && button('Make leader', 'lead', canLead)}
+    </div>
+  )
+}
+
+export function Clients({ player, run }: Props<Sandbox>): JSX.Element {
+  const [letter, choose] = useState('A')
+  const [problem, setProblem] = useState('')
+  const client = run.client(letter)
+  const onSubmit = (event: Event): void => {
+    event.preventDefault()
+    const form = event.currentTarget as HTMLFormElement
+    const line = form.querySelector('input')?.value.trim() ?? ''
+    try {
+      parseCommand(line)
+      if (!client.machine.isUp) throw new Error(`Client ${letter} is off. Start it first.`)
+      void player.act(['type', letter, line])
+      form.reset()
+      setProblem('')
+    } catch (error) {
+      setProblem(asError(error).message)
+    }
+  }
+  return (
+    <section class="panel clients" aria-labelledby="clients">
+      <h2 id="clients">Try it yourself</h2>
+      {run.steps.length === 0 && <p>Type commands, and kill, pause or cut off servers. Can you make them lose a confirmed write?</p>}
+      <div class="row">
+        <Select label="Client" value={letter} options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])} onChange={choose} />
+        <Controls player={player} run={run} machine={client.machine} />
+      </div>
+      <form class="row" onSubmit={onSubmit}>
+        <input name="line" aria-label={`Command for client ${letter}`} placeholder="create /a hello" {...PLAIN_TEXT} />
+        <button type="submit">Send</button>
+      </form>
+      {problem !== '' && <p class="problem-box" role="alert"><Honest text={problem} /></p>}
+      <ul class="calls" aria-live="polite">
+        {client.calls.slice(-ENTRIES_SHOWN).map(({ line, result, error }, index) => (
+          <li key={index}><Honest text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
+        ))}
+      </ul>
+      <div class="hint"><Prose text="`create /a text` (`-e` ephemeral, `-s` numbered), `get /a` and `ls /` (`-w` watches), `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
+      <LinkCutter player={player} run={run} />
+    </section>
+  )
+}
+
+function LinkCutter({ player, run }: Props<Sandbox>): JSX.Element {
+  const servers = run.members.map(({ machine }) => machine)
+  const links = [...servers, ...run.clientMachines].flatMap((from, index) =>
+    servers.slice(index < servers.length ? index + 1 : 0).map((to) => ({ from, to })),
+  )
+  const [chosen, choose] = useState(0)
+  const link = (links[chosen] ?? links[0]) as Record<'from' | 'to', Machine>
+  const isCut = run.traffic.isCut(link)
+  const options = links.map(({ from, to }, index) => [index, `${from.name} – ${to.name}`] as const)
+  return (
+    <div class="row">
+      <Select label="Link" value={chosen} options={options} onChange={(index) => choose(Number(index))} />
+      <Button run={() => player.act([isCut ? 'mend' : 'cut', idOf(link.from), idOf(link.to)])}>{isCut ? 'Repair' : 'Cut'} this link</Button>
+    </div>
+  )
+}

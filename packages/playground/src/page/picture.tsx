@@ -1,0 +1,164 @@
+// The machines, their links, the messages on their way, and the controls of time.
+
+import type { Machine } from '@tskeeper/simulator'
+import type { JSX } from 'preact'
+import { useLayoutEffect, useRef, useState } from 'preact/hooks'
+import type { Member } from '../run/member.ts'
+import type { Run } from '../run/run.ts'
+import { Sandbox } from '../run/sandbox.ts'
+import type { Message } from '../run/traffic.ts'
+import { secondsText } from '../run/words.ts'
+import type { Player } from './player.ts'
+import { Button, Honest, Select } from './controls.tsx'
+
+/** More messages on one link would hide each other. The list has them all. */
+const LINK_MESSAGES_MAX = 2
+const SPEEDS = [[0, 'Slow for messages'], [0.01, '100 × slower'], [0.1, '10 × slower'], [1, 'Real time'], [10, '10 × faster']] as const
+
+type Point = readonly [x: number, y: number]
+const at = ([x, y]: Point): Record<string, string> => ({ left: `${x}px`, top: `${y}px` })
+
+export function stateOf({ role, machine }: Member): string {
+  return machine.isHeldUp ? 'paused' : role === 'looking' ? 'no leader' : role
+}
+
+/** The servers form an arch with the highest number on top, so that the row of clients below has a free line to each. */
+function placesOf({ members, clientMachines }: Run, width: number, height: number): Map<Machine, Point> {
+  const arch = [...members.filter(({ id }) => id % 2 === 1), ...members.filter(({ id }) => id % 2 === 0).reverse()]
+  const radius = Math.min(width / 2 - 46, 130 + 40 * arch.length)
+  const places = new Map<Machine, Point>()
+  for (const [index, { machine }] of arch.entries()) {
+    const side = arch.length === 1 ? 0 : (2 * index) / (arch.length - 1) - 1
+    const top = arch.length % 2 === 0 && arch.length > 2 ? 1 / (arch.length - 1) : 0
+    const depth = (Math.max(0, Math.abs(side) - top) / (1 - top)) ** 1.3
+    places.set(machine, [width / 2 + radius * Math.sin((side * Math.PI) / 2), 34 + depth * (height - 190)])
+  }
+  const pitch = Math.min(width / clientMachines.length, arch.length > 3 ? 230 : 2 * radius)
+  for (const [index, machine] of clientMachines.entries())
+    places.set(machine, [width / 2 + pitch * (index - (clientMachines.length - 1) / 2), height - 26])
+  return places
+}
+
+interface PictureProps {
+  readonly run: Run
+  readonly hasHeartbeats: boolean
+  readonly selectedId: number | undefined
+  readonly onSelect: (id: number) => void
+}
+
+export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PictureProps): JSX.Element {
+  const frame = useRef<HTMLDivElement>(null)
+  const [[width, height], setSize] = useState<Point>([700, 380])
+  useLayoutEffect(() => {
+    const element = frame.current as HTMLDivElement
+    const observer = new ResizeObserver(() => setSize([element.clientWidth, element.clientHeight]))
+    observer.observe(element)
+    return () => observer.disconnect()
+  }, [])
+  const { members, clientMachines, traffic, network } = run
+  const places = placesOf(run, width, height)
+  const placeOf = (machine: Machine): Point => places.get(machine) ?? [0, 0]
+  const isStill = matchMedia('(prefers-reduced-motion: reduce)').matches
+
+  const line = (from: Machine, to: Machine, isUsed: boolean): JSX.Element | null => {
+    const [[x1, y1], [x2, y2]] = [placeOf(from), placeOf(to)]
+    const isCut = traffic.isCut({ from, to }) || traffic.isCut({ from: to, to: from })
+    const delayMs = Math.max(network.extraMs(from.address, to.address), network.extraMs(to.address, from.address))
+    if (!isUsed && !isCut && clientMachines.includes(from)) return null
+    return (
+      <g key={from.name + to.name} class={isCut ? 'cut' : isUsed ? 'used' : ''}>
+        <line x1={x1} y1={y1} x2={x2} y2={y2} />
+        <text x={(x1 + x2) / 2} y={(y1 + y2) / 2} dx={isCut ? 0 : 64}>{isCut ? '✕ cut' : delayMs > 0 ? 'slow link' : ''}</text>
+      </g>
+    )
+  }
+  const isLed = (one: Member, other: Member): boolean => one === run.leader && other.isServing && other.role !== 'leader'
+
+  const counts = new Map<string, number>()
+  const envelope = (message: Message): JSX.Element | null => {
+    const { id, from, to, family, label } = message
+    if (!places.has(from) || !places.has(to) || !from.isUp || (family === 'heartbeat' && !hasHeartbeats)) return null
+    const rank = counts.get(from.name + to.name) ?? 0
+    counts.set(from.name + to.name, rank + 1)
+    if (rank >= LINK_MESSAGES_MAX) return null
+    const [[x1, y1], [x2, y2]] = [placeOf(from), placeOf(to)]
+    const length = Math.hypot(x2 - x1, y2 - y1)
+    const [dx, dy] = [(x2 - x1) / length, (y2 - y1) / length]
+    // A message travels between the edges of the two boxes, on its own side of the line.
+    const gap = Math.min(length * 0.45, 88 / Math.abs(dx), 44 / Math.abs(dy))
+    const progress = Math.min(traffic.progressOf(message, run.nowMs), traffic.isCut(message) ? 0.15 : 1)
+    const way = gap + (length - 2 * gap) * (isStill ? 0.15 : progress)
+    const x = Math.min(Math.max(x1 + dx * way - dy * 11, 50), width - 50)
+    const style = at([x, y1 + dy * way + dx * 11 + rank * (dy < 0 ? -21 : 21)])
+    const names = { 'aria-label': `${label}, from ${from.name} to ${to.name}`, 'aria-pressed': id === selectedId }
+    // A moving message would be gone before the click ends.
+    return (
+      <Button key={id} class={`envelope ${family}`} style={style} {...names} onPointerDown={() => onSelect(id)} run={() => onSelect(id)}>
+        <Honest text={label} /> <i style={{ rotate: `${Math.atan2(dy, dx)}rad` }}>→</i>
+      </Button>
+    )
+  }
+
+  const clientState = (machine: Machine): string => {
+    if (!machine.isUp) return 'off'
+    if (machine.isHeldUp) return 'paused'
+    const part = run instanceof Sandbox ? run.clients.find((client) => client.machine === machine)?.part : ''
+    const server = traffic.connections.get(machine)?.server
+    return server ? part || `on ${server.name}` : 'no server'
+  }
+
+  return (
+    <div class={`picture ${clientMachines.length * (width < 500 ? 68 : 94) > width ? 'crowded' : ''}`} ref={frame}>
+      <svg aria-hidden="true">
+        {members.flatMap((one, index) =>
+          members.slice(index + 1).map((other) => line(one.machine, other.machine, isLed(one, other) || isLed(other, one))),
+        )}
+        {clientMachines.flatMap((client) =>
+          members.map(({ machine }) => line(client, machine, client.isUp && traffic.connections.get(client)?.server === machine)),
+        )}
+      </svg>
+      {members.map((member) => (
+        <div key={member.id} class="machine server" data-state={stateOf(member)} style={at(placeOf(member.machine))}>
+          <b>Server {member.id}</b> {stateOf(member)}
+        </div>
+      ))}
+      {clientMachines.map((machine) => (
+        <div key={machine.name} class="machine client" data-state={clientState(machine)} style={at(placeOf(machine))}>
+          <b><span>Client </span>{machine.name.split(' ')[1]}</b> <span>{clientState(machine)}</span>
+        </div>
+      ))}
+      {[...traffic.underWay].map(envelope)}
+    </div>
+  )
+}
+
+interface TimeBarProps extends Pick<PictureProps, 'run' | 'hasHeartbeats'> {
+  readonly player: Player
+  readonly showHeartbeats: (isShown: boolean) => void
+}
+
+export function TimeBar({ player, run, hasHeartbeats, showHeartbeats }: TimeBarProps): JSX.Element {
+  const [draggedMs, drag] = useState<number | null>(null)
+  const onSeek = (atMs: number): void => {
+    drag(atMs)
+    void player.seek(atMs).then(() => player.pendingCount === 0 && drag(null))
+  }
+  const range = { min: run.beginMs, max: Math.ceil(player.furthestMs), value: draggedMs ?? Math.ceil(run.nowMs) }
+  return (
+    <div class="time">
+      <div class="row">
+        <Button title="Back by one message" run={() => player.back()}>Back</Button>
+        <Button class="play" run={() => player.toggle()}>{player.isPlaying ? 'Stop time' : 'Run time'}</Button>
+        <Button run={() => player.forward()}>Next message</Button>
+      </div>
+      <div class="row slider">
+        <input type="range" aria-label="Time" {...range} onInput={({ currentTarget }) => onSeek(Number(currentTarget.value))} />
+        <span id="clock">{secondsText(run.nowMs)}</span>
+      </div>
+      <div class="row">
+        <Select label="Speed" value={player.speed} options={SPEEDS} onChange={(speed) => (player.speed = Number(speed))} />
+        <label><input type="checkbox" checked={hasHeartbeats} onChange={() => showHeartbeats(!hasHeartbeats)} /> Heartbeats</label>
+      </div>
+    </div>
+  )
+}

@@ -1,0 +1,196 @@
+// Moves a run through time, and keeps the link to its present state.
+
+import { asError } from '@tskeeper/protocol/basics'
+import { type Scenario, scenarioOfSeed } from '@tskeeper/simulator'
+import { ACTIONS_MAX, LINK_LENGTH_MAX, type Link, lessonOf, linkText, parseLink, START } from '../link.ts'
+import { type Run, TIME_MAX_MS } from '../run/run.ts'
+import { type Action, Sandbox } from '../run/sandbox.ts'
+import { SimulatorRun } from '../run/simulator-run.ts'
+
+/** At the automatic speed, the real time of one message's way. It shrinks during a long exchange. */
+const WAY_MS_MAX = 700
+const WAY_MS_MIN = 150
+/** A step forward waits this long for a message. */
+const STEP_MS_MAX = 5000
+/** At the automatic speed, time stops after so long without a message, so that an idle page does not use up its run. */
+const QUIET_MS = 10_000
+const SCENARIO_BYTES_MAX = 2_000_000
+
+export class Player {
+  link: Link = START
+  run: Run | null = null
+  /** The scenario from a file. A link cannot hold it. */
+  file: { readonly name: string; readonly scenario: Scenario } | null = null
+  isPlaying = false
+  /** Virtual time for each unit of real time; 0 slows down whenever messages move. */
+  speed = 0
+  /** The latest time that this run has reached. */
+  furthestMs = 0
+  problem = ''
+  /** The number of operations that have not ended. */
+  pendingCount = 0
+  onChange: () => void = () => {}
+  onLink: (text: string) => void = () => {}
+  private playedMs = 0
+  private playsSinceMs = 0
+  private isInFrame = false
+  private seekMs = 0
+  private queue: Promise<void> = Promise.resolve()
+
+  get sandbox(): Sandbox | null {
+    return this.run instanceof Sandbox ? this.run : null
+  }
+
+  open(text: string): Promise<void> {
+    return this.begin(START, 'This link cannot be played.', async () => parseLink(text))
+  }
+
+  openFile(file: File): Promise<void> {
+    const link = { ...START, view: 'simulator' }
+    return this.begin(link, `${file.name} is not a scenario from "npm run sim -- --output":`, async () => {
+      if (file.size > SCENARIO_BYTES_MAX) throw new Error(`it has ${file.size} bytes, and the limit is ${SCENARIO_BYTES_MAX}`)
+      this.file = { name: file.name, scenario: checkScenario(JSON.parse(await file.text())) }
+      return { ...link, seed: this.file.scenario.seed }
+    })
+  }
+
+  private begin(fallback: Link, complaint: string, read: () => Promise<Link>): Promise<void> {
+    return this.operate(async () => {
+      Object.assign(this, { file: null, furthestMs: 0 })
+      try {
+        await this.load(await read())
+      } catch (error) {
+        Object.assign(this, { file: null, problem: `${complaint} ${asError(error).message}` })
+        await this.load(fallback)
+      }
+    })
+  }
+
+  act(action: Action): Promise<void> {
+    return this.operate(async () => {
+      const { sandbox } = this
+      if (sandbox === null) return
+      const actions = [...sandbox.performed, [Math.ceil(sandbox.nowMs), ...action] as const]
+      // The link must have room for a time with the most digits.
+      const isTooLong = linkText({ ...this.link, actions, atMs: 1 / 3e5 }).length > LINK_LENGTH_MAX
+      if (sandbox.isOver || actions.length > ACTIONS_MAX || isTooLong) {
+        this.problem = `This run is full: it may have ${TIME_MAX_MS / 60_000} minutes, ${ACTIONS_MAX} actions, and a link of ${LINK_LENGTH_MAX} characters. Go back in time, or start again.`
+        return
+      }
+      await sandbox.act(action)
+      this.furthestMs = 0
+      this.play()
+    })
+  }
+
+  toggle(): Promise<void> {
+    return this.isPlaying ? this.pause() : this.operate(async () => this.play())
+  }
+
+  pause(): Promise<void> {
+    return this.operate(async () => {})
+  }
+
+  /** Goes on until the next message has arrived. */
+  forward(): Promise<void> {
+    return this.operate(async (run) => {
+      const count = run?.traffic.arrivalsMs.length
+      await run?.advance(Math.min(run.nowMs + STEP_MS_MAX, TIME_MAX_MS), () => run.traffic.arrivalsMs.length !== count)
+    })
+  }
+
+  /** Goes back to the arrival of the previous message. */
+  back(): Promise<void> {
+    return this.operate(async (run) => this.goTo(run?.traffic.arrivalsMs.findLast((atMs) => atMs < run.nowMs) ?? 0))
+  }
+
+  seek(atMs: number): Promise<void> {
+    this.seekMs = atMs
+    // A dragged slider asks for many times. Only the last one is worth a replay.
+    return this.operate(() => this.goTo(this.seekMs))
+  }
+
+  /** Skips to the end of a lesson's step, or of a scenario. */
+  finish(): Promise<void> {
+    return this.operate(async (run) => run?.advance(TIME_MAX_MS, () => this.sandbox?.isInStep === false))
+  }
+
+  /** Lets the virtual time pass that belongs to `realMs`. */
+  async frame(realMs: number): Promise<void> {
+    const { run } = this
+    if (!this.isPlaying || this.isInFrame || this.pendingCount > 0 || run === null) return
+    this.isInFrame = true
+    await this.enqueue(async () => {
+      const { latencyMinMs, latencyMaxMs } = run.network.weather
+      const isWaiting = this.speed === 0 && !run.isBusy
+      this.playedMs = isWaiting ? Math.max(0, this.playedMs - 5 * realMs) : this.playedMs + realMs
+      const slow = (latencyMinMs + latencyMaxMs) / 2 / Math.max(WAY_MS_MIN, WAY_MS_MAX - this.playedMs / 14)
+      const wasInStep = this.sandbox?.isInStep === true
+      const hasStepEnded = (): boolean => wasInStep && !this.sandbox?.isInStep
+      const untilMs = Math.min(run.nowMs + realMs * (isWaiting ? 1 : this.speed || slow), TIME_MAX_MS)
+      await run.advance(untilMs, () => hasStepEnded() || (isWaiting && run.isBusy))
+      const isQuiet =
+        isWaiting && !wasInStep && run.nowMs > Math.max(run.traffic.arrivalsMs.at(-1) ?? 0, this.playsSinceMs) + QUIET_MS
+      if (hasStepEnded() || isQuiet || run.isOver) void this.pause()
+    })
+    this.isInFrame = false
+    this.onChange()
+  }
+
+  private play(): void {
+    this.isPlaying = this.run?.isOver === false
+    this.playedMs = 0
+    this.playsSinceMs = this.run?.nowMs ?? 0
+  }
+
+  private async goTo(atMs: number): Promise<void> {
+    await (this.run !== null && atMs >= this.run.nowMs ? this.run.advance(atMs) : this.load({ ...this.link, atMs }))
+  }
+
+  private async load(link: Link): Promise<void> {
+    if (this.run instanceof SimulatorRun) await this.run.close()
+    const { setup, steps } = lessonOf(link)
+    const scenario = link.view === 'simulator' ? (structuredClone(this.file?.scenario) ?? scenarioOfSeed(link.seed)) : null
+    const run = scenario ? await SimulatorRun.open(scenario) : new Sandbox(setup, steps, link.seed, link.actions)
+    await run.advance(Math.max(link.atMs, run.beginMs))
+    Object.assign(this, { link, run })
+  }
+
+  /** Stops the time, runs an operation, and updates the link. */
+  private async operate(operation: (run: Run | null) => Promise<void>): Promise<void> {
+    this.pendingCount++
+    this.onChange()
+    await this.enqueue(async () => {
+      this.isPlaying = false
+      this.problem = ''
+      await operation(this.run)
+      const { run } = this
+      if (run === null) return
+      // A link names only a time, so the page must not stay between two events of one moment.
+      await run.advance(run.nowMs)
+      this.link = { ...this.link, actions: this.sandbox?.plan ?? [], atMs: run.nowMs }
+      this.onLink(this.file === null ? linkText(this.link) : '#view=simulator')
+    })
+    this.pendingCount--
+    this.onChange()
+  }
+
+  private enqueue(work: () => Promise<void>): Promise<void> {
+    this.queue = this.queue.then(work).catch((error: unknown) => {
+      Object.assign(this, { isPlaying: false, problem: `The run has stopped: ${asError(error).message}` })
+    })
+    return this.queue.then(() => {
+      this.furthestMs = Math.max(this.furthestMs, this.run?.nowMs ?? 0, this.link.actions.at(-1)?.[0] ?? 0)
+    })
+  }
+}
+
+function checkScenario(value: unknown): Scenario {
+  const { seed, voterCount, observerCount, traits, faults, clients } = (value ?? {}) as Partial<Scenario>
+  const isUpTo = (count: unknown, max: number): boolean => Number.isInteger(count) && Number(count) >= 0 && Number(count) <= max
+  if (!Number.isSafeInteger(seed) || !traits || !Array.isArray(faults) || !Array.isArray(clients))
+    throw new Error('it needs a seed, traits, faults and clients')
+  if (!isUpTo(voterCount, 9) || voterCount === 0 || !isUpTo(observerCount, 9) || clients.length > 40)
+    throw new Error('it may have 1 to 9 voters, 9 observers and 40 clients')
+  return value as Scenario
+}

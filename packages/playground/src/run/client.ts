@@ -1,0 +1,151 @@
+// A machine with the real client, which runs a visitor's commands.
+
+import { isZooKeeperError, type StateChange, type WatchEvent, ZooKeeper } from '@tskeeper/client'
+import { asError } from '@tskeeper/protocol/basics'
+import { type Lease, Lock } from '@tskeeper/recipes'
+import { CLIENT_PORT, Machine, machineClientRuntime, serverAddress, type VirtualNetwork } from '@tskeeper/simulator'
+import { type Command, parseCommand } from './commands.ts'
+import { runMaster, runWorker } from './master-worker.ts'
+
+export const SESSION_TIMEOUT_MS = 6000
+
+export interface Call {
+  readonly line: string
+  readonly beganMs: number
+  endedMs: number | null
+  /** One of these is set when the call has ended. */
+  result: string | null
+  error: string | null
+}
+
+export interface ClientParts {
+  readonly network: VirtualNetwork
+  readonly index: number
+  /** The server that the client tries first. */
+  readonly homeId: number
+  readonly serverCount: number
+  readonly note: (who: string, text: string) => void
+}
+
+export class Client {
+  readonly letter: string
+  readonly machine: Machine
+  readonly calls: Call[] = []
+  readonly watchEvents: WatchEvent[] = []
+  /** The changes of the connection's state, over all lives of the process. */
+  readonly changes: (StateChange & { readonly atMs: number })[] = []
+  zk: ZooKeeper | null = null
+  /** The last lock that the client got. Its signal tells whether the client still believes that it holds it. */
+  lease: Lease | null = null
+  /** The client's part in a recipe, such as `master`. */
+  part = ''
+  private readonly parts: ClientParts
+
+  constructor(parts: ClientParts) {
+    this.parts = parts
+    this.letter = String.fromCharCode(65 + parts.index)
+    this.machine = new Machine(parts.network.world, `client ${this.letter}`, `10.0.1.${parts.index + 1}`)
+    parts.network.addMachine(this.machine)
+  }
+
+  start(): void {
+    const { network, homeId, serverCount } = this.parts
+    this.machine.boot()
+    const all = Array.from({ length: serverCount }, (_, index) => serverAddress(index + 1))
+    // The client picks a random server. The lessons need a known one, so the first lookup of the name finds only that.
+    let lookups = 0
+    const runtime = machineClientRuntime(this.machine, network)
+    const zk = new ZooKeeper(`ensemble:${CLIENT_PORT}`, {
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      renewSession: true,
+      runtime: { ...runtime, resolver: { resolve: (_, done) => done(null, lookups++ === 0 ? [serverAddress(homeId)] : all) } },
+    })
+    this.zk = zk
+    zk.on('state', (change) => {
+      const isResumed = change.previous === 'suspended'
+      this.changes.push({ ...change, atMs: network.world.nowMs })
+      if (change.state === 'connected') this.say(isResumed ? 'is connected again, with the same session' : 'has a new session')
+      if (change.state === 'suspended') this.say('has lost its connection')
+      if (change.state === 'expired') this.say('learns that its session has expired')
+    })
+    zk.connect().catch((error: unknown) => this.say(`cannot connect: ${asError(error).message}`))
+  }
+
+  killProcess(): void {
+    this.machine.kill()
+    this.parts.network.crashed(this.machine)
+    Object.assign(this, { zk: null, lease: null, part: '' })
+    for (const call of this.calls)
+      if (call.endedMs === null) Object.assign(call, { endedMs: this.machine.world.nowMs, error: 'the client was killed' })
+  }
+
+  /** Runs a command, after the end of a pause if there is one. */
+  type(line: string): void {
+    const { zk, machine } = this
+    if (zk === null) return this.say(`is down, and cannot run ${line}`)
+    const call: Call = { line, beganMs: machine.world.nowMs, endedMs: null, result: null, error: null }
+    this.calls.push(call)
+    const end = (outcome: Partial<Call>): void => {
+      Object.assign(call, outcome, { endedMs: machine.world.nowMs })
+      this.say(`${line} → ${call.result ?? `fails: ${call.error}`}`)
+    }
+    const onError = (error: unknown): void => end({ error: errorText(error) })
+    machine.deliver(
+      machine.incarnation,
+      () => void this.execute(zk, parseCommand(line)).then((result) => end({ result }), onError),
+    )
+  }
+
+  private async execute(zk: ZooKeeper, { verb, flags, path, data }: Command): Promise<string> {
+    const options = flags.includes('-w') ? { watch: this.watcher } : {}
+    const life = flags.includes('-e') ? 'ephemeral' : 'persistent'
+    const mode = flags.includes('-s') ? (`${life}-sequential` as const) : life
+    if (verb === 'create') return `created ${await zk.create(path, data, { mode })}`
+    if (verb === 'get') return `"${(await zk.get(path, options)).text()}"`
+    if (verb === 'set') return `version ${(await zk.set(path, data)).version}`
+    if (verb === 'delete') return zk.delete(path).then(() => 'deleted')
+    if (verb === 'ls') return `[${(await zk.children(path, options)).sort().join(', ')}]`
+    if (verb === 'sync') return zk.sync(path).then(() => 'up to date')
+    if (verb !== 'unlock' && this.part !== '') throw new Error(`this client is busy (${this.part}); use another one`)
+    if (verb === 'lock') return this.lock(zk, path)
+    if (verb !== 'unlock') return this.launch(zk, verb === 'master' ? runMaster : runWorker)
+    if (this.part !== 'holds lock' || this.lease === null) throw new Error('this client holds no lock')
+    this.become('')
+    return this.lease.release().then(() => 'released')
+  }
+
+  private async lock(zk: ZooKeeper, path: string): Promise<string> {
+    this.become('wants lock')
+    const lease = await new Lock(zk, path).acquire().finally(() => this.become(''))
+    this.lease = lease
+    this.become('holds lock')
+    lease.signal.addEventListener('abort', () => {
+      if (this.part !== 'holds lock') return
+      this.become('')
+      this.say('learns that it has lost the lock')
+    })
+    return `holds the lock, with token ${lease.fencingToken}`
+  }
+
+  private launch(zk: ZooKeeper, program: typeof runMaster): string {
+    this.become('starting')
+    program({ zk, name: this.letter, say: this.say, become: this.become }).catch((error: unknown) => {
+      this.become('')
+      this.say(`ends its program: ${errorText(error)}`)
+    })
+    return 'started'
+  }
+
+  private readonly become = (part: string): void => void (this.part = part)
+  private readonly say = (text: string): void => this.parts.note(this.machine.name, text)
+
+  private readonly watcher = (event: WatchEvent): void => {
+    if (event.type === 'none') return
+    this.watchEvents.push(event)
+    this.say(`gets a watch event: ${event.path} ${event.type === 'children' ? 'has other children' : event.type}`)
+  }
+}
+
+function errorText(error: unknown): string {
+  return isZooKeeperError(error) && error.code !== 'BAD_ARGUMENTS' ? error.code : asError(error).message
+}

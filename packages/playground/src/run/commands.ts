@@ -1,0 +1,22 @@
+// The commands that a visitor can type for a client.
+
+const COMMAND_LENGTH_MAX = 200
+const TREE_FORMS = ['create [-e] [-s] /path [data]', 'get [-w] /path', 'set /path data', 'delete /path', 'ls [-w] /path', 'sync']
+const FORMS = new Map([...TREE_FORMS, 'lock /path', 'unlock', 'master', 'worker'].map((form) => [form.split(' ')[0], form]))
+
+export type Command = Readonly<Record<'verb' | 'path' | 'data', string> & { flags: readonly string[] }>
+
+/** Throws an error that names the right form. */
+export function parseCommand(line: string): Command {
+  if (line.length > COMMAND_LENGTH_MAX)
+    throw new Error(`A command may have ${COMMAND_LENGTH_MAX} characters, not ${line.length}.`)
+  const [verb = '', ...words] = line.trim().split(/ +/)
+  const form = FORMS.get(verb)
+  if (form === undefined) throw new Error(`There is no command "${verb}". Use ${[...FORMS.keys()].join(', ')}.`)
+  const flags: string[] = []
+  while (form.includes(`[${words[0]}]`) && words[0]?.startsWith('-')) flags.push(words.shift() as string)
+  const path = form.includes('/path') || verb === 'sync' ? (words.shift() ?? (verb === 'sync' ? '/' : '')) : '/'
+  const isDataRight = words.length > 0 ? form.includes('data') : !form.endsWith('data')
+  if (!path.startsWith('/') || !isDataRight) throw new Error(`"${line.trim()}" does not have the form: ${form}`)
+  return { verb, flags, path, data: words.join(' ') }
+}

@@ -1,0 +1,60 @@
+// The base of everything that the page can show: a world with servers and clients, whose time the page advances.
+
+import type { Machine, ServerNode, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
+import { Member } from './member.ts'
+import { Traffic } from './traffic.ts'
+
+/** No run goes beyond this virtual time, so that every link replays quickly. */
+export const TIME_MAX_MS = 300_000
+
+export abstract class Run {
+  readonly world: World
+  readonly network: VirtualNetwork
+  readonly traffic: Traffic
+  readonly members: readonly Member[]
+  /** The time at which the page first shows the run. */
+  readonly beginMs: number = 0
+  abstract readonly clientMachines: readonly Machine[]
+  abstract readonly isOver: boolean
+  protected readonly transcript: Transcript
+
+  constructor(network: VirtualNetwork, nodes: readonly ServerNode[], transcript: Transcript) {
+    this.network = network
+    this.world = network.world
+    this.members = nodes.map((node) => new Member(node))
+    this.traffic = new Traffic(network, nodes)
+    this.transcript = transcript
+  }
+
+  /** Equal runs have equal hashes. */
+  get hash(): string {
+    return `${this.transcript.hash}-${this.world.eventCount}`
+  }
+
+  get nowMs(): number {
+    return this.world.nowMs
+  }
+
+  /** Lets time pass until `untilMs`, or until `isDone`, which it asks between two events. */
+  abstract advance(untilMs: number, isDone?: () => boolean): Promise<void>
+
+  /** The latest happenings, oldest first. */
+  story(count: number): { readonly atMs: number; readonly who: string; readonly text: string }[] {
+    return (this.transcript.lines ?? []).slice(-count).map((line) => {
+      const [, time = '0', who = '', text = line] = /^ *([\d.]+) ((?:server|client) \S+|\S+) +(.*)$/s.exec(line) ?? []
+      return { atMs: Number(time), who, text }
+    })
+  }
+
+  /** Whether a message other than a heartbeat is moving. */
+  get isBusy(): boolean {
+    const moving = [...this.traffic.underWay].filter((message) => message.family !== 'heartbeat' && !this.traffic.isCut(message))
+    return moving.some((message) => this.traffic.progressOf(message, this.nowMs) < 1.5)
+  }
+
+  /** The leader of the highest epoch. A deposed leader may not know yet that it has a successor. */
+  get leader(): Member | null {
+    const leaders = this.members.filter(({ role }) => role === 'leader')
+    return (leaders.length > 1 ? leaders.sort((one, other) => other.epoch - one.epoch) : leaders)[0] ?? null
+  }
+}

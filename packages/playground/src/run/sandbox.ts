@@ -1,0 +1,207 @@
+// An ensemble that a visitor controls. A run is a function of its setup, its seed and its actions, so going back in time is a replay.
+
+import { silentLogger } from '@tskeeper/server'
+import { type Machine, ServerNode, serverLine, Transcript, VirtualNetwork, World } from '@tskeeper/simulator'
+import { type Call, Client } from './client.ts'
+import type { Member, Role } from './member.ts'
+import { Run, TIME_MAX_MS } from './run.ts'
+
+/** The mean delay of a message. It is long, so that messages are on their way for most of a write's time. */
+const LATENCY_MS = 20
+/** A step of a lesson fails if its check does not hold after this time. */
+const STEP_LIMIT_MS = 30_000
+/** A prepared ensemble starts its clients after half of this time. */
+const READY_MS = 2000
+
+/** Servers are named by their numbers, and clients by their letters. */
+export type Action =
+  | readonly ['kill' | 'start' | 'pause' | 'resume' | 'isolate' | 'rejoin' | 'lead', who: string]
+  | readonly ['cut' | 'mend', one: string, other: string]
+  | readonly ['type', client: string, line: string]
+  /** Begins the lesson's next step. */
+  | readonly ['step']
+
+export type TimedAction = readonly [atMs: number, ...Action]
+
+export interface Setup {
+  readonly voters: number
+  readonly observers: number
+  /** The first server of each client. */
+  readonly homes: readonly number[]
+  /** The run begins before the first election, and its clients are not started. */
+  readonly isCold?: boolean
+}
+
+export interface Step {
+  /** The explanation before the step. Code stands between backticks, and new terms between asterisks. */
+  readonly text: string
+  readonly button: string
+  /** Each item waits for the end of the command before it. A function holds the script up until it returns true. */
+  readonly script?: readonly (Action | ((run: Sandbox) => boolean))[]
+  /** Runs after each event that follows the script. Describes what has happened, as soon as the step has reached its goal. */
+  readonly check: (run: Sandbox, sinceMs: number) => string | false
+}
+
+export type Progress = { readonly beganMs: number; status: 'running' | 'passed' | 'failed'; finding: string }
+
+const VERB_TEXTS: Record<string, string> = {
+  isolate: 'cut off',
+  rejoin: 'reconnect',
+  lead: 'move the leader to',
+  cut: 'separate',
+}
+const ROLE_TEXTS: Partial<Record<Role, string>> = { leader: 'leads', follower: 'follows', observer: 'observes' }
+
+export class Sandbox extends Run {
+  readonly steps: readonly Step[]
+  override readonly beginMs: number
+  readonly clients: readonly Client[]
+  readonly clientMachines: readonly Machine[]
+  /** The lines of zoo.cfg, which a server reads when it starts. */
+  readonly properties: Map<string, string>
+  /** One for each step that has begun. */
+  readonly progress: Progress[] = []
+  /** All actions, including those that lie ahead after going back. */
+  plan: readonly TimedAction[]
+  private performedCount = 0
+  private seenEventCount = 0
+  private playing: Iterator<void, string> | null = null
+  private readonly roles = new Map<Member, Role>()
+
+  constructor(setup: Setup, steps: readonly Step[], seed: number, actions: readonly TimedAction[]) {
+    const network = new VirtualNetwork(new World(seed))
+    Object.assign(network.weather, { latencyMinMs: LATENCY_MS - 2, latencyMaxMs: LATENCY_MS + 2, splitRate: 0 })
+    const ids = Array.from({ length: setup.voters + setup.observers }, (_, index) => index + 1)
+    const settings = { tickTime: '500', initLimit: '10', syncLimit: '5', 'admin.enableServer': 'false', preAllocSize: '16' }
+    const properties = new Map(Object.entries(settings))
+    for (const id of ids) properties.set(`server.${id}`, serverLine(id, id > setup.voters ? 'observer' : 'participant'))
+    const common = { properties, systemProperties: new Map(), hasConfigFile: false, hasId: true, logger: silentLogger }
+    const nodes = ids.map((id) => new ServerNode(network.world, network, { ...common, id }))
+    super(network, nodes, new Transcript(true))
+    this.steps = steps
+    this.beginMs = setup.isCold ? 0 : READY_MS
+    this.properties = properties
+    this.plan = actions
+    const note = this.note.bind(this)
+    this.clients = setup.homes.map((homeId, index) => new Client({ network, index, homeId, serverCount: ids.length, note }))
+    this.clientMachines = this.clients.map(({ machine }) => machine)
+    for (const node of nodes) {
+      Object.assign(node.disk.pace, { syncMinMs: 3, syncMaxMs: 5 })
+      this.world.after(0, () => node.start())
+    }
+    if (!setup.isCold)
+      for (const client of this.clients) this.world.after(READY_MS / 2, () => client.machine.isUp || client.start())
+    this.world.afterEvent = () => this.afterEvent()
+  }
+
+  get isOver(): boolean {
+    return this.nowMs >= TIME_MAX_MS
+  }
+
+  get isInStep(): boolean {
+    return this.progress.at(-1)?.status === 'running'
+  }
+
+  get performed(): readonly TimedAction[] {
+    return this.plan.slice(0, this.performedCount)
+  }
+
+  member(id: number | string): Member {
+    return this.members[Number(id) - 1] as Member
+  }
+
+  client(letter: string): Client {
+    return this.clients.find((client) => client.letter === letter) as Client
+  }
+
+  note(who: string, text: string): void {
+    this.transcript.note(this.nowMs, who, text)
+  }
+
+  async advance(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
+    const limitMs = Math.min(untilMs, TIME_MAX_MS)
+    // An action follows all events of its millisecond, wherever the page has stopped in between. So a replay has the same order.
+    for (let next = this.plan[this.performedCount]; next && next[0] <= limitMs; next = this.plan[this.performedCount]) {
+      const [atMs, ...action] = next
+      if (await this.world.runUntil(atMs, isDone)) return
+      this.performedCount++
+      // Each action gets an event of its own, because only one process may act in an event.
+      this.world.after(0, () => this.perform(action))
+    }
+    await this.world.runUntil(limitMs, isDone)
+  }
+
+  /** Performs an action at the next full millisecond, and forgets the actions that lay ahead. */
+  async act(action: Action): Promise<void> {
+    const atMs = Math.ceil(this.nowMs)
+    this.plan = [...this.performed, [atMs, ...action]]
+    await this.advance(atMs)
+  }
+
+  private perform(action: Action): void {
+    if (action[0] === 'step') return this.beginStep()
+    if (action[0] === 'type') return this.client(action[1]).type(action[2])
+    const [verb, who, other] = action
+    const process = this.member(who)?.node ?? this.client(who)
+    const { machine } = process
+    const peers = other === undefined ? this.members : [this.member(other) ?? this.client(other)]
+    this.note('you', `${VERB_TEXTS[verb] ?? verb} ${machine.name}${other ? ` and ${peers[0]?.machine.name}` : ''}`)
+    if (verb === 'pause' || verb === 'resume') machine[verb]()
+    else if (verb === 'start' && !machine.isUp) process.start()
+    else if (verb === 'kill') process.killProcess()
+    else if (verb === 'lead' && process instanceof ServerNode) {
+      process.moveLeader(process.id, (outcome) => outcome instanceof Error && this.note(machine.name, outcome.message))
+    } else if (verb !== 'start') {
+      const change = verb === 'cut' || verb === 'isolate' ? 'cut' : 'mend'
+      for (const { machine: peer } of peers.filter((one) => one.machine !== machine)) {
+        this.network[change](machine.address, peer.address)
+        this.network[change](peer.address, machine.address)
+      }
+    }
+  }
+
+  private beginStep(): void {
+    const step = this.steps[this.progress.length]
+    if (step === undefined || (this.progress.at(-1)?.status ?? 'passed') !== 'passed') return
+    this.progress.push({ beganMs: this.nowMs, status: 'running', finding: '' })
+    this.playing = this.play(step, this.nowMs)
+  }
+
+  /** Yields to wait for the next event, and returns the step's finding. */
+  private *play({ script = [], check }: Step, sinceMs: number): Iterator<void, string> {
+    let command: Call | undefined
+    for (const item of script) {
+      while (command?.endedMs === null || (typeof item === 'function' && !item(this))) yield
+      if (typeof item === 'function') continue
+      let isPerformed = false
+      this.world.after(0, () => this.perform(item))
+      this.world.after(0, () => (isPerformed = true))
+      while (!isPerformed) yield
+      command = item[0] === 'type' ? this.client(item[1]).calls.at(-1) : undefined
+    }
+    for (; ; yield) {
+      const finding = check(this, sinceMs)
+      if (finding !== false) return finding
+    }
+  }
+
+  private afterEvent(): void {
+    // The world also calls this wherever the page stops and continues, which must not matter to a check.
+    if (this.seenEventCount === this.world.eventCount) return
+    this.seenEventCount = this.world.eventCount
+    for (const member of this.members) {
+      member.update()
+      const { role, machine } = member
+      const previous = this.roles.get(member)
+      if (role === previous) continue
+      this.roles.set(member, role)
+      if (role === 'looking') this.note(machine.name, 'looks for a leader')
+      else if (role !== 'down') this.note(machine.name, `${ROLE_TEXTS[role] ?? role} in epoch ${member.epoch}`)
+    }
+    const progress = this.progress.at(-1)
+    if (progress?.status !== 'running') return
+    const { done, value } = this.playing?.next() ?? {}
+    if (done) Object.assign(progress, { status: 'passed', finding: value })
+    else if (this.nowMs > progress.beganMs + STEP_LIMIT_MS) progress.status = 'failed'
+  }
+}

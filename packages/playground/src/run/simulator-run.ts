@@ -1,0 +1,68 @@
+// A scenario of the simulator, with all its invariants. The run suspends itself whenever it reaches the time that the page allows.
+
+import { type Machine, type Outcome, type RunParts, type Scenario, simulate } from '@tskeeper/simulator'
+import { Run } from './run.ts'
+
+export class SimulatorRun extends Run {
+  readonly clientMachines: readonly Machine[]
+  /** Null until the run has passed or failed. */
+  outcome: Outcome | null = null
+  private mayRun: (nextMs: number) => boolean = () => false
+  private resume: () => void = () => {}
+  private onSuspended: () => void = () => {}
+  /** The simulator's clock stays at its last event while it is suspended. This is the time that the page has asked for. */
+  private limitMs = 0
+
+  private constructor({ network, nodes, clients, transcript }: RunParts) {
+    super(network, nodes, transcript)
+    this.clientMachines = clients
+    this.world.hold = (nextMs) => {
+      for (const member of this.members) member.update()
+      if (this.mayRun(nextMs)) return null
+      this.onSuspended()
+      return new Promise((resolve) => (this.resume = resolve))
+    }
+  }
+
+  /** Rejects if the simulator cannot set up the scenario. Only one such run may be open at a time. */
+  static open(scenario: Scenario): Promise<SimulatorRun> {
+    return new Promise((resolve, reject) => {
+      let run: SimulatorRun
+      const onStart = (parts: RunParts): void => {
+        run = new SimulatorRun(parts)
+        run.onSuspended = () => resolve(run)
+      }
+      simulate(scenario, { isTranscriptKept: true, onStart }).then((outcome) => {
+        run.outcome = outcome
+        run.onSuspended()
+      }, reject)
+    })
+  }
+
+  override get nowMs(): number {
+    return this.isOver ? this.world.nowMs : Math.max(this.limitMs, this.world.nowMs)
+  }
+
+  get isOver(): boolean {
+    return this.outcome !== null
+  }
+
+  async advance(untilMs: number, isDone: () => boolean = () => false): Promise<void> {
+    if (this.isOver) return
+    this.mayRun = (nextMs) => {
+      if (isDone()) return false
+      if (nextMs > untilMs) this.limitMs = untilMs
+      return nextMs <= untilMs
+    }
+    await new Promise<void>((resolve) => {
+      this.onSuspended = resolve
+      this.resume()
+    })
+  }
+
+  /** The simulator undoes its changes to the server's limits only when its run ends. */
+  async close(): Promise<void> {
+    this.world.fail(new Error('the run was abandoned'))
+    await this.advance(Number.POSITIVE_INFINITY)
+  }
+}

@@ -1,0 +1,122 @@
+// Records the messages on the virtual network. It only listens, so a run is the same with and without it.
+
+import { ByteReader } from '@tskeeper/protocol/server'
+import { CLIENT_PORT, type ConnectionTap, ELECTION_PORT, type Machine, type VirtualNetwork } from '@tskeeper/simulator'
+import { type Content, clientDecoder, type Decoder, electionDecoder, quorumDecoder } from './messages.ts'
+
+/** The number of messages that stay in the history, without heartbeats. */
+const HISTORY_MAX = 2000
+
+export interface Message extends Content {
+  readonly id: number
+  readonly from: Machine
+  readonly to: Machine
+  readonly sentMs: number
+  /** The time at which the receiver read the message, or at which its connection closed. */
+  endedMs: number | null
+  isLost: boolean
+}
+
+export class Traffic {
+  readonly underWay: Set<Message> = new Set()
+  /** Oldest first, without heartbeats. */
+  readonly history: Message[] = []
+  /** The server that has accepted each client's session, while their connection is open. */
+  readonly connections: Map<Machine, { readonly server: Machine }> = new Map()
+  /** The times at which messages ended their way, without heartbeats. */
+  readonly arrivalsMs: number[] = []
+  private readonly network: VirtualNetwork
+  private count = 0
+
+  constructor(network: VirtualNetwork, servers: readonly { readonly machine: Machine }[]) {
+    this.network = network
+    const { tap } = network
+    // I/O threads accept connections with a view of their machine.
+    const own = (view: Machine): Machine => servers.find(({ machine }) => machine.name === view.name)?.machine ?? view
+    network.tap = (server, port, near, client) => this.opened(client, own(server), port, tap(server, port, near, client))
+  }
+
+  /** `checks` is the simulator's own tap. */
+  private opened(client: Machine, server: Machine, port: number, checks: ConnectionTap | null): ConnectionTap {
+    const connection = { server }
+    const [up, down] = [this.direction(client, server, port, true), this.direction(server, client, port, false)]
+    const close = (): void => {
+      for (const { pending } of [up, down]) for (const { message } of pending.splice(0)) this.end(message, true)
+      up.isClosed = down.isClosed = true
+      if (this.connections.get(client) === connection) this.connections.delete(client)
+    }
+    const receive = (way: Direction, length: number): void => {
+      way.receivedBytes += length
+      for (let next = way.pending[0]; next !== undefined && next.end <= way.receivedBytes; next = way.pending[0]) {
+        way.pending.shift()
+        this.end(next.message, false)
+        if (next.message.kind === 'connected') this.connections.set(client, connection)
+      }
+    }
+    return {
+      clientSent: both(checks?.clientSent, (bytes) => this.send(up, bytes)),
+      serverSent: both(checks?.serverSent, (bytes) => this.send(down, bytes)),
+      clientReceived: both(checks?.clientReceived, (length) => receive(down, length)),
+      serverReceived: (length) => receive(up, length),
+      clientClosed: both<void>(checks?.clientClosed, close),
+      serverClosed: both<void>(checks?.serverClosed, close),
+      serverCloses: () => checks?.serverCloses(),
+    }
+  }
+
+  private direction(from: Machine, to: Machine, port: number, isUp: boolean): Direction {
+    const decode = port === CLIENT_PORT ? clientDecoder(isUp) : port === ELECTION_PORT ? electionDecoder(isUp) : quorumDecoder()
+    return { from, to, decode, pending: [], rest: new Uint8Array(0), decodedBytes: 0, receivedBytes: 0, isClosed: false }
+  }
+
+  private send(way: Direction, bytes: Uint8Array): void {
+    if (way.isClosed) return
+    const input = new ByteReader(new Uint8Array(Buffer.concat([way.rest, bytes])))
+    let start = 0
+    for (let content = way.decode(input); content !== null; content = way.decode(input)) {
+      start = input.position
+      if (content !== 'skipped') way.pending.push({ message: this.add(way, content), end: way.decodedBytes + start })
+    }
+    way.decodedBytes += start
+    way.rest = input.bytes.subarray(start)
+  }
+
+  private end(message: Message, isLost: boolean): void {
+    Object.assign(message, { endedMs: this.network.world.nowMs, isLost })
+    this.underWay.delete(message)
+    if (message.family !== 'heartbeat') this.arrivalsMs.push(this.network.world.nowMs)
+  }
+
+  private add({ from, to }: Direction, content: Content): Message {
+    const message = { ...content, id: this.count++, from, to, sentMs: this.network.world.nowMs, endedMs: null, isLost: false }
+    this.underWay.add(message)
+    if (content.family !== 'heartbeat' && this.history.push(message) > 2 * HISTORY_MAX) this.history.splice(0, HISTORY_MAX)
+    return message
+  }
+
+  isCut({ from, to }: Pick<Message, 'from' | 'to'>): boolean {
+    return this.network.isCut(from.address, to.address)
+  }
+
+  /** The share of its way that a message has covered, from its link's mean delay. Above 1, it is overdue. */
+  progressOf({ from, to, sentMs }: Message, nowMs: number): number {
+    const { weather } = this.network
+    const delayMs = (weather.latencyMinMs + weather.latencyMaxMs) / 2 + this.network.extraMs(from.address, to.address)
+    return (nowMs - sentMs) / delayMs
+  }
+}
+
+/** One direction of a connection. */
+interface Direction extends Pick<Message, 'from' | 'to'> {
+  readonly decode: Decoder
+  /** Each message with the offset of its end in the stream. */
+  readonly pending: { readonly message: Message; readonly end: number }[]
+  rest: Uint8Array
+  decodedBytes: number
+  receivedBytes: number
+  isClosed: boolean
+}
+
+function both<T>(first: ((value: T) => void) | undefined, second: (value: T) => void): (value: T) => void {
+  return (value) => [first, second].forEach((listener) => listener?.(value))
+}

@@ -1,0 +1,114 @@
+import { scenarioOfSeed, simulate } from '@tskeeper/simulator'
+import { expect, test } from 'vitest'
+import { LINK_LENGTH_MAX, parseLink } from '../src/link.ts'
+import type { Action } from '../src/run/sandbox.ts'
+import type { SimulatorRun } from '../src/run/simulator-run.ts'
+import { failingScenario, open } from './play.ts'
+
+async function freePlay(link: string, ...actions: Action[]) {
+  const { player, address } = await open(`#view=free${link}`)
+  for (const action of actions) {
+    await player.act(action)
+    await player.seek((player.run?.nowMs ?? 0) + 1500)
+  }
+  return { player, address, run: player.sandbox as NonNullable<typeof player.sandbox> }
+}
+
+test('commands reach the ensemble, and watches fire', async () => {
+  const lines = ['create /a one two', 'ls -w /a', 'create -e -s /a/n', 'get -w /a', 'set /a 3', 'delete /a', 'get /b', 'unlock']
+  const { run } = await freePlay('&voters=5&observers=1', ...lines.map((line): Action => ['type', 'B', line]))
+  expect(run.client('B').calls.map(({ result, error }) => result ?? error)).toEqual([
+    ...['created /a', '[]', 'created /a/n0000000000', '"one two"', 'version 1'],
+    ...['NOT_EMPTY', 'NO_NODE', 'this client holds no lock'],
+  ])
+  expect(run.client('B').watchEvents.map(({ type }) => type)).toEqual(['children', 'changed'])
+  expect(run.member(6).role).toBe('observer')
+  expect(run.member(6).tree(9)).toEqual([
+    { path: '/a', data: '3', isEphemeral: false },
+    { path: '/a/n0000000000', data: '', isEphemeral: true },
+  ])
+})
+
+test('a write is shown with the messages of the protocol', async () => {
+  const { run } = await freePlay('', ['type', 'A', 'create /a'])
+  const messages = run.traffic.history.filter(
+    ({ sentMs, from, to }) => sentMs >= 2000 && [from.name, to.name].includes('server 1'),
+  )
+  expect(messages.map(({ label }) => label)).toEqual(['create', 'request', 'proposal 1:4', 'ack 1:4', 'commit 1:4', 'reply'])
+  expect(messages[2]?.fields).toMatchObject({ zxid: '1:4 (0x100000004)', change: 'create /a' })
+})
+
+test('the leader moves, and a cut link or a pause keeps a write from a server', async () => {
+  const { run } = await freePlay('&voters=5', ['lead', '1'], ['pause', '4'], ['cut', '1', '3'], ['type', 'A', 'create /a x'])
+  expect(run.leader?.id).toBe(1)
+  expect(run.members.map((member) => member.dataOf('/a'))).toEqual(['x', 'x', null, null, 'x'])
+})
+
+test('going back is a replay, the actions ahead happen again, and a new action replaces them', async () => {
+  const { player, run } = await freePlay('', ['type', 'A', 'create /a x'], ['kill', '3'])
+  await player.seek(2050)
+  await player.forward()
+  const before = [player.run?.nowMs, player.run?.hash]
+  await player.forward()
+  await player.back()
+  expect([player.run?.nowMs, player.run?.hash]).toEqual(before)
+  expect(player.sandbox?.member(3).role).toBe('leader')
+  await player.seek(run.nowMs)
+  expect(player.run?.hash).toBe(run.hash)
+  await player.seek(2500)
+  await player.act(['kill', '1'])
+  expect(player.link.actions.map((action) => action.join(' '))).toEqual(['2000 type A create /a x', '2500 kill 1'])
+})
+
+test('an action that would make the link too long is refused', async () => {
+  const { player, address } = await open('#view=free')
+  while (player.problem === '') await player.act(['type', 'A', `get /${'é'.repeat(150)}`])
+  expect(player.problem).toContain('This run is full')
+  expect(parseLink(address.text).actions).toHaveLength(8)
+})
+
+test.each([
+  ['view=nothing', 'There is no view "nothing"'],
+  ['voters=6', '"voters" must be a whole number from 3 to 5, not "6"'],
+  ['seed=1.5', '"seed" must be a whole number'],
+  ['at=1e9', '"at" must be a number from 0 to 300000, not "1e9"'],
+  ['do=[[1,', 'must be a list of actions'],
+  ['do=[[5,"step"],[4,"step"]]', 'Action 2 must begin with a time from 5'],
+  ['do=[[1,"kill","4"]]', 'Action 1 is not possible'],
+  ['do=[[1,"constructor","1"]]', 'Action 1 is not possible'],
+  ['do=[[1,"type","A","toString /"]]', 'There is no command "toString"'],
+  ['do=[[1,"type","A","set /a"]]', 'does not have the form: set /path data'],
+  ['do=[[1,"type","A","get -e /a"]]', 'does not have the form: get [-w] /path'],
+  [`do=[${Array(201).fill('[1,"step"]').join()}]`, 'may have 200 actions, not 201'],
+  ['x'.repeat(LINK_LENGTH_MAX), 'may have 8000 characters, not 8001'],
+])('bad link %# is refused with its reason', (text, reason) => {
+  expect(() => parseLink(`#${text}`)).toThrow(reason)
+})
+
+test("stepping through a simulator's run, forth and back, does not change it", async () => {
+  const { player } = await open('#view=simulator&seed=3&at=900')
+  await player.back()
+  player.speed = 10
+  await player.toggle()
+  while (!player.run?.isOver) {
+    await player.frame(41)
+    for (const member of player.run?.members ?? []) expect(member.log(4).length + (member.tree(9)?.length ?? 0)).toBeLessThan(14)
+  }
+  await player.pause()
+  expect(player.run.hash).toBe((await simulate(scenarioOfSeed(3))).hash)
+})
+
+test('a scenario from a file stops at its failure, and steps back from there', async () => {
+  const { failure, virtualMs } = await simulate(failingScenario())
+  const { player } = await open('')
+  await player.openFile(new File([JSON.stringify(failingScenario())], 'short.json'))
+  await player.finish()
+  expect(failure?.message).toMatch(/^connections are kept/)
+  expect((player.run as SimulatorRun).outcome).toMatchObject({ failure, virtualMs })
+  await player.back()
+  expect(player.run?.isOver).toBe(false)
+  expect(player.run?.nowMs).toBeLessThan(virtualMs)
+  await player.openFile(new File(['{"seed":1}'], 'other.json'))
+  expect(player.problem).toMatch(/^other.json is not a scenario.*it needs a seed, traits/)
+  await player.open('')
+})
