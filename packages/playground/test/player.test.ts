@@ -44,6 +44,14 @@ test('the leader moves, and a cut link or a pause keeps a write from a server', 
   expect(run.members.map((member) => member.dataOf('/a'))).toEqual(['x', 'x', null, null, 'x'])
 })
 
+test('followers first report a silent leader, and then vote', async () => {
+  const { run } = await freePlay('', ['pause', '3'])
+  const labels = run.traffic.history
+    .filter(({ family, sentMs }) => family === 'election' && sentMs > 2000)
+    .map(({ label }) => label)
+  expect([labels[0], labels.at(-1)]).toEqual(['3 is silent', 'vote for 2'])
+})
+
 test('going back is a replay, the actions ahead happen again, and a new action replaces them', async () => {
   const { player, run } = await freePlay('', ['type', 'A', 'create /a x'], ['kill', '3'])
   await player.seek(2050)

@@ -80,7 +80,7 @@ export function Picture({ run, hasHeartbeats, selectedId, onSelect }: PicturePro
     if (!places.has(from) || !places.has(to) || !from.isUp || (family === 'heartbeat' && !hasHeartbeats)) return null
     const rank = counts.get(from.name + to.name) ?? 0
     counts.set(from.name + to.name, rank + 1)
-    if (rank >= LINK_MESSAGES_MAX) return null
+    if (rank >= (traffic.isCut(message) ? 1 : LINK_MESSAGES_MAX)) return null
     const [[x1, y1], [x2, y2]] = [placeOf(from), placeOf(to)]
     const length = Math.hypot(x2 - x1, y2 - y1)
     const [dx, dy] = [(x2 - x1) / length, (y2 - y1) / length]

@@ -17,7 +17,9 @@ export interface Content {
 /** Consumes one message. Returns null if it is incomplete, and `skipped` for bytes that are no message. */
 export type Decoder = (input: ByteReader) => Content | 'skipped' | null
 
-const PACKETS: Readonly<Record<string, string>> = {
+const MEANINGS: Readonly<Record<string, string>> = {
+  vote: 'The sender names the best candidate that it knows: highest epoch, then newest zxid, then highest number.',
+  silence: 'The sender no longer hears its leader. When a majority agrees, a new election begins.',
   request: "A server passes its client's write or sync to the leader, which puts them in order.",
   proposal: 'The leader has numbered a change, and asks the follower to store it.',
   ack: 'The sender confirms that it has everything up to this zxid on its disk.',
@@ -70,10 +72,10 @@ export function electionDecoder(hasHandshake: boolean): Decoder {
     const vote = wire.readElectionNotification(frame)
     if (vote === null) return 'skipped'
     const candidate = vote.leader < 0 ? 'nobody' : vote.leader
-    const meaning = 'The sender names the best candidate that it knows: highest epoch, then newest zxid, then highest number.'
+    const [kind, label] = vote.isLeaderMissed ? ['silence', `${candidate} is silent`] : ['vote', `vote for ${candidate}`]
     const history = { "candidate's epoch": Math.max(vote.peerEpoch, 0), "candidate's zxid": zxidField(vote.zxid) }
     const fields = { candidate, ...history, round: vote.electionEpoch, 'sender is': nameIn(wire.PeerState, vote.state) }
-    return { kind: 'vote', family: 'election', label: `vote for ${candidate}`, meaning, fields, zxid: vote.zxid }
+    return { kind, family: 'election', label, meaning: MEANINGS[kind] ?? '', fields, zxid: vote.zxid }
   }
 }
 
@@ -101,7 +103,7 @@ export function quorumDecoder(): Decoder {
     if (name === 'request')
       Object.assign(fields, { session: hexText(request.readLong()), xid: request.readInt() }, operationOf(request))
     const label = ['proposal', 'ack', 'commit', 'inform'].includes(name) ? `${name} ${zxidText(span.zxid)}` : name
-    const meaning = PACKETS[name] ?? 'A packet between a leader and another server.'
+    const meaning = MEANINGS[name] ?? 'A packet between a leader and another server.'
     return {
       kind: name,
       family: name === 'ping' || name === 'lease' ? 'heartbeat' : 'replication',
