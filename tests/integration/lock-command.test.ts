@@ -148,6 +148,11 @@ test.runIf(process.platform === 'linux')("the command gets the caller's variable
     ...env,
     TSKEEPER_FENCING_TOKEN: expect.stringMatching(/^\d+$/),
   })
+  const large = Object.fromEntries(Array.from({ length: 9 }, (_, index) => [`V${index}`, env.LONG]))
+  const probe = ['sh', '-c', 'echo $V8 $PASSWORD']
+  expect(await output(launcher, [...lock, ...probe], { ...env, ...large })).toBe(`${env.LONG}\n`)
+  const limited = ['-c', 'ulimit -v 2000000; "$@"', '-', launcher, ...lock, 'echo', 'ran']
+  expect(await output('bash', limited, env)).toBe('ran\n')
   const command = ['bash', '-c', 'ls /proc/$$/fd; cat <&5; echo three >&3; echo forty >&40']
   const redirected = (...words: string[]) => output('bash', ['-c', '"$@" 3> file 5< <(echo five) 40>&1', '-', ...words], env)
   const direct = await redirected(...command)
@@ -172,6 +177,18 @@ test('--once-per runs the first call of a period, even if it fails, and locks th
   expect((await call()).out).toBe('ran\n')
   await zk.set('/periodic/record', 'other data')
   expect(await call()).toEqual({ code: 125, out: '', error: expect.stringContaining('/periodic/record is not the record') })
+})
+
+test('--once-per counts a waiting call in the period in which it gets the lock', async () => {
+  const lease = await new Lock(zk, '/late').acquire()
+  using run = start(['/late', '--once-per', '1ms', '--', 'echo', 'ran'])
+  await vi.waitFor(async () => expect(await zk.children('/late')).toHaveLength(2), 60_000)
+  // This run is later than the call, but in an earlier period than the release.
+  const timeMs = Date.now()
+  await zk.create('/late/record', JSON.stringify({ timeMs }))
+  await until(() => Date.now() > timeMs)
+  await lease.release()
+  expect(await run.ended).toEqual({ code: 0, out: 'ran\n', error: '' })
 })
 
 test('a signal reaches the command, which keeps the lock until it ends', async () => {

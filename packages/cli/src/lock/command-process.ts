@@ -58,7 +58,9 @@ export class CommandProcess {
   constructor(command: readonly string[], options: SpawnOptions) {
     // Connecting the thread to our stdout would make a pipe non-blocking, for the command too.
     const workerData = { command, options, cells: this.cells }
-    this.thread = new Worker(THREAD, { eval: true, workerData, stdout: true, stderr: true })
+    // By default a thread reserves more address space than `ulimit -v` may leave.
+    const resourceLimits = { codeRangeSizeMb: 4, maxYoungGenerationSizeMb: 2, stackSizeMb: 1 }
+    this.thread = new Worker(THREAD, { eval: true, workerData, resourceLimits, stdout: true, stderr: true })
     this.ready = once(this.thread, 'message')
   }
 

@@ -15,7 +15,9 @@ export function callersVariables(variables: Environment['variables']): Environme
     parts.push(part)
   if (parts.length === 0) return variables
   const entries = Buffer.from(parts.join(''), 'base64').toString().split('\0')
-  return Object.fromEntries(entries.filter((entry) => entry.includes('=')).map((entry) => entry.split(/=(.*)/s, 2)))
+  // Of a large environment only the names are saved.
+  const pairs = entries.map((entry) => (entry.includes('=') ? entry.split(/=(.*)/s, 2) : [entry, variables[entry]]))
+  return Object.fromEntries(pairs.filter(([, value]) => value !== undefined))
 }
 
 /**

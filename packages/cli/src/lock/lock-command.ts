@@ -84,8 +84,8 @@ interface Job {
   readonly values: Values<typeof SYNTAX.options>
   /** Null for no limit. */
   readonly waitMs: number | null
-  /** The period of `--once-per` in which the call was made, however long it then waits. */
-  readonly period: Period | null
+  /** The length of the periods of `--once-per`. */
+  readonly periodMs: number | null
   readonly descriptors: readonly number[]
 }
 
@@ -140,9 +140,8 @@ function readJob(args: readonly string[], environment: Environment): Job | null 
   if (process.platform === 'win32')
     throw new CommandError('tskeeper lock needs process groups, which Windows lacks. Use WSL, or Lock of @tskeeper/recipes')
   const waitMs = values.wait === undefined ? null : durationMs('--wait', values.wait, 0)
-  const lengthMs = values['once-per'] === undefined ? null : durationMs('--once-per', values['once-per'], 1, PERIOD_HOURS_MAX)
-  const period = lengthMs === null ? null : { startMs: Math.floor(Date.now() / lengthMs) * lengthMs, lengthMs }
-  return { path, command, values, waitMs, period, descriptors: callersDescriptors() }
+  const periodMs = values['once-per'] === undefined ? null : durationMs('--once-per', values['once-per'], 1, PERIOD_HOURS_MAX)
+  return { path, command, values, waitMs, periodMs, descriptors: callersDescriptors() }
 }
 
 function durationMs(option: string, text: string, leastMs: number, hoursMax: number = DURATION_HOURS_MAX): number {
@@ -253,13 +252,14 @@ async function acquire(lock: Lock, waitMs: number | null, signal: AbortSignal): 
   }
 }
 
-/** Returns null if the command may run. */
+/** Returns null if the command may run. The period is the present one, however long the call has waited for the lock. */
 async function claimPeriod(
   client: ZooKeeper,
-  { path, period }: Job,
+  { path, periodMs }: Job,
   options: Parameters<PeriodClaims['claim']>[3],
 ): Promise<Outcome | null> {
-  if (period === null) return null
+  if (periodMs === null) return null
+  const period = { startMs: Math.floor(Date.now() / periodMs) * periodMs, lengthMs: periodMs }
   const skip = (reason: string): Outcome => ({ exitCode: EXIT_NOT_OBTAINED, message: shownText(`${path} is skipped: ${reason}`) })
   try {
     const last = await (ScheduledJob as unknown as PeriodClaims).claim(client, path, period, options)
