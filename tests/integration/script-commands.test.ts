@@ -60,6 +60,7 @@ test.each([
   ['delete --force /parent/child', 2, '--force'],
   ['watch relative', 2, 'must start with /'],
   ['set /missing x', 3, 'Node does not exist: /missing'],
+  ['create /spaces hello world', 2, 'Data with spaces needs quotes'],
   ['create /parent x', 4, 'Node already exists: /parent'],
   ['delete /parent', 4, 'Node not empty: /parent'],
   ['set -v 7 /parent/child x', 5, 'version'],
@@ -81,6 +82,7 @@ test('an unreachable server gives 75, and --json prints the error', async () => 
 test('data comes from standard input byte for byte, and missing data erases nothing', async () => {
   expect(await script(String.raw`printf '\377\0\n' | t create /piped -`)).toEqual({ code: 0, out: '/piped\n', error: '' })
   expect(await textOf('/piped')).toBe('\xff\0\n')
+  expect((await script('t get -b /piped')).out).toBe('/wAK\n')
   expect(await script('echo new | t set /piped')).toEqual({ code: 0, out: '', error: '' })
   expect((await script('t set /piped; echo $?; true | t set /piped; echo $?')).out).toBe('2\n2\n')
   expect(await textOf('/piped')).toBe('new\n')

@@ -17,6 +17,7 @@ import { deleteCommand, setCommand } from './commands/write.ts'
 import { DATA_FILE, STANDARD_INPUT } from './input.ts'
 import { parseOptions } from './option-parser.ts'
 import { ShellError } from './shell-error.ts'
+import { readAcl } from './text/acl-text.ts'
 import { describeFailure } from './text/error-text.ts'
 
 type Name = 'create' | 'set' | 'delete' | 'watch'
@@ -120,6 +121,10 @@ async function callOf(command: NodeCommand, args: readonly string[], environment
       environment.error(`Warning: ${words[0]} gets no data. Add - to read standard input, or '' for empty data\n`)
     }
   }
+  if (command.name === 'create' && words[2] !== undefined && readAcl(words[2]).acl.length === 0)
+    throw new ShellError(`${words[2]} is not an ACL such as world:anyone:r. Data with spaces needs quotes`, {
+      code: 'INVALID_ACL',
+    })
   const call = new CommandCall(command, { words, options })
   validPath(command.name === 'create' && call.has('s') ? `${call.rawPath}1` : call.rawPath)
   command.check?.(call)
