@@ -77,6 +77,7 @@ test('add, remove the leader, and replace a member at a new address', { timeout:
   writeFileSync(path('member-4.incomplete/zoo.cfg'), 'tickTi')
   expect(await run(`${add} --timeout 0`)).toEqual(refusal('Still waiting for server 4'))
   expect(await json(`${add} --no-wait`)).toMatchObject({ outcome: 'prepared', filesToCopy: [{ path: path('jaas.conf') }] })
+  expect((await run(`${add} --no-wait`, { TSKEEPER_AUTH: '' })).text).toContain('needs a login')
   expect(await json('status')).toMatchObject({ voters: { count: 3 } })
   expect(['member-4', 'member-4/zoo.cfg'].map((name) => statSync(path(name)).mode & 0o777)).toEqual([0o700, 0o600])
   expect(read('member-4/zoo.cfg')).not.toContain('dynamicConfigFile')
@@ -112,6 +113,9 @@ test('add, remove the leader, and replace a member at a new address', { timeout:
   await vi.waitFor(() => read('member-2/zoo.cfg'), 30_000)
   await launch('member-2', 5)
   expect(await replaced).toMatchObject({ outcome: 'done', voters: { count: 3, upCount: 3 } })
+  // The folders of finished runs do not make a running server the new one.
+  expect(await run(replace)).toEqual(refusal('Server 2 still runs'))
+  expect(await run('member replace 4 --config server-1/zoo.cfg')).toEqual(refusal('Server 4 still runs'))
 })
 
 test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async () => {
@@ -123,6 +127,28 @@ test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async
   await launch('member-2', 2)
   expect((await run(add)).text).toContain('The ensemble has 2 voters, and tolerates 0 failures.')
   expect(await json('member remove 2')).toMatchObject({ voters: { count: 1 } })
+})
+
+test('a server whose name is loopback only on its own machine gets no vote', { timeout: 60_000 }, async () => {
+  const { run, json, address, path, read, launch, start } = await setUp(1)
+  await start()
+  const add = `member add 2 ${address(2)} --config server-1/zoo.cfg`
+  await json(`${add} --no-wait`)
+  // To the new server, server 1 seems to be on another machine, but 0.0.0.0 still leads to this one.
+  writeFileSync(
+    path('hosts.cjs'),
+    `require('node:dns/promises').lookup = async (host) => [{ address: host === '127.1' ? '127.0.0.1' : '0.0.0.0', family: 4 }]`,
+  )
+  // The short form counts as a name, and needs no name server.
+  mkdirSync(path('named'))
+  writeFileSync(path('named/zoo.cfg'), read('member-2/zoo.cfg').replace('server.2=127.0.0.1', 'server.2=127.1'))
+  await launch('named', 2, { NODE_OPTIONS: `--require ${path('hosts.cjs')}` })
+  const cause = 'its name 127.1 resolves to 127.0.0.1 on this machine.'
+  expect(await run(add)).toEqual(refusal(`${cause} Map the name`))
+  expect(await json('status')).toMatchObject({ voters: { count: 1 } })
+  expect(await run(`doctor --server ${address(2).split(':', 2).join(':')}`)).toMatchObject({
+    text: expect.stringContaining(cause),
+  })
 })
 
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {
@@ -164,4 +190,22 @@ test('without reconfigEnabled it prints the steps, and then checks them', { time
     await json('status --wait')
   }
   expect(await json(add)).toMatchObject({ outcome: 'done', voters: { count: 4, upCount: 4 } })
+})
+
+test('the manual steps also work for a list in a dynamic file', { timeout: 120_000 }, async () => {
+  const { run, json, path, read, launch, start, servers } = await setUp(3)
+  await start()
+  const edit = (file: string, line: RegExp) => writeFileSync(file, readFileSync(file, 'utf8').replace(line, ''))
+  await Promise.all([...servers.values()].map((server) => server.stop()))
+  for (const id of [1, 2, 3]) edit(path(`server-${id}/zoo.cfg`), /reconfigEnabled=true/)
+  await start()
+  expect((await run('member remove 3')).text).toContain('the file that dynamicConfigFile in its zoo.cfg names')
+  await servers.get(3).stop()
+  for (const id of [1, 2]) {
+    edit(/dynamicConfigFile=(.*)/.exec(read(`server-${id}/zoo.cfg`))?.[1] ?? '', /server\.3=.*/)
+    await servers.get(id).stop()
+    await launch(`server-${id}`, id)
+    await json('status --wait')
+  }
+  expect(await json('member remove 3')).toMatchObject({ outcome: 'done', voters: { count: 2 } })
 })

@@ -21,7 +21,7 @@ import {
   warnOfJavaLogging,
 } from './config/system-properties.ts'
 import { SERVER_VERSION, VERSION_TEXT } from './config/version.ts'
-import { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './own-loopback.ts'
+import { LOOPBACK_REMEDY, loopbackAtStart, whyOnLoopbackOnly } from './own-loopback.ts'
 import { ConsoleLogger, type LogFormat, type LogLevel } from './runtime/node/console-logger.ts'
 import { hasSharedPorts, permissionObstacle, tuneEngine, usualThreadCount } from './runtime/node/engine.ts'
 import { explainListening } from './runtime/node/listen-trouble.ts'
@@ -113,7 +113,10 @@ async function runUntilStopped(argv: readonly string[], launcher: Launcher | und
     warnOfJavaLogging(launch, process.env, logger)
     announceRole(config, logger, isQuickstart)
     // Not awaited, because a slow name server must not delay the start.
-    void whyOnLoopbackOnly(config).then((reason) => reason !== null && logger.warn(`${reason} ${LOOPBACK_REMEDY}`))
+    void whyOnLoopbackOnly(config).then((reason) => {
+      loopbackAtStart.reason = reason
+      if (reason !== null) logger.warn(`${reason} ${LOOPBACK_REMEDY}`)
+    })
     tuneEngine()
     const server = await startServer(withThreads(config), { runtime, logger })
     if (isQuickstart) greet(config, server)

@@ -6,6 +6,9 @@ import { isLoopback } from './security/auth/ip-provider.ts'
 export const LOOPBACK_REMEDY =
   "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
 
+/** What this process found at its start, when it bound the ports. A later change of /etc/hosts does not move them. */
+export const loopbackAtStart: { reason: string | null } = { reason: null }
+
 /** Null unless this member's name resolves only to loopback, while another member is on another machine. Never rejects. */
 export async function whyOnLoopbackOnly(
   { isDistributed, membership, myId, quorum }: Pick<ServerConfig, 'isDistributed' | 'membership' | 'myId' | 'quorum'>,

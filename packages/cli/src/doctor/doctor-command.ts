@@ -88,12 +88,13 @@ async function examine({ values, positionals }: DoctorArguments, environment: En
   const ownName = own?.config ? await examineOwnName(own.config) : null
   const members = await Promise.all(asked.members.map((member) => withDigests(member, connector)))
   const facts = { ...asked, members, followerCount: await followerCountOf(members, connector), file: own?.facts ?? null }
+  const isNew = ({ problem }: { problem: string }): boolean => members.every((each) => each.diagnosis?.loopback_only !== problem)
   return {
     facts,
     searches: values.security ? await openNodeChecks(facts, connector) : [],
     keytabs,
     ownName,
-    nextStart: configPath !== null && own?.config ? await examineStart(own.config, environment) : null,
+    nextStart: configPath !== null && own?.config ? (await examineStart(own.config, environment)).filter(isNew) : null,
   }
 }
 

@@ -8,7 +8,6 @@ import {
   EXPORTER_MISSING,
   EXPORTER_PACKAGE,
   findPackage,
-  LOOPBACK_REMEDY,
   logStartWarnings,
   sharedLimits,
   whyOnLoopbackOnly,
@@ -19,6 +18,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../environment.ts'
 import type { FileFacts } from '../members/facts.ts'
 import { readLaunchSettings } from '../server/launch-settings.ts'
+import { loopbackFinding } from './checks/ports.ts'
 import type { Finding, Severity } from './finding.ts'
 
 /** The file that the launcher scripts would use; null if it does not exist. */
@@ -100,10 +100,9 @@ export async function examineStart(
     'No other server can take over.',
     'If it should be a member of an ensemble, add the server.N lines.',
   )
-  const isolated = finding('error', 'Members on other machines cannot connect to it, so there may be no quorum.', LOOPBACK_REMEDY)
   const loopback = await whyOnLoopbackOnly(config)
   return [
-    ...(loopback === null ? [] : [isolated(loopback)]),
+    ...(loopback === null ? [] : [loopbackFinding(loopback)]),
     ...errors.map((error) => (/EACCES|permission denied/i.test(error) ? unread(error) : failing(error))),
     ...[...warnings].map((warning) => (HARMLESS.test(warning) ? harmless(warning) : logged(warning))),
     ...(config.isDistributed ? [] : [alone('The file defines no quorum, so the server runs in standalone mode.')]),

@@ -1,9 +1,17 @@
-// `tskeeper member add|replace|remove`. The command keeps no state: each round looks at the ensemble and takes the next step that is
-// missing. So a second run continues an interrupted one.
+// `tskeeper member add|replace|remove`. Each round looks at the ensemble and takes the next step that is missing.
+// So a second run continues an interrupted one.
 
-import { existsSync } from 'node:fs'
+import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { isAnyAddress, type Member, type Membership, makeQuorumVerifier, quorumStatus, serverNames } from '@tskeeper/server/tools'
+import {
+  isAnyAddress,
+  LOOPBACK_REMEDY,
+  type Member,
+  type Membership,
+  makeQuorumVerifier,
+  quorumStatus,
+  serverNames,
+} from '@tskeeper/server/tools'
 import { SERVER_OPTIONS } from '../admin-options.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
@@ -74,6 +82,11 @@ export async function runMember(args: readonly string[], environment: Environmen
   const result = action === 'remove' ? await job.remove() : await job.join(action === 'replace', address)
   if (values.json) environment.out(`${JSON.stringify(result, null, 2)}\n`)
   return 0
+}
+
+/** This file shows that an unfinished run has passed the checks, so a server that runs is the new one. */
+function unfinishedMarker(folder: string, isReplacement: boolean): string {
+  return resolve(folder, isReplacement ? '.replacing' : '.adding')
 }
 
 class Job {
@@ -157,9 +170,14 @@ class Job {
       }
       const own = await lookAt(newcomer, this.view, this.connector)
       if (own?.facts.diagnosis != null) await this.requireProtections([own.facts])
+      // Such a server follows, but no member could follow it.
+      const loopback = own?.facts.diagnosis?.loopback_only
+      if (loopback != null) throw new CommandError(`${loopback} ${LOOPBACK_REMEDY}\nRun the same command again to continue.`)
       const isInSync = standing.hasQuorum && own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone'
-      if (isInSync && isListed && pending.length === 0)
+      if (isInSync && isListed && pending.length === 0) {
+        rmSync(unfinishedMarker(files.folder, isReplacement), { force: true })
         return { ...this.report('done', membership, `Server ${id} is a member, and in sync.`), ...files }
+      }
       if (!isInSync && !isExplained) this.explainStart(newcomer, files.filesToCopy)
       isExplained = true
       if (this.isManual && (!isListed || pending.length > 0))
@@ -206,8 +224,8 @@ class Job {
     const newcomer = planMember({ id, address, role, folder, dataDir: options['data-dir'] }, membership, source)
     const isMoved = old === undefined || lineOf({ ...old, role }) !== lineOf(newcomer.member)
     if (isMoved) this.requirePlainList()
-    // A folder shows that an earlier run has passed these checks, so a server that runs is the new one.
-    const isResumed = !isMoved && existsSync(folder)
+    const marker = unfinishedMarker(folder, isReplacement)
+    const isResumed = !isMoved && existsSync(marker)
     if (!isReplacement && old !== undefined && (isMoved || (old.role === 'observer' && !isResumed)))
       throw new CommandError(
         `The id ${id} is taken by ${lineOf(old)}. Choose an id that no server has had, or use member replace`,
@@ -222,8 +240,13 @@ class Job {
           `Server ${id} still runs. The others have a quorum, so stop it for good, and run this command again`,
         )
     }
-    if (isReplacement || isMoved || isResumed) writeFolder(newcomer)
-    else if (!reliableIds(view).includes(id))
+    // Only the change itself proves the permission, which may also come from a certificate or an address.
+    if (isMoved && !this.isManual && !options.auth && !environment.variables['TSKEEPER_AUTH'])
+      connector.warn("the change of the list usually needs a login. Set TSKEEPER_AUTH='digest super:PASSWORD'")
+    if (isReplacement || isMoved || isResumed) {
+      writeFolder(newcomer)
+      writeFileSync(marker, '')
+    } else if (!reliableIds(view).includes(id))
       throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)
     return newcomer
   }
@@ -267,7 +290,7 @@ class Job {
   private requirePlainList(): void {
     if (this.view.membership.hierarchy !== null)
       throw new CommandError(
-        'The ensemble has groups or weights, which this command cannot change. Edit the list in each zoo.cfg',
+        'The ensemble has groups or weights, which this command cannot change. Edit the list in each zoo.cfg, or in its dynamicConfigFile',
       )
   }
 
@@ -293,7 +316,7 @@ class Job {
     const leader = this.view.standing.leader?.facts.id
     const order = pending.toSorted((one, other) => Number(one === leader) - Number(other === leader))
     return `The members lack reconfigEnabled=true, so their list was not changed.
-${edit} the zoo.cfg of each other member.
+${edit} the list of each other member: the file that dynamicConfigFile in its zoo.cfg names, or else zoo.cfg itself.
 Restart them one at a time, in the order ${order.join(', ')}. Wait until each serves again. Then repeat this command to check the result.
 While no further voter may fail, each restart interrupts the service.`
   }

@@ -73,6 +73,8 @@ export interface Diagnosis {
   /** Oldest first. */
   readonly digests?: readonly { readonly zxid: number; readonly digest: number }[]
   readonly digest_differs?: boolean
+  /** Why other machines cannot reach its peer ports. Missing in earlier releases. */
+  readonly loopback_only?: string | null
   readonly client_port: number
   readonly secure_client_port: number
   readonly membership: string | null

@@ -8,6 +8,7 @@ import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
+import { loopbackAtStart } from '../../../own-loopback.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/machine.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
@@ -49,6 +50,7 @@ export const diagnosis: Command = defineCommand(
     client_port: view.clientPort,
     secure_client_port: view.secureClientPort,
     membership: view.ensemble === null ? null : formatMembership(view.ensemble.membership),
+    loopback_only: loopbackAtStart.reason,
     limits: sharedLimits(config),
     acl_inherit: config.inheritingPaths.join(),
     ...filesOf(config, runtime.disk, view),
