@@ -197,7 +197,8 @@ test('a signal reaches the command, which keeps the lock until it ends', async (
     '--',
     'sh',
     '-c',
-    'trap "echo TERM; read line; exit 3" TERM; sleep 100 & echo $$; while :; do wait; done',
+    // A forked shell still has the trap and would lose the signal, so the child reports the start.
+    'trap "echo TERM; read line; exit 3" TERM; sh -c "echo $$; exec sleep 100" & while :; do wait; done',
   ])
   await run.started()
   run.child.kill('SIGTERM')
