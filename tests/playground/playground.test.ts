@@ -95,6 +95,12 @@ test.each(LESSONS)('the lesson $id is played by keyboard, with the same results 
   expect(new URL(page.url()).hash).toBe(expected.address.text)
 })
 
+test('"Start again" leaves the focus on the button of the first step', async () => {
+  await playground.open('#view=write&at=2100&do=[[2000,"step"]]')
+  await press('Start again')
+  await page.locator('#next:focus').getByText('Send create /config v1').waitFor()
+})
+
 test('20 seeds of the simulator give the same hash as in Node', async () => {
   for (const seed of SEEDS) {
     const [{ hash }] = await Promise.all([
@@ -170,7 +176,9 @@ test("a link's length and time are bounded, and time ends at its bound", async (
   expect(await page.getByRole('alert').textContent()).toContain('from 0 to 300000')
   await playground.open('#view=free&at=299999')
   await page.getByRole('button', { name: 'Next message' }).click()
+  await page.getByText('This run has reached its limit of 300 s').waitFor()
   await page.getByRole('button', { name: 'Kill: server 1' }).click()
-  await page.getByText('This run is full').waitFor()
+  await playground.settle()
+  expect(await page.getByRole('alert').textContent()).toContain('limit of 300 s')
   expect(await page.textContent('#clock')).toBe('300.000 s')
 })

@@ -48,9 +48,8 @@ export function parseLink(text: string): Link {
     const given = values.get(name) ?? String(fallback)
     const value = given === '' ? Number.NaN : Number(given)
     if (value >= min && value <= max && (name === 'at' || Number.isInteger(value))) return value
-    throw new Error(
-      `"${name}" must be a ${name === 'at' ? '' : 'whole '}number from ${min} to ${max}, not "${given.slice(0, 60)}".`,
-    )
+    const kind = name === 'at' ? 'number' : 'whole number'
+    throw new Error(`"${name}" must be a ${kind} from ${min} to ${max}, not "${given.slice(0, 60)}".`)
   }
   const link = {
     view,

@@ -21,12 +21,31 @@ test('commands reach the ensemble, and watches fire', async () => {
     ...['created /a', '[]', 'created /a/n0000000000', '"one two"', 'version 1'],
     ...['NOT_EMPTY', 'NO_NODE', 'this client holds no lock'],
   ])
-  expect(run.client('B').watchEvents.map(({ type }) => type)).toEqual(['children', 'changed'])
+  const events = run.story(99).filter(({ who, text }) => who === 'client B' && text.startsWith('gets a watch event'))
+  expect(events.map(({ text }) => text.split(': ')[1])).toEqual(['/a has other children', '/a changed'])
   expect(run.member(6).role).toBe('observer')
   expect(run.member(6).tree(9)).toEqual([
     { path: '/a', data: '3', isEphemeral: false },
     { path: '/a/n0000000000', data: '', isEphemeral: true },
   ])
+})
+
+test('a flag counts after the path too, and is never stored as data', async () => {
+  const { run } = await freePlay('', ['type', 'A', 'create /z -e'], ['type', 'A', 'create /n -5'])
+  expect(run.member(1).tree(9)).toEqual([
+    { path: '/n', data: '-5', isEphemeral: false },
+    { path: '/z', data: '', isEphemeral: true },
+  ])
+  expect(() => parseLink('#do=[[1,"type","A","create /z -w"]]')).toThrow('does not have the form: create [-e] [-s]')
+})
+
+test('a run says that it has reached its last moment', async () => {
+  const { player } = await open('#view=free&at=299990')
+  expect(player.problem).toBe('')
+  await player.toggle()
+  await player.frame(100)
+  await player.pause()
+  expect(player.problem).toContain('limit of 300 s')
 })
 
 test('a write is shown with the messages of the protocol', async () => {

@@ -1,9 +1,7 @@
 // What a lesson is, and the questions that its checks ask about a run.
 
-import type { Call } from '../run/client.ts'
 import type { Sandbox, Setup, Step } from '../run/sandbox.ts'
 import type { Message } from '../run/traffic.ts'
-import { listText } from '../run/words.ts'
 
 export interface Lesson {
   readonly id: string
@@ -14,20 +12,16 @@ export interface Lesson {
   readonly summary: string
 }
 
-/** The client's latest command. */
-export function callOf(run: Sandbox, letter: string): Call {
-  return run.client(letter).calls.at(-1) ?? { line: '', beganMs: 0, endedMs: null, result: null, error: null }
-}
-
-/** The leader's id, if all running servers serve in its epoch. */
-export function settledLeader({ leader, members }: Sandbox): number | null {
+/** Whether there is a leader that is newer than `epoch`, and all running servers serve in its epoch. */
+export function hasNewLeader({ leader, members }: Sandbox, epoch: number): boolean {
   const isSettled = members.every((one) => one.role === 'down' || (one.isServing && one.epoch === leader?.epoch))
-  return isSettled ? (leader?.id ?? null) : null
+  return isSettled && (leader?.epoch ?? 0) > epoch
 }
 
 /** The servers whose trees have the node with these data, as in `1 and 2`. */
 export function holders(run: Sandbox, path: string, data: string): string {
-  return listText(run.members.filter((member) => member.dataOf(path) === data).map(({ id }) => id))
+  const ids = run.members.filter((member) => member.dataOf(path) === data).map(({ id }) => String(id))
+  return new Intl.ListFormat('en-GB').format(ids)
 }
 
 /** The children of a node in the leader's tree. Empty while messages move, so that a step does not end in the middle of them. */
@@ -36,6 +30,11 @@ export function childrenOf(run: Sandbox, parent: string): string[] {
   return nodes.flatMap(({ path }) => (path.startsWith(`${parent}/`) ? path.slice(parent.length + 1) : []))
 }
 
-export function sent(run: Sandbox, kind: string | null, sinceMs = 0): Message[] {
-  return run.traffic.history.filter((message) => message.kind === (kind ?? message.kind) && message.sentMs >= sinceMs)
+export function sent(run: Sandbox, kind: string, sinceMs: number): Message[] {
+  return run.traffic.history.filter((message) => message.kind === kind && message.sentMs >= sinceMs)
+}
+
+/** The zxid of the first proposal since that time that makes the change, such as `create /a`; 0 if there is none. */
+export function proposed(run: Sandbox, change: string, sinceMs: number = Number.POSITIVE_INFINITY): number {
+  return sent(run, 'proposal', sinceMs).find(({ fields }) => String(fields['change']).split(', ').includes(change))?.zxid ?? 0
 }

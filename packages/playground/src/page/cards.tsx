@@ -32,7 +32,7 @@ export function Server({ player, run, member }: Props & { readonly member: Membe
       </div>
       <h3>Log: the latest changes on its disk</h3>
       <ol class="log">
-        {log.length === 0 && <li class="nothing">empty</li>}
+        {log.length === 0 && <li class="nothing">{member.lastZxid > 0 ? 'empty: its data came in a snapshot' : 'empty'}</li>}
         {log.map(({ zxid, text }) => (
           <li key={zxid} class={zxid <= member.committedZxid ? '' : 'open'}>
             <code>{zxidText(zxid)}</code>
@@ -98,7 +98,7 @@ export function Clients({ player, run }: Props<Sandbox>): JSX.Element {
   return (
     <section class="panel clients" aria-labelledby="clients">
       <h2 id="clients">Try it yourself</h2>
-      {run.steps.length === 0 && <p>Type commands, and kill, pause or cut off servers. Can you make them lose a confirmed write?</p>}
+      {run.steps.length === 0 && <p>Type commands, and kill, pause or cut off servers. Can you make them lose a committed write?</p>}
       <div class="row">
         <Select label="Client" value={letter} options={run.clients.map((one) => [one.letter, `Client ${one.letter}`])} onChange={choose} />
         <Controls player={player} run={run} machine={client.machine} />
@@ -113,7 +113,7 @@ export function Clients({ player, run }: Props<Sandbox>): JSX.Element {
           <li key={index}><Honest text={`${line} → ${result ?? (error === null ? 'waiting…' : `fails: ${error}`)}`} /></li>
         ))}
       </ul>
-      <div class="hint"><Prose text="`create /a text` (`-e` ephemeral, `-s` numbered), `get /a` and `ls /` (`-w` watches), `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
+      <div class="hint"><Prose text="`create /a text`, `create -e /a` (ephemeral), `create -s /a` (numbered), `get /a`, `get -w /a` (watches), `ls /`, `set /a text`, `delete /a`, `sync`, `lock /a`, `unlock`" /></div>
       <LinkCutter player={player} run={run} />
     </section>
   )

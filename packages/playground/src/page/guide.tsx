@@ -27,7 +27,8 @@ function LessonGuide({ player, lesson, run }: Props & { readonly lesson: Lesson;
   const step = lesson.steps[passed.length]
   const hasFailed = run.progress.at(-1)?.status === 'failed'
   const next = LESSONS[LESSONS.indexOf(lesson) + 1]
-  const again = (): void => void restart(player, {})
+  // The button "Start again" vanishes, so the main button takes over the keyboard's focus.
+  const again = (): void => void restart(player, {}).then(() => document.getElementById('next')?.focus())
   const latest = run.isInStep ? run.story(4).filter(({ atMs }) => atMs > 0 && atMs >= Number(run.progress.at(-1)?.beganMs)) : []
   const begin = (): void => {
     // On a phone, the picture is below the lesson.
@@ -67,6 +68,7 @@ function restart(player: Player, changes: Partial<Link>): Promise<void> {
 function SeedForm({ player }: Props): JSX.Element {
   const onSubmit = (event: SubmitEvent): void => {
     event.preventDefault()
+    event.submitter?.focus()
     void restart(player, { seed: Number(new FormData(event.currentTarget as HTMLFormElement).get('seed')) })
   }
   const { seed } = player.link

@@ -69,12 +69,12 @@ export class Player {
   act(action: Action): Promise<void> {
     return this.operate(async () => {
       const { sandbox } = this
-      if (sandbox === null) return
+      if (sandbox === null || sandbox.isOver) return
       const actions = [...sandbox.performed, [Math.ceil(sandbox.nowMs), ...action] as const]
       // The link must have room for a time with the most digits.
       const isTooLong = linkText({ ...this.link, actions, atMs: 1 / 3e5 }).length > LINK_LENGTH_MAX
-      if (sandbox.isOver || actions.length > ACTIONS_MAX || isTooLong) {
-        this.problem = `This run is full: it may have ${TIME_MAX_MS / 60_000} minutes, ${ACTIONS_MAX} actions, and a link of ${LINK_LENGTH_MAX} characters. Go back in time, or start again.`
+      if (actions.length > ACTIONS_MAX || isTooLong) {
+        this.problem = `This run is full: it may have ${ACTIONS_MAX} actions, and a link of ${LINK_LENGTH_MAX} characters. Go back in time, or start again.`
         return
       }
       await sandbox.act(action)
@@ -168,6 +168,8 @@ export class Player {
       if (run === null) return
       // A link names only a time, so the page must not stay between two events of one moment.
       await run.advance(run.nowMs)
+      if (this.sandbox?.isOver)
+        this.problem = `This run has reached its limit of ${TIME_MAX_MS / 1000} s. Go back, or start again.`
       this.link = { ...this.link, actions: this.sandbox?.plan ?? [], atMs: run.nowMs }
       this.onLink(this.file === null ? linkText(this.link) : '#view=simulator')
     })

@@ -31,7 +31,6 @@ export class Client {
   readonly letter: string
   readonly machine: Machine
   readonly calls: Call[] = []
-  readonly watchEvents: WatchEvent[] = []
   /** The changes of the connection's state, over all lives of the process. */
   readonly changes: (StateChange & { readonly atMs: number })[] = []
   zk: ZooKeeper | null = null
@@ -90,10 +89,8 @@ export class Client {
       this.say(`${line} → ${call.result ?? `fails: ${call.error}`}`)
     }
     const onError = (error: unknown): void => end({ error: errorText(error) })
-    machine.deliver(
-      machine.incarnation,
-      () => void this.execute(zk, parseCommand(line)).then((result) => end({ result }), onError),
-    )
+    const begin = (): void => void this.execute(zk, parseCommand(line)).then((result) => end({ result }), onError)
+    machine.deliver(machine.incarnation, begin)
   }
 
   private async execute(zk: ZooKeeper, { verb, flags, path, data }: Command): Promise<string> {
@@ -141,7 +138,6 @@ export class Client {
 
   private readonly watcher = (event: WatchEvent): void => {
     if (event.type === 'none') return
-    this.watchEvents.push(event)
     this.say(`gets a watch event: ${event.path} ${event.type === 'children' ? 'has other children' : event.type}`)
   }
 }

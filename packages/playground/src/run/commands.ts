@@ -10,13 +10,14 @@ export type Command = Readonly<Record<'verb' | 'path' | 'data', string> & { flag
 export function parseCommand(line: string): Command {
   if (line.length > COMMAND_LENGTH_MAX)
     throw new Error(`A command may have ${COMMAND_LENGTH_MAX} characters, not ${line.length}.`)
-  const [verb = '', ...words] = line.trim().split(/ +/)
+  const [verb = '', ...rest] = line.trim().split(/ +/)
   const form = FORMS.get(verb)
   if (form === undefined) throw new Error(`There is no command "${verb}". Use ${[...FORMS.keys()].join(', ')}.`)
-  const flags: string[] = []
-  while (form.includes(`[${words[0]}]`) && words[0]?.startsWith('-')) flags.push(words.shift() as string)
+  const flags = rest.filter((word) => /^--?[a-z]+$/i.test(word))
+  const words = rest.filter((word) => !flags.includes(word))
   const path = form.includes('/path') || verb === 'sync' ? (words.shift() ?? (verb === 'sync' ? '/' : '')) : '/'
   const isDataRight = words.length > 0 ? form.includes('data') : !form.endsWith('data')
-  if (!path.startsWith('/') || !isDataRight) throw new Error(`"${line.trim()}" does not have the form: ${form}`)
+  const isRight = path.startsWith('/') && isDataRight && flags.every((flag) => form.includes(`[${flag}]`))
+  if (!isRight) throw new Error(`"${line.trim()}" does not have the form: ${form}`)
   return { verb, flags, path, data: words.join(' ') }
 }

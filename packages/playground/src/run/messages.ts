@@ -104,14 +104,8 @@ export function quorumDecoder(): Decoder {
       Object.assign(fields, { session: hexText(request.readLong()), xid: request.readInt() }, operationOf(request))
     const label = ['proposal', 'ack', 'commit', 'inform'].includes(name) ? `${name} ${zxidText(span.zxid)}` : name
     const meaning = MEANINGS[name] ?? 'A packet between a leader and another server.'
-    return {
-      kind: name,
-      family: name === 'ping' || name === 'lease' ? 'heartbeat' : 'replication',
-      label,
-      meaning,
-      fields,
-      zxid: span.zxid,
-    }
+    const family = name === 'ping' || name === 'lease' ? 'heartbeat' : 'replication'
+    return { kind: name, family, label, meaning, fields, zxid: span.zxid }
   }
 }
 

@@ -54,7 +54,6 @@ export abstract class Run {
 
   /** The leader of the highest epoch. A deposed leader may not know yet that it has a successor. */
   get leader(): Member | null {
-    const leaders = this.members.filter(({ role }) => role === 'leader')
-    return (leaders.length > 1 ? leaders.sort((one, other) => other.epoch - one.epoch) : leaders)[0] ?? null
+    return this.members.filter(({ role }) => role === 'leader').sort((one, other) => other.epoch - one.epoch)[0] ?? null
   }
 }

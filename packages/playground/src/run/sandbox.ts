@@ -36,20 +36,23 @@ export interface Step {
   /** The explanation before the step. Code stands between backticks, and new terms between asterisks. */
   readonly text: string
   readonly button: string
-  /** Each item waits for the end of the command before it. A function holds the script up until it returns true. */
+  /** Each item needs the success of the command before it. A function holds the script up until it returns true. */
   readonly script?: readonly (Action | ((run: Sandbox) => boolean))[]
   /** Runs after each event that follows the script. Describes what has happened, as soon as the step has reached its goal. */
-  readonly check: (run: Sandbox, sinceMs: number) => string | false
+  readonly check: (run: Sandbox, progress: Progress) => string | false
 }
 
-export type Progress = { readonly beganMs: number; status: 'running' | 'passed' | 'failed'; finding: string }
-
-const VERB_TEXTS: Record<string, string> = {
-  isolate: 'cut off',
-  rejoin: 'reconnect',
-  lead: 'move the leader to',
-  cut: 'separate',
+export interface Progress {
+  readonly beganMs: number
+  /** The highest epoch at the step's beginning. */
+  readonly epoch: number
+  /** The script's latest command. A visitor's commands never count for a check. */
+  call?: Call | undefined
+  status: 'running' | 'passed' | 'failed'
+  finding: string
 }
+
+const VERB_TEXTS: Record<string, string> = { isolate: 'cut off', rejoin: 'reconnect', lead: 'promote', cut: 'separate' }
 const ROLE_TEXTS: Partial<Record<Role, string>> = { leader: 'leads', follower: 'follows', observer: 'observes' }
 
 export class Sandbox extends Run {
@@ -65,7 +68,7 @@ export class Sandbox extends Run {
   plan: readonly TimedAction[]
   private performedCount = 0
   private seenEventCount = 0
-  private playing: Iterator<void, string> | null = null
+  private playing: Iterator<void, string | false> | null = null
   private readonly roles = new Map<Member, Role>()
 
   constructor(setup: Setup, steps: readonly Step[], seed: number, actions: readonly TimedAction[]) {
@@ -163,24 +166,27 @@ export class Sandbox extends Run {
   private beginStep(): void {
     const step = this.steps[this.progress.length]
     if (step === undefined || (this.progress.at(-1)?.status ?? 'passed') !== 'passed') return
-    this.progress.push({ beganMs: this.nowMs, status: 'running', finding: '' })
-    this.playing = this.play(step, this.nowMs)
+    const epoch = Math.max(...this.members.map((member) => member.epoch))
+    const progress: Progress = { beganMs: this.nowMs, epoch, status: 'running', finding: '' }
+    this.progress.push(progress)
+    this.playing = this.play(step, progress)
   }
 
-  /** Yields to wait for the next event, and returns the step's finding. */
-  private *play({ script = [], check }: Step, sinceMs: number): Iterator<void, string> {
-    let command: Call | undefined
+  /** Yields to wait for the next event, and returns the step's finding, or false if the script cannot do what it says. */
+  private *play({ script = [], check }: Step, progress: Progress): Iterator<void, string | false> {
     for (const item of script) {
-      while (command?.endedMs === null || (typeof item === 'function' && !item(this))) yield
+      while (progress.call?.endedMs === null || (typeof item === 'function' && !item(this))) yield
       if (typeof item === 'function') continue
+      const { machine } = this.member(item[1] ?? '') ?? this.client(item[1] ?? '')
+      if (progress.call?.error || (!machine.isUp && item[0] !== 'start')) return false
       let isPerformed = false
       this.world.after(0, () => this.perform(item))
       this.world.after(0, () => (isPerformed = true))
       while (!isPerformed) yield
-      command = item[0] === 'type' ? this.client(item[1]).calls.at(-1) : undefined
+      if (item[0] === 'type') progress.call = this.client(item[1]).calls.at(-1)
     }
     for (; ; yield) {
-      const finding = check(this, sinceMs)
+      const finding = check(this, progress)
       if (finding !== false) return finding
     }
   }
@@ -201,7 +207,7 @@ export class Sandbox extends Run {
     const progress = this.progress.at(-1)
     if (progress?.status !== 'running') return
     const { done, value } = this.playing?.next() ?? {}
-    if (done) Object.assign(progress, { status: 'passed', finding: value })
-    else if (this.nowMs > progress.beganMs + STEP_LIMIT_MS) progress.status = 'failed'
+    if (value) Object.assign(progress, { status: 'passed', finding: value })
+    else if (done || this.nowMs > progress.beganMs + STEP_LIMIT_MS) progress.status = 'failed'
   }
 }

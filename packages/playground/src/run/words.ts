@@ -24,10 +24,6 @@ export function shortPath(path: string): string {
   return path.replace(/_c_[\da-f-]{36}-?/g, '…')
 }
 
-export function listText(items: readonly (string | number)[]): string {
-  return new Intl.ListFormat('en-GB').format(items.map(String))
-}
-
 /** Describes a transaction of a log or a proposal. */
 export function entryOf(bytes: Uint8Array): Entry {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
@@ -38,5 +34,5 @@ export function entryOf(bytes: Uint8Array): Entry {
   if (texts.length > 0) return { zxid, text: texts.join(', ') }
   if (type === Op.createSession) return { zxid, text: cxid === RESUMPTION_CXID ? 'resume session' : 'open session' }
   if (type === Op.closeSession) return { zxid, text: 'close session' }
-  return { zxid, text: type === Op.error || type === Op.multi ? 'refused write' : opName(type) }
+  return { zxid, text: type === Op.error || type === Op.multi ? 'note of a failed request' : opName(type) }
 }
