@@ -101,8 +101,8 @@ export async function loadOwnPortOptions(sources: OwnPortSources): Promise<OwnPo
 }
 export { portClashOf } from './config/check-ensemble.ts'
 export { recordPath } from './config/membership-record.ts'
-export { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './own-loopback.ts'
 export { findPackage, importPackage } from './runtime/node/node-packages.ts'
+export { LOOPBACK_REMEDY, whyOnLoopbackOnly } from './security/own-loopback.ts'
 export { isKerberosPackage, KERBEROS_MISSING, KERBEROS_PACKAGE } from './security/sasl/kerberos-package.ts'
 export type { AdminPlace } from './telemetry/server-view.ts'
 export { EXPORTER_MISSING, EXPORTER_PACKAGE } from './telemetry/tracing/exporter-package.ts'

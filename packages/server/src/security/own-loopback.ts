@@ -1,7 +1,7 @@
 // Debian and Ubuntu map a machine's own name to 127.0.1.1. A member binds its peer ports to that name, so no other machine reaches them.
 
-import type { ServerConfig } from './config/server-config.ts'
-import { isLoopback } from './security/auth/ip-provider.ts'
+import type { ServerConfig } from '../config/server-config.ts'
+import { isLoopback } from './auth/ip-provider.ts'
 
 export const LOOPBACK_REMEDY =
   "Map the name to this machine's network address in /etc/hosts, or set quorumListenOnAllIPs=true in zoo.cfg. Then restart the server."
