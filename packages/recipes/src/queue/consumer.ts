@@ -28,9 +28,10 @@ export interface ProcessOptions {
   /**
    * How many jobs run at once. 1 by default.
    *
-   * If the queue has `attemptsMax`, a job whose previous attempt had no result, as after a crash or a `release`, is a suspect. While
-   * it runs, this call starts no other job, and the client's other calls start no suspect. The suspect also waits for the running jobs, if it or one of them is on its
-   * last attempt. Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
+   * If the queue has `attemptsMax`, a job is a suspect when its previous attempt had no result, as after a crash or a `release`.
+   * While a suspect runs, this call starts no other job, and the client's other calls start no suspect. A suspect also waits for
+   * this call's running jobs, if it or one of them is on its last attempt. Without `timeoutMs`, no job keeps others waiting
+   * beyond its first five minutes.
    */
   readonly concurrency?: number
   /**
@@ -143,7 +144,7 @@ export class Consumer<T> implements Slots {
 
   /** Without `attemptsMax`, a crash costs the other jobs nothing, and a suspect that ran alone would block them forever. */
   get isolates(): boolean {
-    return Number.isFinite(this.#source.attemptsMax) && (this.#options.concurrency ?? 1) > 1
+    return Number.isFinite(this.#source.attemptsMax)
   }
 
   admits(attempt: number): boolean {

@@ -316,7 +316,7 @@ test('a program may lower the concurrency of a running call', async () => {
   expect(finishers.length).toBe(5)
 })
 
-test("the suspects of a client's queues run one at a time", async () => {
+test.each([1, 2])("the suspects of a client's queues run one at a time, with a concurrency of %i", async (concurrency) => {
   await using world = await World.start()
   const zk = await world.client()
   const queues = ['/a', '/b'].map((path) => new FifoQueue(zk, path, { attemptsMax: 2 }))
@@ -327,6 +327,6 @@ test("the suspects of a client's queues run one at a time", async () => {
     for (let count = 0; count < 20; count++) await zk.sync()
     steps.push('end')
   }
-  await Promise.all(queues.map((queue) => drain(queue, handler, { concurrency: 2 })))
+  await Promise.all(queues.map((queue) => drain(queue, handler, { concurrency })))
   expect(steps).toEqual(['start', 'end', 'start', 'end'])
 })
