@@ -14,6 +14,21 @@ export const TLS_OPTIONS = {
   'require-tls': { help: 'fail instead of using HTTP, or a session without TLS' },
 } as const
 
+const CLIENT_OPTIONS = {
+  server: {
+    value: 'HOST:PORT,...',
+    help: 'the client port of a member, or of several (default: TSKEEPER_SERVER, or else localhost:2181)',
+  },
+  auth: {
+    value: 'LOGIN',
+    multiple: true,
+    help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
+  },
+} as const
+
+/** The options of a command that works only at the client port. */
+export const SESSION_OPTIONS: typeof CLIENT_OPTIONS & typeof TLS_OPTIONS = { ...CLIENT_OPTIONS, ...TLS_OPTIONS }
+
 export interface TlsValues {
   readonly ca?: string | undefined
   readonly 'client-configuration'?: string | undefined

@@ -4,7 +4,7 @@ import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/clie
 import { isOpenAcl } from '@tskeeper/protocol'
 import { escapeControls, hexText, shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
-import { sessionServers, TLS_OPTIONS } from './admin-options.ts'
+import { SESSION_OPTIONS, sessionServers } from './admin-options.ts'
 import { clientOptions, openSession, settleTls } from './client-session.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine, type Values } from './command-line.ts'
@@ -31,9 +31,7 @@ JOB is the id or the path of a failed job, or the word all.`,
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
     yes: { short: 'y', help: 'do not ask before --discard all' },
     json: { help: 'print one JSON object' },
-    server: { value: 'HOST:PORT,...', help: 'the client ports of members (default: TSKEEPER_SERVER, or else localhost:2181)' },
-    auth: { value: 'LOGIN', multiple: true, help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH)" },
-    ...TLS_OPTIONS,
+    ...SESSION_OPTIONS,
   },
 } as const
 

@@ -6,7 +6,7 @@ import { hostname } from 'node:os'
 import { type Acl, isZooKeeperError, ZooKeeper, type ZooKeeperError } from '@tskeeper/client'
 import { shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { type Lease, Lock, ScheduledJob } from '@tskeeper/recipes'
-import { sessionServers, TLS_OPTIONS, type TlsValues } from '../admin-options.ts'
+import { SESSION_OPTIONS, sessionServers, type TlsValues } from '../admin-options.ts'
 import { clientOptions, settleTls } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
 import { readCommandLine, type Values } from '../command-line.ts'
@@ -65,16 +65,7 @@ Exit code: that of the command; 75 if the lock was not obtained or the period ha
       help: 'run at most once in each period of this length, such as 1h or 1d. Periods begin at its multiples since 1970 (UTC)',
     },
     'session-timeout': { value: 'TIME', help: 'the session timeout, which the servers may change (default: 30s)' },
-    server: {
-      value: 'HOST:PORT,...',
-      help: 'the client port of a member, or of several (default: TSKEEPER_SERVER, or else localhost:2181)',
-    },
-    auth: {
-      value: 'LOGIN',
-      multiple: true,
-      help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
-    },
-    ...TLS_OPTIONS,
+    ...SESSION_OPTIONS,
   },
 } as const
 
