@@ -7,7 +7,8 @@ import { fileURLToPath } from 'node:url'
 import { digestMd5, ZooKeeper } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ChangesEvent, Gathered, SessionReply } from '@tskeeper/server/console-api'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Replica } from '../../packages/server/src/serving/replica.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { freePort } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
@@ -87,6 +88,29 @@ test('server events are shown without a login only while every node is world-rea
   await owner.auth('digest', 'ops:secret')
   await owner.create('/closed', '', RawCreateMode.persistent, OWN)
   expect(await journal()).toBe('{"item":"journal","entries":[]}\n')
+})
+
+test('history stays closed while the server has freed its tree to load another one', async () => {
+  const hidden = Replica.prototype as unknown as { watchMetrics(): void; hasRoomForTwo(): boolean }
+  const watched = vi.spyOn(hidden, 'watchMetrics')
+  vi.spyOn(hidden, 'hasRoomForTwo').mockReturnValue(false)
+  onTestFinished(() => void vi.restoreAllMocks())
+  const options = { properties: { ...ADMIN, ioThreads: 0 }, runtime: { threads: inlineHistory }, hasAdminPorts: true }
+  await using ensemble = await EnsembleFixture.start(2, options)
+  const server = ensemble.server(1)
+  const owner = await server.connect()
+  await owner.auth('digest', 'ops:secret')
+  await owner.create('/closed', '', RawCreateMode.persistent, OWN)
+  await owner.create('/closed/key', 'secret')
+  await owner.multi([{ op: 'delete', path: '/closed/key', version: -1 }])
+  await ensemble.server(2).stop()
+  await until(async () => (await fetch(`${server.adminUrl}/health/ready`)).status === 503, 'the loss of the leader')
+  const question = encodeURIComponent('{"ask":"changes","path":"/closed/key"}')
+  const replica = (watched.mock.contexts as Replica[]).find(({ directories }) => directories.dataDir.endsWith('server-1'))
+  replica?.makeRoomForTree()
+  expect(replica?.isUnloaded).toBe(true)
+  const reply = await fetch(`${server.adminUrl}/history?question=${question}`, { headers: { authorization: 'ip' } })
+  expect([reply.status, await reply.text()]).toEqual([503, expect.stringContaining('ACLs may be outdated')])
 })
 
 test('the SASL login of a console visitor is also required by other members', async () => {

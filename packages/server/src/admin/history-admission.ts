@@ -80,7 +80,7 @@ function liveReader(question: Question, access: Access, database: () => Database
       isParentVisible: access.maySee(parentPath(path)),
       firstList: firstList(database(), path),
     }),
-    mayStillSee: (paths) => paths.every((path) => access.maySee(path, asked)),
+    mayStillSee: (paths) => !('path' in question && access.isUndecidable) && paths.every((path) => access.maySee(path, asked)),
   }
 }
 

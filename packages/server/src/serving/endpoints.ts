@@ -95,7 +95,12 @@ export class Endpoints implements WordService {
       listener: () => this.listener,
       adminPort: () => this.ports.adminPort,
     })
-    const accessControl = new AccessControl(config, this.authentication, () => replica.database)
+    const accessControl = new AccessControl(
+      config,
+      this.authentication,
+      () => replica.database,
+      () => replica.isUnloaded,
+    )
     this.accessControl = accessControl
     const data = new LiveDataControl({
       replica,

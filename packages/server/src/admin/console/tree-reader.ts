@@ -25,6 +25,7 @@ import type {
   WatchKind,
 } from './api.ts'
 import { type ChildPage, type ChildPageRequest, pageOfChildren } from './child-page.ts'
+import { Refused } from './refused.ts'
 
 export interface TreeReaderParts {
   readonly database: Database
@@ -47,7 +48,10 @@ export class TreeReader {
     return this.parts.database.find(path)
   }
 
+  /** Throws `Refused` if a restore or a leader's snapshot has replaced the tree during a long read. */
   mayRead(node: number): boolean {
+    if (!this.access.isCurrent(this.parts.database))
+      throw new Refused('not serving', 'The server replaced its data during this request. Try again.')
     return this.access.mayReadNode(node)
   }
 

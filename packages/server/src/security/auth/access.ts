@@ -22,12 +22,15 @@ const EVERY_PERM = [Perm.create, Perm.delete, Perm.read, Perm.write, Perm.admin]
 export class AccessControl {
   readonly authentication: Authentication
   readonly database: () => Database
+  /** Whether the server has freed its tree to load another one. The database is then empty, and its open root means nothing. */
+  readonly isUnloaded: () => boolean
   private readonly config: ServerConfig
 
-  constructor(config: ServerConfig, authentication: Authentication, database: () => Database) {
+  constructor(config: ServerConfig, authentication: Authentication, database: () => Database, isUnloaded: () => boolean) {
     this.config = config
     this.authentication = authentication
     this.database = database
+    this.isUnloaded = isUnloaded
   }
 
   /**
@@ -129,6 +132,16 @@ export class Access {
     return this.missingLogin === null && (this.control.authentication.isAclSkipped || hasScheme(this.identities, 'super'))
   }
 
+  /** Whether the caller's permissions depend on a tree that is not loaded. Every check that reads the tree then fails. */
+  get isUndecidable(): boolean {
+    return this.control.isUnloaded() && !this.isUnrestricted
+  }
+
+  /** Whether `database` is still the server's. A node number of another database would name an unrelated node in `mayReadNode`. */
+  isCurrent(database: Database): boolean {
+    return database === this.control.database()
+  }
+
   /**
    * Whether the caller may see the node at `path` in a request for `top`, which is that node or an ancestor. Every existing node
    * from `top` down to `path` must be readable, as if a client listed them in turn. If none of them exists, the nearest existing
@@ -154,6 +167,7 @@ export class Access {
 
   /** `node` must be a node of the current tree. */
   mayReadNode(node: number): boolean {
+    if (this.isUndecidable) return false
     const { tree, acls } = this.control.database()
     const aclId = tree.nodes.getInt(node, NodeField.ACL_ID)
     return aclId === OPEN_ACL_ID ? this.missingLogin === null : this.isGranted(acls.list(aclId), Perm.read)
@@ -166,7 +180,7 @@ export class Access {
   /** Whether the caller may read every node of the current tree. */
   mayReadAll(): boolean {
     const { acls } = this.control.database()
-    return this.missingLogin === null && !acls.some((acl) => !this.isListed(acl, Perm.read))
+    return this.missingLogin === null && !this.isUndecidable && !acls.some((acl) => !this.isListed(acl, Perm.read))
   }
 
   /**
@@ -175,6 +189,7 @@ export class Access {
    * ACL, such as the IP address of a backup job.
    */
   mayAdminister(): boolean {
+    if (this.isUndecidable) return false
     const { tree, acls } = this.control.database()
     const acl = acls.list(tree.nodes.getInt(tree.root, NodeField.ACL_ID))
     if (this.missingLogin === null) return EVERY_PERM.every((perm) => this.isListed(acl, perm))

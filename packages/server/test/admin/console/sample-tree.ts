@@ -18,6 +18,8 @@ export class SampleTree {
     areExtendedTypesEnabled: true,
     hasOldTtlNodes: false,
   })
+  /** The server's database, once a restore has replaced `database`. */
+  successor: Database | null = null
   private zxid = 0
 
   add(path: string, { data = '', acl = [], owner = 0n }: SampleNode = {}): this {
@@ -51,7 +53,7 @@ export class SampleTree {
   readBy(...identities: readonly Identity[]): TreeReader {
     return new TreeReader({
       database: this.database,
-      access: accessControlOf(this.database).of(identities, '127.0.0.1'),
+      access: accessControlOf(() => this.successor ?? this.database).of(identities, '127.0.0.1'),
       sessionOf: () => 5n,
     })
   }

@@ -26,3 +26,19 @@ test.each(['/a', '/a/b'])('an export fails if %s becomes unreadable while its su
 test('an export continues if an unrelated node becomes unreadable', async () => {
   expect((await exportWhileClosing('/other')).sort()).toEqual(['/', '/b', '/b/1', '/b/2'])
 })
+
+test('an export fails if the tree is replaced, instead of applying the ACLs of other nodes', async () => {
+  const big = { data: 'x'.repeat(70_000) }
+  const sample = new SampleTree().add('/a').add('/a/1', { data: 'secret', acl: CLOSED }).add('/a/2', big)
+  const pause = async (): Promise<void> => {
+    sample.successor = new SampleTree().add('/a').add('/a/3', { data: 'public' }).database
+  }
+  const pieces = exportTree('/a', {
+    tree: sample.database.tree,
+    reader: sample.readBy(),
+    pause,
+    ended: new AbortController().signal,
+  })
+  expect((await pieces.next()).value).toContain('"/2"')
+  await expect(pieces.next()).rejects.toThrow('replaced its data')
+})

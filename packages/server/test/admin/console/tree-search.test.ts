@@ -72,3 +72,12 @@ test('a search stops when its caller disconnects', async () => {
   expect(reply.isComplete).toBe(false)
   expect(reply.nodeCount).toBeLessThan(9000)
 })
+
+test('a search fails if the tree is replaced', async () => {
+  const sample = new SampleTree()
+  for (let index = 0; index < 2000; index++) sample.add(`/n${index}`)
+  const pause = (): void => {
+    sample.successor = new SampleTree().database
+  }
+  await expect(search(sample, 'nowhere', { pause })).rejects.toThrow('replaced its data')
+})

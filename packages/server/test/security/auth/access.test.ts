@@ -83,3 +83,13 @@ test('a backup job needs no further login if the ACL of the root names it', () =
   const control = controlOf(SASL, [{ perms: Perm.read, scheme: 'world', id: 'anyone' }, ...OWN])
   expect([control.of([APP], LOCAL).mayAdminister(), control.of([], LOCAL).mayAdminister()]).toEqual([true, false])
 })
+
+test('the empty tree of an unloaded server grants nothing, except to the super user', () => {
+  const control = accessControlOf(new SampleTree().database, undefined, () => true)
+  const rights = [[], [APP], [superIdentity]].map((identities) => {
+    const access = control.of(identities, LOCAL)
+    return [access.maySee('/closed'), access.mayKnow('/closed/name'), access.mayReadAll(), access.mayAdminister()]
+  })
+  expect(rights).toEqual([Array(4).fill(false), Array(4).fill(false), Array(4).fill(true)])
+  expect(control.isTreeOpen()).toBe(false)
+})

@@ -10,9 +10,10 @@ import { ServerMetrics } from '../../../src/telemetry/metrics/server-metrics.ts'
 import { load } from '../../config/sources.ts'
 
 export function accessControlOf(
-  database: Database,
+  database: Database | (() => Database),
   config: ServerConfig = load('dataDir=/var/lib/zk\nclientPort=2181').config,
+  isUnloaded = (): boolean => false,
 ): AccessControl {
   const authentication = new Authentication(readAuthOptions(config), silentLogger, new ServerMetrics().security, null)
-  return new AccessControl(config, authentication, () => database)
+  return new AccessControl(config, authentication, typeof database === 'function' ? database : () => database, isUnloaded)
 }
