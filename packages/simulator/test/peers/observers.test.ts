@@ -2,7 +2,7 @@ import { SESSION_PASSWORD_LENGTH, SNAPSHOT_REQUEST_ZXID } from '@tskeeper/core'
 import { ByteWriter, Op, QuorumPacketType, utf8Bytes } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { CLIENT_PORT, serverAddress } from '../../src/world/server-node.ts'
-import { EPOCH, FakePeers, isOf, lead, type PeerLink, transaction } from './fake-peers.ts'
+import { EPOCH, FakePeers, follow, isOf, lead, type PeerLink, tellEpoch, transaction } from './fake-peers.ts'
 
 async function observe(peers: FakePeers): Promise<PeerLink> {
   const link = await lead(peers, 1)
@@ -51,6 +51,23 @@ test('an observer without a log that becomes a voter votes and continues with th
 
   await peers.until(() => peers.accepted.slice(1).some((link) => link.has(QuorumPacketType.ackEpoch)))
   expect(peers.accepted[1]?.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(SNAPSHOT_REQUEST_ZXID)
+})
+
+test('an observer without a log that learns in an election that it is a voter leaves no gap in its log', async () => {
+  const peers = new FakePeers({ reconfigEnabled: 'true', syncEnabled: 'false' }, ':observer')
+  const first = await observe(peers)
+  first.send([QuorumPacketType.inform, EPOCH + 1, transaction(EPOCH + 1, Op.error, (out) => out.writeInt(-101))])
+  await peers.pass(50)
+  const members = [1, 2, 3].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant`)
+  const config = [...members, 'version=100000002'].join('\n')
+  peers.answer = (peerId, heard) => ({ ...follow(1)(peerId, heard)!, config })
+  first.close()
+  await peers.until(() => peers.says('FOLLOWING: connecting'))
+
+  const second = await tellEpoch(peers, 2)
+  await peers.until(() => second.has(QuorumPacketType.ackEpoch))
+
+  expect(second.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(SNAPSHOT_REQUEST_ZXID)
 })
 
 test("an observer's local sessions end with its role, and are not reported afterwards", async () => {

@@ -67,6 +67,8 @@ class QuorumPeer implements RunningServer, PeerHost {
   private foreignHistory: string | null = null
   /** True if a log was replayed at startup. A new snapshot spares the next startup that replay. */
   private isSnapshotDue: boolean
+  /** True if this server has observed without a log, so that its tree may have transactions that its disk lacks. */
+  private isAheadOfDisk = false
   hasServed = false
   role: Role | null = null
   private roleState: PeerState = PeerState.looking
@@ -160,7 +162,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   // --- looking ---------------------------------------------------------------------------------
 
   private look(): void {
-    if (this.isStopping) return
+    if (this.isStopping || this.reloadsToVote(() => this.look())) return
     const { election, epochs, joinState, votedZxid } = this.parts
     this.options.logger.info('LOOKING')
     this.isLooking = true
@@ -174,6 +176,26 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.givenUpLeaderId = null
     joinState.watch()
     if (this.config.isReadOnlyModeEnabled && joinState.isTrusted && !joinState.isEmptied) this.awaitReadOnly()
+  }
+
+  /**
+   * An observer without a log may have become a voter, in its role or in an election. It must continue from its disk, or its vote
+   * would claim transactions that exist only in memory, and its log would have a gap. Returns true if `goOn` follows a reload.
+   */
+  private reloadsToVote(goOn: () => void): boolean {
+    const { membership, serverId } = this.parts
+    if (!this.isAheadOfDisk || membership.committed.observers.has(serverId)) return false
+    this.isAheadOfDisk = false
+    this.isLooking = false
+    this.endReadOnly()
+    this.replica.reload().then(
+      () => {
+        this.replica.dropOrphanedEphemerals()
+        if (!this.isStopping) goOn()
+      },
+      (error: unknown) => this.fail(asError(error)),
+    )
+    return true
   }
 
   /** Enters read-only mode if the election takes long. */
@@ -220,6 +242,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.skipsElection = false
     const parts = this.parts.makeRoleParts()
     const isObserver = state === PeerState.observing
+    if (isObserver && !this.config.quorum.isObserverLogging) this.isAheadOfDisk = true
     const role = orFail(
       parts,
       () =>
@@ -338,6 +361,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   /** Starts the next election, or the role that is already assigned. */
   private goOn(wasObserving: boolean): void {
+    if (this.reloadsToVote(() => this.goOn(wasObserving))) return
     this.restartElection()
     if (this.skipsElection && !this.parts.election.machine.isOutcomeOvertaken) {
       this.assume()

@@ -20,10 +20,8 @@ export function installSnapshot(parts: MasterSearchParts, database: Database, fo
 
 /** Syncs the log, reloads a database that does not match it, and reports the end of the role. */
 export function settleData(parts: MasterSearchParts, serving: LearnerServing | null, isDatabaseBroken: boolean): void {
-  const { config, isObserver, membership, replica, serverId } = parts
-  // If an observer without a log has become a voter, its vote must not claim transactions that exist only in memory.
-  const isToVoteFromMemory = isObserver && !config.quorum.isObserverLogging && !membership.committed.observers.has(serverId)
-  const finish = isDatabaseBroken || replica.isUnloaded || isToVoteFromMemory ? (): void => reload(parts) : parts.onEnded
+  const { replica } = parts
+  const finish = isDatabaseBroken || replica.isUnloaded ? (): void => reload(parts) : parts.onEnded
   if (serving === null) finish()
   else
     serving.pipeline.stop((unapplied) => {
