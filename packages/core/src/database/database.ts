@@ -445,6 +445,14 @@ export class Database implements DatabaseState {
     this.snapshotDigest = 0n
   }
 
+  /**
+   * Call when this server's history, which ends at `zxid`, is known to have every committed transaction. It then has all that a
+   * leader's snapshot overlaps, even if an earlier role loaded that snapshot.
+   */
+  endOverlap(zxid: number): void {
+    if (this.comparableFrom === Number.POSITIVE_INFINITY) this.compareDigestsFrom(zxid + 1)
+  }
+
   private checkSnapshotDigest(): void {
     if (!this.options.isDigestEnabled || this.snapshotDigest === 0n) return
     if (this.snapshotDigest !== this.tree.digest.toBigInt()) this.digestMismatched(this.comparableFrom)

@@ -5,7 +5,7 @@ import { ByteWriter, Op, QuorumPacketType, SNAPSHOT_SIGNATURE } from '@tskeeper/
 import { Replica } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { shrinkLimits } from '../../src/run/small-limits.ts'
-import { EPOCH, FakePeers, lead, tellEpoch, transaction } from './fake-peers.ts'
+import { agree, EPOCH, FakePeers, intBytes, lead, learnerInfo, tellEpoch, transaction } from './fake-peers.ts'
 
 /** An empty tree without sessions, in the format of the link. */
 function emptyTree(): Uint8Array {
@@ -77,3 +77,37 @@ test('a follower that has dropped its tree for a snapshot reloads it if the tran
   await peers.until(() => third.has(QuorumPacketType.ackEpoch))
   expect([replica.database.sessions.size, replica.database.lastZxid]).toEqual([1, EPOCH + 1])
 })
+
+test.each(['follows', 'leads'])(
+  'a member that loses its leader after storing a snapshot compares digests and resumes watches when it next %s',
+  async (role) => {
+    const replaced = vi.spyOn(Replica.prototype, 'replaceDatabase')
+    onTestFinished(() => replaced.mockRestore())
+    const peers = new FakePeers()
+    const first = await tellEpoch(peers, 1)
+    await peers.until(() => first.has(QuorumPacketType.ackEpoch))
+    first.send([QuorumPacketType.snap, EPOCH + 1000])
+    first.sendRaw(emptyTree())
+    first.send([QuorumPacketType.newLeader, EPOCH, new Uint8Array(0)])
+    await peers.until(() => first.has(QuorumPacketType.ack))
+    if (role === 'leads') peers.answer = agree
+    first.close()
+
+    if (role === 'follows') {
+      const second = await lead(peers, 2)
+      await peers.until(() => second.has(QuorumPacketType.ack))
+      second.send([QuorumPacketType.upToDate, -1])
+    } else {
+      await peers.until(() => peers.says('LEADING: waiting for learners'))
+      const second = await peers.connect(1)
+      second.send([QuorumPacketType.followerInfo, EPOCH, learnerInfo(1)])
+      await peers.until(() => second.has(QuorumPacketType.leaderInfo))
+      second.send([QuorumPacketType.ackEpoch, EPOCH + 1000, intBytes(1)])
+      await peers.until(() => second.has(QuorumPacketType.newLeader))
+      second.send([QuorumPacketType.ack, 2 * EPOCH])
+    }
+    await peers.until(() => peers.says('ING in epoch 2'))
+
+    expect((replaced.mock.contexts[0] as Replica).database.exactAfter).toBe(EPOCH + 1000)
+  },
+)

@@ -366,6 +366,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     // This step, `adoptId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
+    replica.database.endOverlap(replica.lastTransactionZxid)
     replica.database.lastZxid = zxid
     const sinceMs = runtime.clock.monotonicMs()
     if (lineage.id === 0 && !store(this.parts, () => lineage.adoptId(this.learnersHistoryId || newLineageId(runtime.random))))

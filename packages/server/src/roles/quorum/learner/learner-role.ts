@@ -490,7 +490,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const syncTimeMs = isObserver ? metrics.quorum.observerSyncTimeMs : metrics.quorum.followerSyncTimeMs
     syncTimeMs.record(runtime.clock.monotonicMs() - this.connectedMs)
     // All transactions that overlap the snapshot were sent before UPTODATE, so digests are valid from the next one on.
-    if (this.syncKind === 'snap') replica.database.compareDigestsFrom(this.learner.lastReceivedZxid + 1)
+    replica.database.endOverlap(this.learner.lastReceivedZxid)
     this.parts.member.synchronised(this.learner.leaderEpoch, phase.hasWrittenSnapshot)
     // That call writes to the disk, and may have failed.
     if (this.phase.name === 'over') return
