@@ -12,6 +12,7 @@ import {
 import { ByteReader, DecodeError, ErrorCode, Op, type QuorumPacketSpan, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import { RequestCursor } from '../../../connections/listener/request-cursor.ts'
+import { makesEphemeral } from '../../../requests/ephemeral-requests.ts'
 import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
@@ -97,9 +98,20 @@ export class LearnerRequests {
       const session = tracker.get(sessionId)
       if (session !== null) claim(session, owner)
       const check = session === null ? SessionCheck.UNKNOWN : tracker.check(session, owner)
-      const isLocalElsewhere = check === SessionCheck.UNKNOWN && this.parts.mayBeLocalElsewhere(sessionId)
+      // The reply needs no lease, yet it restarts the client's own timeout. The learner's next report could come too late for that.
+      if (session !== null && check === SessionCheck.OK) tracker.touch(session, arrivedMs)
+      const isLocalElsewhere = check === SessionCheck.UNKNOWN && this.mayBeFromLocalSession(request)
       pipeline.submitChecked(null, request, isLocalElsewhere ? ErrorCode.OK : codeOfCheck(check))
     }
+  }
+
+  /** An unknown session may also be a global one that has ended. Nothing would ever delete a new ephemeral node of either kind. */
+  private mayBeFromLocalSession({ sessionId, op, record }: RequestCursor): boolean {
+    if (!this.parts.mayBeLocalElsewhere(sessionId)) return false
+    const { position } = record
+    const isEphemeral = makesEphemeral(op, record)
+    record.position = position
+    return !isEphemeral
   }
 
   private identitiesOf(packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): readonly Identity[] {
