@@ -175,7 +175,9 @@ export class LearnerSync {
   /** Offers one entry of the log on disk, in order, to a learner that is behind the window. Returns false if earlier entries are missing. */
   offerFollowing(zxid: number, bytes: Uint8Array, start: number, end: number): boolean {
     if (zxid <= this.queued) return true
-    if (!isSuccessor(this.queued, zxid) || this.queued < (this.predecessors.get(zxid) ?? 0)) return false
+    // An epoch that began after the plan follows the whole history of that time, which the log may lack after a leader's snapshot.
+    const predecessor = this.predecessors.get(zxid) ?? (zxid > this.lastProcessed ? this.lastProcessed : 0)
+    if (!isSuccessor(this.queued, zxid) || this.queued < predecessor) return false
     this.sink.committed(zxid, bytes, start, end)
     this.queued = zxid
     return true

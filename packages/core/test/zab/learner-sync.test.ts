@@ -247,6 +247,16 @@ test('a synchronisation fails if the end of an epoch is purged after the plan', 
   expect(sync.offerFollowing(zxidOf(2, 1), BYTES, 0, 4)).toBe(false)
 })
 
+test('a synchronisation fails if the log lacks the planned transactions, and goes on with an epoch that began after the plan', () => {
+  // This server got them with a leader's snapshot, so they are in its window and were never logged.
+  const sync = new LearnerSync(windowOf([3, 4, 5]), zxidOf(1, 3), new SyncRecorder())
+  sync.start({ lastProcessed: zxidOf(1, 5), isSnapshotForced: false, isLogAllowed: true })
+
+  expect(sync.kind).toBe('diff')
+  expect(sync.offerFollowing(zxidOf(2, 1), BYTES, 0, 4)).toBe(false)
+  for (const zxid of [zxidOf(1, 4), zxidOf(1, 5), zxidOf(2, 1)]) expect(sync.offerFollowing(zxid, BYTES, 0, 4)).toBe(true)
+})
+
 test('a learner is handed over although the leader commits as fast as the stream sends', () => {
   const window = new CommittedWindow()
   const entry = new Uint8Array(300_000)
