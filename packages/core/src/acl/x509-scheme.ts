@@ -25,9 +25,12 @@ const ATTRIBUTE = new RegExp(
   'iy',
 )
 const SEPARATORS = ',;+'
+/** `ATTRIBUTE` needs stack for each character, and throws on a few million. No identity is nearly that long. */
+const LENGTH_MAX = 1024 * 1024
 
 function isDistinguishedName(text: string): boolean {
   if (text === '') return true
+  if (text.length > LENGTH_MAX) return false
   for (let at = 0; ; at++) {
     ATTRIBUTE.lastIndex = at
     if (!ATTRIBUTE.test(text)) return false

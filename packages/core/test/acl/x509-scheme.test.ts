@@ -54,3 +54,7 @@ test('a long invalid name is rejected quickly', () => {
   for (const name of [`${blanks}x`, `CN=${blanks}<`, `CN="${blanks}`, `CN${blanks}x`])
     expect(x509Scheme.isValid(name)).toBe(false)
 })
+
+test('a name of many megabytes is invalid, and does not overflow the stack', () => {
+  expect([1_000_000, 15_000_000].map((length) => x509Scheme.isValid(`CN=${'a'.repeat(length)}`))).toEqual([true, false])
+})
