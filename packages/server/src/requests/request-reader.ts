@@ -97,9 +97,11 @@ export class RequestReader {
     this.finish(connection)
   }
 
-  /** Records reads that an I/O thread has answered. They also keep the session alive. */
+  /**
+   * Records reads that an I/O thread has answered. They keep the session alive even if the server has closed the connection since,
+   * because the client counts its timeout from them.
+   */
   recordThreadReads(connection: ClientConnection, { count, receivedBytes, sentBytes = 0, op, xid, zxid }: ServedReads): void {
-    if (!connection.isOpen) return
     this.begin(connection)
     const { statistics } = connection
     const { connections } = this.parts.metrics

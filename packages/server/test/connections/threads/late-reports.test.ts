@@ -1,0 +1,26 @@
+// An I/O thread reports its answers late. A client counts its session's timeout from such an answer, so the server must, too.
+
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { ClientConnection } from '../../../src/connections/listener/client-connection.ts'
+import { existsRequest, VirtualServer } from '../../requests/virtual-server.ts'
+
+test('a read renews the session even if the server closes the connection before the thread has reported it', async () => {
+  const server = await VirtualServer.start({ ioThreads: 1, tickTime: 500 })
+  const received = vi.spyOn(ClientConnection.prototype, 'onData')
+  onTestFinished(async () => {
+    received.mockRestore()
+    await server.stop()
+  })
+  const client = server.connect(9000)
+  const connection = received.mock.contexts[0] as ClientConnection
+  server.advance(2500)
+  // No turn follows, so only the thread can have answered.
+  client.send(existsRequest(1, '/'))
+  expect(client.takeReplies().map(({ xid }) => xid)).toEqual([1])
+  connection.refuse('the server is short of memory')
+  server.settle()
+  server.advance(8900)
+  expect(server.metric('global_sessions')).toBe(1)
+  server.advance(1100)
+  expect(server.metric('global_sessions')).toBe(0)
+})
