@@ -1,5 +1,5 @@
 // The table of distinct ACLs. Most nodes share a few ACLs, so a node stores only an id, and the table stores each ACL once with a
-// reference count. Ids are local to one server and never reused. Snapshots contain the table.
+// reference count. Ids are local to one server, and a table never reuses one. Snapshots contain the table.
 //
 // A fuzzy snapshot can lack a node's ACL, if the node got it after the table was copied. Replaying the log restores the ACL.
 // Until then the node has `MISSING_ACL_ID`, which denies all access.
@@ -16,8 +16,10 @@ export const OPEN_ACL_ID = -1
 /** The id for a restored node whose ACL is missing from the snapshot. Only a super user can access the node. */
 export const MISSING_ACL_ID = -2
 
-/** A node record stores the id in a signed 32-bit field. */
-const ID_MAX = 0x7fffffff
+/** A node record stores the id in a signed 32-bit field. The last value is left for a snapshot's placeholder. */
+const ID_MAX = 0x7ffffffe
+/** Snapshots pass the highest id on, so it would grow for ever. A restored table with a higher id than this gets new ids. */
+const KEPT_ID_MAX = 2 ** 30
 
 /** At most this many `digest` users are indexed, because a `Map` throws at 2^24 keys. */
 const DIGEST_USERS_MAX = 2 ** 23
@@ -35,7 +37,7 @@ export function isPlaceholderAcl(list: AclList): boolean {
 }
 
 interface AclEntry {
-  readonly id: number
+  id: number
   readonly list: AclList
   readonly key: string
   /** Nodes that refer to this list; 0 only between `restore` and `dropUnreferenced`. */
@@ -51,6 +53,8 @@ export interface AclTableRow {
 export class AclTable {
   private readonly byId = new Map<number, AclEntry>()
   private readonly byKey = new Map<string, AclEntry>()
+  /** The rows by their ids in the snapshot. It differs from `byId` only between `renumber` and `dropUnreferenced`. */
+  private byRestoredId = this.byId
   /** The highest id so far. */
   lastId = 0
   /** The estimated heap size of all lists: see `aclHeapBytes`. */
@@ -104,7 +108,7 @@ export class AclTable {
 
   /** Adds a row of a snapshot's ACL table, without references. Returns false if the id is out of range or a duplicate. */
   restore(id: number, list: AclList): boolean {
-    if (id <= 0 || id > ID_MAX || this.byId.has(id)) return false
+    if (id <= 0 || !Number.isSafeInteger(id) || this.byId.has(id)) return false
     if (id > this.lastId) this.lastId = id
     const key = aclListKey(list)
     const twin = this.byKey.get(key)
@@ -117,12 +121,13 @@ export class AclTable {
   }
 
   /**
-   * Maps the ACL id of a snapshot's node to the id that the node gets, and adds a reference. The result is `id` itself, the id of
-   * an earlier equal list, `OPEN_ACL_ID` or `MISSING_ACL_ID`.
+   * Maps the ACL id of a snapshot's node to the id that the node gets, and adds a reference. The result is the id of the first row
+   * with an equal list, `OPEN_ACL_ID` or `MISSING_ACL_ID`. Call it after the last `restore`.
    */
   adoptRestored(id: number): number {
+    if (this.lastId > KEPT_ID_MAX) this.renumber()
     if (id === OPEN_ACL_ID) return OPEN_ACL_ID
-    const restored = this.byId.get(id)
+    const restored = this.byRestoredId.get(id)
     if (restored === undefined || isPlaceholderAcl(restored.list)) return MISSING_ACL_ID
     if (isOpenAcl(restored.list)) return OPEN_ACL_ID
     const entry = this.byKey.get(restored.key)
@@ -131,8 +136,19 @@ export class AclTable {
     return entry.id
   }
 
+  private renumber(): void {
+    this.byRestoredId = new Map(this.byId)
+    this.byId.clear()
+    this.lastId = 0
+    for (const entry of this.byRestoredId.values()) {
+      entry.id = ++this.lastId
+      this.byId.set(entry.id, entry)
+    }
+  }
+
   /** Drops the rows without references. Call it after the last node of a snapshot is read. */
   dropUnreferenced(): void {
+    this.byRestoredId = this.byId
     for (const entry of this.byId.values()) {
       if (entry.referenceCount === 0) this.delete(entry)
     }
@@ -184,6 +200,7 @@ export class AclTable {
     const key = aclListKey(list)
     const found = this.byKey.get(key)
     if (found !== undefined) return found
+    if (this.lastId >= ID_MAX) throw new Error('the ids for ACLs are used up: restart the server, which frees the unused ones')
     this.lastId += 1
     const entry: AclEntry = { id: this.lastId, list, key, referenceCount: 0 }
     this.byId.set(entry.id, entry)

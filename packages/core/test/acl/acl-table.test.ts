@@ -163,7 +163,10 @@ test('the table holds exactly the referenced lists, for any sequence of creates 
   )
 })
 
-test('an id that does not fit into a node record is rejected', () => {
+test('an id that does not fit into a node record is replaced, and one that is no exact number is rejected', () => {
   const table = new AclTable()
-  expect([table.restore(2 ** 31, []), table.restore(2 ** 31 - 1, [])]).toEqual([false, true])
+  expect([table.restore(2 ** 53, []), table.restore(2 ** 31, [alice]), table.restore(1, [readAll])]).toEqual([false, true, true])
+  const ids = [2 ** 31, 1, 2].map((id) => table.adoptRestored(id))
+  expect(ids).toEqual([1, 2, MISSING_ACL_ID])
+  expect([table.list(1), table.list(2)]).toEqual([[alice], [readAll]])
 })
