@@ -48,6 +48,8 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   #mustLook = true
   #isEnded = false
   #wake: (() => void) | null = null
+  /** Ends the wait for a read, which without a connection can take a session timeout. */
+  #abandonLook: (() => void) | null = null
   /** Serializes concurrent calls of `next`. */
   #steps: Promise<unknown> = Promise.resolve()
   #stopListening: () => void = () => undefined
@@ -68,6 +70,7 @@ export class Observer<T> implements AsyncIterableIterator<T> {
 
   async return(): Promise<IteratorResult<T>> {
     this.#end()
+    this.#abandonLook?.()
     return { done: true, value: undefined }
   }
 
@@ -80,7 +83,10 @@ export class Observer<T> implements AsyncIterableIterator<T> {
       if (!this.#mustLook) await new Promise<void>((resolve) => (this.#wake = resolve))
       if (this.#isEnded) break
       this.#mustLook = false
-      const value = await this.#tryLook()
+      const value = await new Promise<T | null>((resolve, reject) => {
+        this.#abandonLook = () => resolve(null)
+        this.#tryLook().then(resolve, reject)
+      })
       if (this.#subject.isBehind === true) this.#mustLook = true
       if (value !== null && !this.#isEnded) return { done: false, value }
     }
