@@ -485,7 +485,9 @@ export class ZooKeeper implements AsyncDisposable {
   /** The paths of this session's ephemeral nodes that begin with `prefix`. */
   async getEphemerals(prefix = '/', options?: ReadOptions): Promise<string[]> {
     const paths = await this.#requester.read(getEphemerals, prefix, options)
-    return paths.map((path) => this.#chroot.toClient(path))
+    // The server compares text, so the chroot `/order` also matches `/orders/lock`.
+    const inside = paths.filter((path) => `${path}/`.startsWith(`${this.#chroot.path}/`))
+    return inside.map((path) => this.#chroot.toClient(path))
   }
 
   /** How many nodes there are below a node, at any depth. */

@@ -362,3 +362,15 @@ test('invalid credentials are refused when they are passed', async () => {
 function fail(): never {
   throw new Error('the request did not come')
 }
+
+test('getEphemerals leaves out nodes beside the chroot whose names begin like it', async () => {
+  const { world, client, connection } = await connected()
+  const paths = outcomeOf(client.at('/order').getEphemerals())
+  await world.settle()
+  connection.reply(connection.request(Op.getEphemerals), 5n, (out) => {
+    out.writeInt(3)
+    for (const path of ['/order/lock', '/orders/lock', '/order2']) out.writeString(path)
+  })
+  await world.settle()
+  expect(paths.value).toEqual(['/lock'])
+})
