@@ -101,13 +101,14 @@ export async function removeAllWatches(
   const isWithoutServer = (): boolean =>
     options.local === true && !isConnectedState(session.state) && !isFinalState(session.state)
   if (isWithoutServer()) return removeHere(session, path, serverPath, kind)
+  // The callbacks are removed as the reply is read, because the next reply may already set a new watch.
+  const removal: typeof removeWatches = { ...removeWatches, decode: () => void session.watches.removed(kind, serverPath) }
   try {
-    await requester.repeat(true, options, (limits) => session.request(removeWatches, path, serverPath, kind, null, limits))
+    await requester.repeat(true, options, (limits) => session.request(removal, path, serverPath, kind, null, limits))
   } catch (error) {
     if (!isZooKeeperError(error, 'CONNECTION_LOSS') || !isWithoutServer()) throw error
-    return removeHere(session, path, serverPath, kind)
+    removeHere(session, path, serverPath, kind)
   }
-  session.watches.removed(kind, serverPath)
 }
 
 /**
