@@ -18,6 +18,7 @@ import { afterDeadline } from '../runtime/deadline.ts'
 import type { ClientRuntime, TimerHandle } from '../runtime/runtime.ts'
 import type { Stat } from '../stat.ts'
 import type { TransportConnection, TransportHandler, TransportTarget } from '../transport/transport.ts'
+import { EventOrder } from './event-order.ts'
 import { FrameSplitter } from './frame-splitter.ts'
 import { readSessionGrant, type SessionGrant, type SessionRequest, writeSessionRequest } from './handshake.ts'
 import type { LastZxid } from './last-zxid.ts'
@@ -96,6 +97,7 @@ export class Connection implements TransportHandler {
   readonly #owner: ConnectionOwner
   readonly #output = new OutputBuffer()
   readonly #splitter: FrameSplitter
+  readonly #order = new EventOrder((frame) => this.#receiveHeld(frame))
   readonly #input: ByteReader = new ByteReader(new Uint8Array(0))
   readonly #sessionRequest: SessionRequest
   readonly #flushNow = (): void => this.#flush()
@@ -313,6 +315,7 @@ export class Connection implements TransportHandler {
   }
 
   onClose(error: Error | null): void {
+    this.#order.flush()
     this.wasTurnedAway = this.#phase === 'handshake'
     const closed = this.wasTurnedAway
       ? 'the server closed the connection without an answer: it is not serving, it has too many connections from this address (maxClientCnxns), or its data are older than what this client has seen'
@@ -323,27 +326,44 @@ export class Connection implements TransportHandler {
   onData(bytes: Uint8Array, view: DataView, length: number): void {
     if (this.#phase === 'closed') return
     this.#lastHeardMs = this.#context.runtime.clock.monotonicMs()
+    this.#order.beginChunk()
     try {
       this.#splitter.push(bytes, view, length)
     } catch (error) {
-      if (!(error instanceof RangeError) && !(error instanceof DecodeError)) throw error
-      this.close(this.#lossError(`the server sent invalid data: ${error.message}`, error))
+      this.#order.flush()
+      this.#refuseInput(error)
     }
   }
 
+  #refuseInput(error: unknown): void {
+    if (!(error instanceof RangeError) && !(error instanceof DecodeError)) throw error
+    this.close(this.#lossError(`the server sent invalid data: ${error.message}`, error))
+  }
+
   #receive(bytes: Uint8Array, view: DataView, start: number, end: number): boolean {
-    this.#input.reset(bytes, view, start, end)
     if (this.#phase === 'handshake') {
-      const grant = readSessionGrant(this.#input)
-      this.#becomeReady(grant)
+      this.#input.reset(bytes, view, start, end)
+      this.#becomeReady(readSessionGrant(this.#input))
       return this.isOpen
     }
     if (end - start < REPLY_HEADER_SIZE) throw new DecodeError('a reply is shorter than its header', start)
-    this.#input.position = start + REPLY_HEADER_SIZE
+    if (this.#order.admit(bytes, start, end, view.getInt32(start) === Xid.notification)) this.#dispatch(bytes, view, start, end)
+    return this.isOpen
+  }
+
+  #receiveHeld(frame: Uint8Array): void {
+    try {
+      if (this.isOpen) this.#dispatch(frame, new DataView(frame.buffer), 0, frame.length)
+    } catch (error) {
+      this.#refuseInput(error)
+    }
+  }
+
+  #dispatch(bytes: Uint8Array, view: DataView, start: number, end: number): void {
+    this.#input.reset(bytes, view, start + REPLY_HEADER_SIZE, end)
     const xid = view.getInt32(start)
     if (xid > 0) this.#receiveReply(view, start, xid)
     else this.#receiveSpecial(view, start, xid)
-    return this.#phase !== 'closed'
   }
 
   #becomeReady(grant: SessionGrant): void {

@@ -1,6 +1,6 @@
 import { EventType, encodeResumePoint, Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import type { WatchEvent, ZooKeeper } from '../../src/portable.ts'
+import { retries, type WatchEvent, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, type FakeServer, nodeBody, writeEvent, writeReply, writeStatOf } from '../fake-server.ts'
 import { outcomeOf, VirtualWorld } from '../virtual-world.ts'
 
@@ -84,6 +84,76 @@ test('callbacks and promises come in the order in which the server sent events a
   )
   await on.world.settle()
   expect(order).toEqual(['before', 'event', 'after'])
+})
+
+const createdBody: Parameters<typeof writeReply>[4] = (out) => {
+  out.writeString('/data')
+  writeStatOf(out)
+}
+
+test.each([
+  ['getOrNull', (zk: ZooKeeper) => zk.getOrNull('/data'), nodeBody('')],
+  ['get', (zk: ZooKeeper) => zk.get('/data'), nodeBody('')],
+  ['put', (zk: ZooKeeper) => zk.put('/data', ''), writeStatOf],
+  ['a protected create', (zk: ZooKeeper) => zk.create('/data', '', { protected: true, deadlineMs: 500 }), createdBody],
+  ['delete', (zk: ZooKeeper) => zk.delete('/data'), () => undefined],
+  ['addWatch', (zk: ZooKeeper) => zk.addWatch('/other', 'persistent', () => undefined), () => undefined],
+])('%s with a retry policy settles between the events around its reply', async (_name, call, body) => {
+  const on = await stage('a:2181', { retry: retries.forever })
+  void outcomeOf(on.client.addWatch('/data', 'persistent', ({ zxid }) => on.events.push(`event ${zxid}`)))
+  await answer(on, Op.addWatch, undefined)
+  for (const name of ['first', 'second']) void call(on.client).then(() => on.events.push(name))
+  await on.world.settle()
+  const [first, second] = on.server.last.received.slice(-2)
+  on.server.last.send(
+    (out) => writeReply(out, first?.xid ?? 0, 6n, 0, body),
+    (out) => writeEvent(out, EventType.nodeDataChanged, '/data', 7n),
+    (out) => writeReply(out, second?.xid ?? 0, 7n, 0, body),
+    (out) => writeEvent(out, EventType.nodeDataChanged, '/data', 8n),
+  )
+  await on.world.settle()
+  expect(on.events).toEqual(['first', 'event 7', 'second', 'event 8'])
+})
+
+test('an event that waits behind a reply is delivered although the connection closes', async () => {
+  const on = await stage()
+  void outcomeOf(on.client.get('/data', { watch: on.note }))
+  await on.world.settle()
+  on.server.last.send(
+    (out) => writeReply(out, on.server.last.request(Op.getData).xid, 6n, 0, nodeBody('')),
+    (out) => writeEvent(out, EventType.nodeDataChanged, '/data', 7n),
+  )
+  on.server.last.breakOff()
+  await on.world.settle()
+  expect(on.events).toEqual(['changed /data'])
+})
+
+test('removeWatches spares a watch that a later request sets', async () => {
+  const on = await stage()
+  await armAll(on)
+  void outcomeOf(on.client.removeWatches('/data'))
+  void outcomeOf(on.client.addWatch('/data', 'persistent', on.note))
+  await on.world.settle()
+  on.server.last.send(
+    (out) => writeReply(out, on.server.last.request(Op.removeWatches).xid, 6n, 0, () => undefined),
+    (out) => writeReply(out, on.server.last.request(Op.addWatch).xid, 6n, 0, () => undefined),
+  )
+  await on.world.settle()
+  on.server.last.event(EventType.nodeDataChanged, '/data', 7n)
+  await on.world.settle()
+  expect(on.events).toEqual(['data-watch-removed /data', 'changed /data'])
+})
+
+test('a signal ends an observation that waits for a connection', async () => {
+  const on = await stage()
+  on.server.mode = 'refuse'
+  on.server.last.breakOff()
+  const stop = new AbortController()
+  const step = outcomeOf(on.client.observe('/data', { signal: stop.signal })[Symbol.asyncIterator]().next())
+  await on.world.run(100)
+  stop.abort()
+  await on.world.settle()
+  expect(step.value).toEqual({ done: true, value: undefined })
 })
 
 test('a callback registered twice is called once, different ones are all called, and one that throws affects no other', async () => {

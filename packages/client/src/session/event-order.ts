@@ -1,0 +1,70 @@
+// Keeps a watch event from overtaking a reply that arrived just before it.
+//
+// An event reaches its callback in one microtask, but a result takes one for each async function between the request and the
+// caller. A program that caches the result and drops it on the event would otherwise keep the old value. So such an event waits
+// for some microtasks, and all later frames wait behind it. A turn of the event loop for each event would slow down a pipeline.
+
+import { Ring } from '@tskeeper/protocol/basics'
+import { soonest } from '../runtime/soonest.ts'
+
+/** The client's longest chain of async functions needs about 10. The rest is for the program's own. */
+const WAIT_MICROTASKS = 32
+
+interface HeldFrame {
+  readonly bytes: Uint8Array
+  readonly isEvent: boolean
+}
+
+export class EventOrder {
+  readonly #receive: (frame: Uint8Array) => void
+  /** Null unless an event waits. */
+  #held: Ring<HeldFrame> | null = null
+  /** Whether a reply has passed whose result may not have reached its caller yet. */
+  #hasReplied = false
+
+  /** `receive` gets the held frames in their order. */
+  constructor(receive: (frame: Uint8Array) => void) {
+    this.#receive = receive
+  }
+
+  /** Called before each chunk of input. The microtasks of earlier chunks have run. */
+  beginChunk(): void {
+    this.#hasReplied = false
+  }
+
+  /** Returns whether the frame may be handled now. Otherwise it keeps a copy. */
+  admit(bytes: Uint8Array, start: number, end: number, isEvent: boolean): boolean {
+    if (this.#held === null) {
+      if (this.#passes(isEvent)) return true
+      this.#held = new Ring()
+      this.#wait(WAIT_MICROTASKS)
+    }
+    this.#held.push({ bytes: new Uint8Array(bytes.subarray(start, end)), isEvent })
+    return false
+  }
+
+  /** Passes on all held frames now, because the connection ends. */
+  flush(): void {
+    for (let frame = this.#held?.shift(); frame; frame = this.#held?.shift()) this.#receive(frame.bytes)
+  }
+
+  #passes(isEvent: boolean): boolean {
+    if (isEvent) return !this.#hasReplied
+    this.#hasReplied = true
+    return true
+  }
+
+  #wait(count: number): void {
+    soonest(() => (count > 1 ? this.#wait(count - 1) : this.#release()))
+  }
+
+  #release(): void {
+    this.#hasReplied = false
+    for (let frame = this.#held?.peek(); frame; frame = this.#held?.peek()) {
+      if (!this.#passes(frame.isEvent)) return this.#wait(WAIT_MICROTASKS)
+      this.#held?.shift()
+      this.#receive(frame.bytes)
+    }
+    this.#held = null
+  }
+}
