@@ -56,7 +56,11 @@ export class MembershipStore {
 
   proposed(config: QuorumVerifier): void {
     this.next = config.membership
-    this.store(() => this.files.proposed(config))
+    this.store(() => {
+      this.files.proposed(config)
+      // A start ignores the proposal while the main file lists the members itself, as it does after a failed first rewrite.
+      if (!isSameList(this.inFiles, this.committed)) this.writeCommitted()
+    })
   }
 
   activated({ membership }: QuorumVerifier): void {

@@ -268,6 +268,20 @@ test('a main file that cannot be replaced, such as a mount point, does not lose 
   expect(membersOf(disk).members.size).toBe(2)
 })
 
+test.each([true, false])(
+  'a proposal survives a restart if the main file still lists the members (mount point: %s)',
+  (isMount) => {
+    const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+    const { store } = storeOn(disk)
+    const failRewrite = () => disk.failNext({ operation: 'rename', code: 'EBUSY', pathPart: 'zoo.cfg.tmp' })
+    failRewrite()
+    store.activated(verifier(`${MEMBERS}\nversion=100000000`))
+    if (isMount) failRewrite()
+    store.proposed(verifier(CHANGED))
+    expect(loadOn(disk)).toMatchObject({ membership: { version: 0x100000000 }, lastSeenMembership: { version: 0x100000003 } })
+  },
+)
+
 test('a change that the data directory cannot store either is thrown', () => {
   const { disk, store } = unwritable()
   disk.failNext({ operation: 'write', code: 'EIO' })
