@@ -307,6 +307,20 @@ test("a standalone server restores an ensemble's backup and stays standalone", a
   expect(await again.getText('/zookeeper/config')).toBe('')
 })
 
+test('a server without extended types refuses a backup with TTL nodes, which it would delete', async () => {
+  await using source = await ServerFixture.start({ ...ADMIN, extendedTypesEnabled: true })
+  await (await source.connect()).createTtl('/ttl', 3_600_000)
+  const backup = await backupOf(source.adminUrl)
+  await using server = await ServerFixture.start(ADMIN)
+  expect(await restore(server.adminUrl, backup)).toMatchObject({
+    status: 409,
+    error: expect.stringContaining('extendedTypesEnabled=true'),
+  })
+  await server.restart({ extendedTypesEnabled: true })
+  expect((await restore(server.adminUrl, backup)).status).toBe(200)
+  expect(await (await server.connect()).exists('/ttl')).not.toBeNull()
+})
+
 test('a watch set before a restore fires for a node that the restore changed', async () => {
   await using server = await ServerFixture.start(ADMIN)
   const client = await server.connect()

@@ -1,5 +1,6 @@
 import { type Database, EphemeralMarks, type SessionEnding, type SnapshotTarget, type Steps } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { ownerKind } from '@tskeeper/protocol/server'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
@@ -153,6 +154,7 @@ export class LiveDataControl implements DataControl {
     }
     const summary = await this.load(pieces, restorer.target)
     database.onDigestMismatch = onDigestMismatch
+    refuseLostTtlNodes(database)
     const backupZxid = database.lastZxid
     const name = `${nameOfBackup(database, summary)} ${ending}`
     const what = `a snapshot of ${hexText(backupZxid)} with ${summary.nodeCount} nodes`
@@ -181,6 +183,17 @@ export class LiveDataControl implements DataControl {
       onPlaced({ backupZxid, restoredAt })
     })
     return { backupZxid, restoredAt }
+  }
+}
+
+/** Without extended types, TTL nodes look like the ephemeral nodes of ended sessions, and the restore would delete them. */
+function refuseLostTtlNodes({ tree, sessions }: Database): void {
+  for (const [owner] of tree.ephemerals) {
+    if (sessions.has(owner) || ownerKind(owner, { hasExtendedTypes: true, hasOldTtlNodes: false }) !== 'ttl') continue
+    throw new RestoreRefusedError(
+      409,
+      'the backup has TTL nodes, which this server would delete: nothing was changed. Set extendedTypesEnabled=true on all servers first',
+    )
   }
 }
 
