@@ -4,7 +4,7 @@
 import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
 import { ConfigError, parseWholeNumber } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
-import { type Membership, parseMembershipText } from './membership.ts'
+import { formatMembership, type Membership, parseMembershipText } from './membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from './quorum-verifier.ts'
 import { type ClientAddress, formatClient, type Member, parseServerLine } from './server-line.ts'
 
@@ -74,6 +74,8 @@ function planReconfig(
 ): ReconfigPlan {
   if (lastSeen.version !== state.committed.version) return refusal(ErrorCode.RECONFIG_IN_PROGRESS)
   if (request.curConfigId !== -1 && request.curConfigId !== lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
+  // Members ignore a version that is not newer than their own. See `Leader.start`.
+  if (zxid <= lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
   if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)
   const next = makeQuorumVerifier({ ...membership, version: zxid })
@@ -97,12 +99,27 @@ function refusal(code: number): ReconfigPlan {
 /** The membership that the request asks for, or null if it is empty or invalid. */
 function requestedMembership(request: ReconfigRequest, present: Membership, isMultiAddressEnabled: boolean): Membership | null {
   try {
-    if (request.newMembers !== null) return parseMembershipText(request.newMembers.replaceAll(',', '\n'), isMultiAddressEnabled)
-    return changedMembership(request, present, isMultiAddressEnabled)
+    const membership =
+      request.newMembers === null
+        ? changedMembership(request, present, isMultiAddressEnabled)
+        : parseMembershipText(request.newMembers.replaceAll(',', '\n'), isMultiAddressEnabled)
+    return membership !== null && isReadBack(membership) ? membership : null
   } catch (error) {
     if (error instanceof ConfigError) return null
     throw error
   }
+}
+
+/** Dynamic files are Latin-1 property files, in which a backslash begins an escape. */
+const UNSTORABLE = /[^\n -[\]-\xff]/
+
+/**
+ * Whether members get the same list back from its text, in a proposal and in their files. Otherwise they could neither follow nor
+ * start. May throw `ConfigError`.
+ */
+function isReadBack(membership: Membership): boolean {
+  const text = formatMembership(membership)
+  return !UNSTORABLE.test(text) && formatMembership(parseMembershipText(text, true)) === text
 }
 
 /**

@@ -62,6 +62,20 @@ test('joining servers are sorted by id, and may be written with or without the s
   )
 })
 
+test.each(['zk4\r', 'zk\n4', '[2001:db8:4]', '[[zk4]', 'zk4\\u', 'zk4\u200a'])(
+  'the host %j is refused, because the members could not read their list back',
+  (host) => {
+    expect(plan({ joiningServers: `server.4=${host}:2888:3888;2181` })).toBe(ErrorCode.BAD_ARGUMENTS)
+    expect(plan({ joiningServers: `server.4=zk4:2888:3888;${host}:2181` })).toBe(ErrorCode.BAD_ARGUMENTS)
+    const newMembers = THREE.replace('10.0.0.3', host).replaceAll('\n', ',')
+    expect(plan({ newMembers })).toBe(ErrorCode.BAD_ARGUMENTS)
+  },
+)
+
+test('a change is refused if its version would not be the newest, because the members would ignore it', () => {
+  expect(plan({ leavingServers: '3' }, { committed: THREE.replace('100000000', '200000003') })).toBe(ErrorCode.BAD_VERSION)
+})
+
 test('a joining server replaces the member with the same id', () => {
   expect(plan({ joiningServers: 'server.3=10.0.0.9:2888:3888:observer;2181' })).toBe(
     THREE.replace('10.0.0.3:2888:3888:participant', '10.0.0.9:2888:3888:observer').replace('100000000', '200000003'),
