@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs'
+import { readFileSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@tskeeper/client'
 import { type Network, nodeRuntime } from '@tskeeper/server'
@@ -242,4 +242,25 @@ test('A removed member restarts as a non-voter, and votes again once it is added
   await returned.sync('/')
   expect(await returned.getChildren('/')).toContain('while-away')
   expect(memberIds(await returned.getText('/zookeeper/config'))).toEqual([1, 2, 3, 4])
+})
+
+test('A reconfiguration takes effect in an ensemble that has lost its data and kept its file of members', async () => {
+  const ours = { target: 'ours' } as const
+  await using ensemble = await ProcessEnsemble.start([ours, ours, ours], { config: { reconfigEnabled: 'true', skipACL: 'yes' } })
+  const before = await ensemble.connect(await ensemble.whenServing())
+  for (let count = 0; count < 30; count++) await before.create(`/n${count}`, '')
+  await reconfigure(before, { joining: `server.1=${ensemble.memberText(1)}` })
+  await ensemble.checkTrees()
+  for (const id of ensemble.ids) await ensemble.kill(id)
+  for (const id of ensemble.ids) rmSync(`${ensemble.serverDirectory(id)}/data/version-2`, { recursive: true })
+  await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
+
+  const leader = await ensemble.whenServing()
+  const [removed = 0, follower = 0] = ensemble.ids.filter((id) => id !== leader)
+  const smaller = await reconfigure(await ensemble.connect(leader), { leaving: String(removed) })
+  expect(memberIds(smaller)).not.toContain(removed)
+  await ensemble.kill(follower)
+  await ensemble.launch(follower)
+  await ensemble.whenServing([leader, follower])
+  expect(await (await ensemble.connect(follower)).getText('/zookeeper/config')).toBe(smaller)
 })

@@ -74,7 +74,7 @@ function planReconfig(
 ): ReconfigPlan {
   if (lastSeen.version !== state.committed.version) return refusal(ErrorCode.RECONFIG_IN_PROGRESS)
   if (request.curConfigId !== -1 && request.curConfigId !== lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
-  // Members ignore a version that is not newer than their own. See `Leader.start`.
+  // Members ignore a version that is not newer than their own. See `KeptEpochs.usedUpTo`.
   if (zxid <= lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
   if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)

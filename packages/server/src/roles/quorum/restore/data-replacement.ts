@@ -22,7 +22,7 @@ import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import type { KeptEpochs } from '../kept-epochs.ts'
+import { ADOPTED_EPOCH_MAX, type KeptEpochs } from '../kept-epochs.ts'
 import type { MemberParts } from '../member-parts.ts'
 import { type Leadership, orFail, type Role } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
@@ -34,11 +34,6 @@ const HOLD_WAIT_MS = 5
 /** A restore times out if the ensemble has no leader after this many times its `initLimit`. */
 const PATIENCE_LIMITS = 3
 const PATIENCE_MS_MIN = 30_000
-/**
- * If the backup has a later epoch than the ensemble, the ensemble continues from the backup's epoch. Otherwise it would refuse
- * clients that have seen that epoch. Epochs above this limit are not adopted, so that a backup cannot use up the range of epochs.
- */
-const ADOPTED_EPOCH_MAX = 2 ** 20
 
 /**
  * A safety factor for the measured time to write the snapshot. Every other member must write the same snapshot within the
@@ -208,6 +203,7 @@ export class DataReplacement implements RestoreTarget {
       member,
       () => {
         if (file === null) return false
+        // In an earlier epoch than the backup's, the ensemble would refuse clients that have seen that epoch.
         if (backupEpoch > epochs.accepted && backupEpoch <= ADOPTED_EPOCH_MAX) epochs.accept(backupEpoch)
         replica.placeRestored(database, backupZxid, file)
         membership.writeConfigNode()
