@@ -13,6 +13,8 @@ const ALONE_FILE = 'served-alone'
 const ALONE_NOTE = 'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
 /** Contains the member's server id. Apache's servers do not write this file. */
 const MEMBER_FILE = 'memberId'
+/** Stands in that file for no member, because server ids are not negative. */
+const NO_MEMBER = -1
 
 /** Must be called before a standalone server writes. Does nothing if the directory never belonged to an ensemble member. */
 export function noteServingAlone(disk: Disk, snapshotDirectory: string): void {
@@ -37,6 +39,15 @@ export function isFromElsewhere(disk: Disk, snapshotDirectory: string, serverId:
 /** Durably records that the directory belongs to this member and holds the ensemble's data. */
 export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: number): void {
   if (hasServedAlone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
+  recordOwner(disk, snapshotDirectory, serverId)
+}
+
+/** Makes the directory count as one from elsewhere, until a member claims it. */
+export function disownDisk(disk: Disk, snapshotDirectory: string): void {
+  recordOwner(disk, snapshotDirectory, NO_MEMBER)
+}
+
+function recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): void {
   if (ownerOf(disk, snapshotDirectory) !== serverId)
     writeFileAtomically(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
 }
@@ -46,5 +57,5 @@ function ownerOf(disk: Disk, snapshotDirectory: string): number | null {
   if (!disk.exists(path)) return null
   const bytes = disk.readFile(path)
   const text = utf8Read(bytes, 0, bytes.length).trim()
-  return /^\d+$/.test(text) ? Number(text) : null
+  return /^-?\d+$/.test(text) ? Number(text) : null
 }

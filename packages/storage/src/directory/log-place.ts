@@ -10,6 +10,7 @@ import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
+import { disownDisk } from './disk-owner.ts'
 import { finishLineageChange, type HistoryStore, setHistoryAside } from './lineage-change.ts'
 
 /** The note in the snapshot directory that points to the logs. */
@@ -40,8 +41,14 @@ export function checkLogPlace(options: LogPlaceOptions): void {
     refuseForeignLogs(options, data)
     if (data === null) warnOfMissingLogs(options)
   }
-  if (logs !== null && data?.id !== logs.id) checkMove(options, logs)
-  if (isApart) writeNotes(options, logs?.id ?? data?.id ?? newId(options.random), { logs, data })
+  const isOtherPlace = logs !== null && data?.id !== logs.id
+  if (isOtherPlace) {
+    checkMove(options, logs)
+    if (data !== null && logs.directory === logDirectory) distrustLogs(options)
+  }
+  // Each log directory gets its own id, so that a former one is recognised if it is mounted again.
+  const keptId = isOtherPlace ? undefined : data?.id
+  if (isApart) writeNotes(options, keptId ?? newId(options.random), { logs, data })
   else if (logs !== null) disk.remove(`${snapshotDirectory}/${LOGS_NOTE}`)
 }
 
@@ -88,6 +95,17 @@ function checkMove(options: LogPlaceOptions, former: Note): void {
     `${loss}: clients would find the data of the last snapshot. If a disk is not mounted, mount it. If the logs are lost for good, ` +
       `remove the file ${note}, and the server starts with that snapshot`,
     EXIT_DATA_DIRECTORY,
+  )
+}
+
+/** Another volume is mounted at the same path. Its logs may end before the last transactions that this server acknowledged. */
+function distrustLogs({ disk, directories, isDistributed, logger }: LogPlaceOptions): void {
+  const { snapshotDirectory, logDirectory } = directories
+  if (newestLog(disk, logDirectory) === null) return
+  if (isDistributed) disownDisk(disk, snapshotDirectory)
+  logger.warn(
+    `${logDirectory} is not the log directory that ${snapshotDirectory} was last used with, so it may lack the latest writes. ` +
+      (isDistributed ? 'This disk counts as new until a leader has synchronised it' : 'Check that the right disk is mounted'),
   )
 }
 
