@@ -63,4 +63,6 @@ export interface ElectionPart {
   readonly isNewDiskApproved: boolean
   /** The disk is new because the server has lost its data or set it aside. This shows that the ensemble itself is not new. */
   readonly hadHistory: boolean
+  /** Another server has used the disk, so it may lack this server's promises. */
+  readonly isDiskFromElsewhere?: boolean
 }

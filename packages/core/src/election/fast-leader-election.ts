@@ -530,6 +530,10 @@ export class FastLeaderElection {
   }
 
   private take({ from, vote }: Received, nowMs: number): void {
+    if (this.mayLackPromises && this.showsProposalOutdated(from, vote)) {
+      this.phase = 'gathering'
+      this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
+    }
     const wasFinalizing = this.phase === 'finalizing'
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
@@ -549,6 +553,20 @@ export class FastLeaderElection {
     // The vote looked better but did not change the proposal, for example because its round is old. Count again to regain the
     // quorum.
     if (wasFinalizing && this.phase === 'gathering') this.count()
+  }
+
+  /**
+   * Rule copied-disk-is-new. This server may have promised a later epoch with its own disk. So it must not complete the quorum of a
+   * leader that has begun without it: that leader collects no more promises, and may have been replaced.
+   */
+  private get mayLackPromises(): boolean {
+    return this.part.isDiskFromElsewhere === true && !this.part.isNewDiskApproved
+  }
+
+  /** Whether the proposed server has led since it sent its vote. A new link repeats the last vote, however old it is. */
+  private showsProposalOutdated(from: number, { state, leader, peerEpoch }: CastVote): boolean {
+    const { proposal } = this
+    return state === PeerState.leading && leader === from && leader === proposal.leader && peerEpoch > proposal.peerEpoch
   }
 
   /**
@@ -636,6 +654,7 @@ export class FastLeaderElection {
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
+    if (this.mayLackPromises) return null
     const { committed } = this.electorate
     const mayFollow = (id: number): boolean => {
       const ballot = this.ballots.voteOf(id)

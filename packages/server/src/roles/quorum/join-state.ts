@@ -29,6 +29,7 @@ export interface JoinStateParts {
   readonly permission: NewDiskPermission
   readonly port: LeadingPort
   readonly election: () => ElectionService
+  readonly isDiskFromElsewhere: () => boolean
   /** Called when an operator has allowed this server's data to count towards a quorum. */
   readonly onTrusted: () => void
 }
@@ -54,7 +55,12 @@ export class JoinState {
 
   get electionPart(): ElectionPart {
     const { port, permission } = this.parts
-    return { isElectorOnly: port.problem !== null, isNewDiskApproved: permission.isGranted(), hadHistory: this.isEmptied }
+    return {
+      isElectorOnly: port.problem !== null,
+      isNewDiskApproved: permission.isGranted(),
+      hadHistory: this.isEmptied,
+      isDiskFromElsewhere: this.parts.isDiskFromElsewhere(),
+    }
   }
 
   /** The delay before the next election. */

@@ -183,7 +183,7 @@ export class PeerParts {
 
   /** Returns the dependencies of a new role. */
   makeRoleParts(): RoleParts {
-    const { host, election, joinState, serverId } = this
+    const { host, election, joinState } = this
     const { runtime } = this.start.options
     const { snapshotDirectory } = this.start.replica.directories
     return {
@@ -196,7 +196,7 @@ export class PeerParts {
       epochs: this.epochs,
       lineage: this.lineage,
       hasServedAlone: hasServedAlone(runtime.disk, snapshotDirectory),
-      isDiskFromElsewhere: isFromElsewhere(runtime.disk, snapshotDirectory, serverId),
+      isDiskFromElsewhere: this.isDiskFromElsewhere(),
       hasHeardAllVoters: election.machine.silentVoters.length === 0,
       isDiskCounted: joinState.isTrusted && election.machine.isDiskCounted,
       newDiskPermission: this.newDiskPermission,
@@ -207,6 +207,11 @@ export class PeerParts {
       onEnding: () => election.beginLooking(),
       onEnded: () => host.ended(),
     }
+  }
+
+  private isDiskFromElsewhere(): boolean {
+    const { options, replica } = this.start
+    return isFromElsewhere(options.runtime.disk, replica.directories.snapshotDirectory, this.serverId)
   }
 
   private makeLinkRuntime(): Runtime {
@@ -263,6 +268,7 @@ export class PeerParts {
       permission: this.newDiskPermission,
       port: this.leadingPort,
       election: () => this.election,
+      isDiskFromElsewhere: () => this.isDiskFromElsewhere(),
       onTrusted: () => this.standAgain(),
     }
     return new JoinState(parts, recovery.lastZxid >= 0 || (isEmptied && config.dbAutocreate), isEmptied)

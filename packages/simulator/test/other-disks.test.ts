@@ -1,0 +1,90 @@
+// Server 2 acknowledges a write that server 1 misses, and then gets files that lack it. Only server 3 still has the write.
+
+import { ErrorCode } from '@tskeeper/protocol/server'
+import { expect, test } from 'vitest'
+import { serverAddress } from '../src/world/server-node.ts'
+import { create, exists } from './raw-client.ts'
+import { Trio } from './trio.ts'
+
+const LOGS = '/logs/version-2'
+
+function allServe(trio: Trio, ...ids: number[]): Promise<void> {
+  return trio.until(() => ids.every((id) => typeof trio.node(id).server?.mode === 'string'))
+}
+
+async function write(trio: Trio, path: string, serverId = 2): Promise<void> {
+  const { old } = await trio.openSession(serverId, 40_000)
+  old.send(create(1, path))
+  await trio.until(() => old.replies.length === 1)
+  expect(old.replies[0]?.err).toBe(ErrorCode.OK)
+}
+
+async function expectToWaitForServer3(trio: Trio): Promise<void> {
+  await trio.pass(5000)
+  expect(trio.node(2).server?.mode).toBeNull()
+  trio.node(3).start()
+  await allServe(trio, 1, 2, 3)
+  const reader = trio.connect(2, 0n, exists(1, '/acknowledged'))
+  await trio.until(() => reader.replies.length === 1)
+  expect(reader.replies[0]?.err).toBe(ErrorCode.OK)
+}
+
+test.each(['a recent', 'an old'])(
+  "%s copy of another member's disk does not give a replaced leader a quorum again",
+  async (age) => {
+    const trio = await Trio.start({ tickTime: '2000' })
+    await write(trio, '/early')
+    const oldCopy = trio.node(1).disk.disk.clone()
+    trio.node(2).killProcess()
+    await write(trio, '/electing', 1)
+    trio.node(3).killProcess()
+    trio.node(2).start()
+    await trio.until(() => trio.leaderId === 1)
+    trio.node(3).start()
+    await allServe(trio, 1, 2, 3)
+    trio.node(1).machine.pause()
+    // A frozen machine receives nothing, so it does not learn of its successor.
+    for (const id of [2, 3]) trio.network.cut(serverAddress(id), serverAddress(1))
+    await trio.until(() => trio.leaderId !== 1)
+    await allServe(trio, 2, 3)
+    await write(trio, '/acknowledged')
+    for (const id of [2, 3]) trio.node(id).crash()
+    trio.network.mendAll()
+
+    trio.node(2).replaceDisk(age === 'an old' ? oldCopy : trio.node(1).disk.disk.clone())
+    trio.node(2).start()
+    await trio.pass(1500)
+    trio.node(1).machine.resume()
+
+    await expectToWaitForServer3(trio)
+  },
+)
+
+test('a log disk that is mounted again after the member has run without it counts as new', async () => {
+  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  await write(trio, '/early')
+  const { disk } = trio.node(2).disk
+  const mount = (files: readonly (readonly [string, Uint8Array])[]) => {
+    trio.node(2).killProcess()
+    trio.world.active = null
+    const hidden = disk
+      .list(LOGS)
+      .filter((name) => /^(log\.|tskeeper\.data)/.test(name))
+      .map((name) => [name, disk.readFile(`${LOGS}/${name}`)] as const)
+    for (const [name] of hidden) disk.remove(`${LOGS}/${name}`)
+    for (const [name, bytes] of files) disk.writeFile(`${LOGS}/${name}`, bytes)
+    trio.node(2).start()
+    return hidden
+  }
+  const logDisk = mount([])
+  await allServe(trio, 2)
+  await trio.pass(100)
+  trio.node(1).killProcess()
+  await write(trio, '/acknowledged')
+  trio.node(3).killProcess()
+
+  mount(logDisk)
+  trio.node(1).start()
+
+  await expectToWaitForServer3(trio)
+})
