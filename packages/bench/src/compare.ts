@@ -13,7 +13,7 @@ import { MeasuredEnsemble } from './compare/measured-ensemble.ts'
 import { discard, MeasuredServer } from './compare/measured-server.ts'
 import { killAllGroups } from './compare/process-group.ts'
 import { ensembleRows, type LoadRow, loadRows } from './compare/rows.ts'
-import { checkTarget, parseTarget, type Target } from './compare/target.ts'
+import { checkTarget, parseTarget, type Target, withHeap } from './compare/target.ts'
 
 /** In-memory file systems. A sync costs nothing there, so write measurements would be meaningless. */
 const MEMORY_FILE_SYSTEMS: readonly string[] = ['tmpfs', 'ramfs']
@@ -35,7 +35,8 @@ async function main(): Promise<void> {
     return
   }
   const rows = allRows.filter((row) => options.only === null || options.only.test(row.name))
-  const targets: readonly [Target, Target] = [parseTarget(options.a), parseTarget(options.b)]
+  const sized = (target: Target): Target => (options.apacheHeapMb === null ? target : withHeap(target, options.apacheHeapMb))
+  const targets: readonly [Target, Target] = [sized(parseTarget(options.a)), sized(parseTarget(options.b))]
   for (const target of targets) checkTarget(target)
   mkdirSync(options.directory, { recursive: true })
   const fileSystem = fileSystemOf(options.directory)

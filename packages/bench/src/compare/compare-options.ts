@@ -14,6 +14,7 @@ import {
 export interface CompareOptions {
   readonly a: string
   readonly b: string
+  readonly apacheHeapMb: number | null
   readonly only: RegExp | null
   readonly repeats: number
   readonly lifeRepeats: number
@@ -50,6 +51,7 @@ Runs two servers (or two ensembles) side by side on the loopback, loads them in 
   --nodes N         znodes of the rows about memory and starting (1000000; ensembles 100000)
   --a, --b TARGET   apache (--a; Debian's package), apache:DIRECTORY (a release's jars), ours (--b), or
                     'cmd:PROGRAM ARGUMENTS {cfg}'; twice the same target shows the noise of the method
+  --apache-heap MB  the fixed size of Apache's heap (1024)
   --directory DIR   where the servers keep their data (the system's temporary directory)
   --out FILE        everything measured, as JSON
   --markdown FILE   puts the tables into this page, between its marks or at its end`
@@ -89,6 +91,7 @@ export function parseCompareOptions(argv: readonly string[]): CompareOptions {
   return {
     a: textOption(values, 'a', 'apache'),
     b: textOption(values, 'b', 'ours'),
+    apacheHeapMb: numberOption(values, 'apache-heap', null, wholeFrom(16)),
     only: only === null ? null : parsePattern('--only', only),
     repeats,
     lifeRepeats: Math.min(repeats, defaults.lifeRepeats),
@@ -121,6 +124,7 @@ function parse(argv: readonly string[]): OptionValues {
     a: text,
     b: text,
     ensemble: text,
+    'apache-heap': text,
   } as const
   const places = { directory: text, out: text, markdown: text, quick: flag, list: flag } as const
   return parseCommandLine({ args: [...argv], options: { ...options, ...places } }).values

@@ -64,19 +64,26 @@ export async function compareLifeCycle(a: Target, b: Target, plan: LifePlan): Pr
       rows.push({ name: names.start, unit: 's', ...pick(empty, 'startS'), goal: { kind: 'ratio', most: 0.5 } })
       rows.push({ name: names.idle, unit: 'MB', ...pick(empty, 'rssMb'), goal: { kind: 'ratio', most: 0.8 } })
     }
-    if (isWanted(names.load, names.loaded, names.restart, names.restarted, names.quiet, names.snapshot)) {
+    if (isWanted(names.load, names.loaded, names.restart, names.restarted, names.rate, names.busy, names.quiet, names.snapshot)) {
       const loaded = await inTurn(servers, 1, (server) => loadNodes(server, plan))
       rows.push({ name: names.load, unit: '/s', ...pick(loaded, 'perS'), goal: null })
       rows.push({ name: names.loaded, unit: 'MB', ...pick(loaded, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
+    }
+    if (isWanted(names.restart, names.restarted)) {
       const restarted = await inTurn(servers, plan.repeats, (server) => measureRestart(server, plan))
       rows.push({ name: names.restart, unit: 's', ...pick(restarted, 'startS'), goal: { kind: 'ratio', most: 0.4 } })
       rows.push({ name: names.restarted, unit: 'MB', ...pick(restarted, 'rssMb'), goal: { kind: 'ratio', most: 0.4 } })
-      const quietMs = await inTurn(
-        servers,
-        plan.repeats,
-        async (server) => (await measureGap(server, plan, SNAP_COUNT_NEVER, 1)).gapMs,
-      )
-      rows.push({ name: names.quiet, unit: 'ms', ...quietMs, goal: null })
+    }
+    if (isWanted(names.rate, names.busy)) {
+      const busy = await inTurn(servers, plan.repeats, (server) => measureUnderLoad(server, plan, SNAP_COUNT, 1))
+      rows.push({ name: names.rate, unit: '/s', ...pick(busy, 'perS'), goal: null })
+      rows.push({ name: names.busy, unit: 'MB', ...pick(busy, 'rssMb'), goal: null })
+    }
+    if (isWanted(names.quiet)) {
+      const quiet = await inTurn(servers, plan.repeats, (server) => measureUnderLoad(server, plan, SNAP_COUNT_NEVER, 1))
+      rows.push({ name: names.quiet, unit: 'ms', ...pick(quiet, 'gapMs'), goal: null })
+    }
+    if (isWanted(names.snapshot)) {
       const gapMs = await inTurn(servers, plan.repeats, (server) => snapshotGapMs(server, plan))
       rows.push({ name: names.snapshot, unit: 'ms', ...gapMs, goal: { kind: 'absolute', most: 50 } })
     }
@@ -100,6 +107,8 @@ function rowNames(count: number) {
     loaded: `resident memory, ${nodes} just created`,
     restart: `start to first served request, ${nodes}`,
     restarted: `resident memory, ${nodes} after a restart`,
+    rate: `operations, ${nodes} at work`,
+    busy: `resident memory, ${nodes} at work`,
     // The control: the longest gap of the same load without a snapshot.
     quiet: `longest time without any reply, ${nodes} under load, no snapshot`,
     snapshot: `longest time without any reply, snapshot of ${nodes} under load`,
@@ -156,18 +165,18 @@ async function settledMb(server: MeasuredServer): Promise<number> {
  */
 async function snapshotGapMs(server: MeasuredServer, plan: LifePlan): Promise<number | null> {
   for (const patience of [1, 3]) {
-    const { gapMs, snapshots } = await measureGap(server, plan, SNAP_COUNT, patience)
+    const { gapMs, snapshots } = await measureUnderLoad(server, plan, SNAP_COUNT, patience)
     if (snapshots > 0) return gapMs
   }
   return null
 }
 
-async function measureGap(
+async function measureUnderLoad(
   server: MeasuredServer,
   plan: LifePlan,
   snapCount: number,
   patience: number,
-): Promise<{ gapMs: number; snapshots: number }> {
+): Promise<{ gapMs: number; snapshots: number; perS: number; rssMb: number }> {
   const config: ExtraConfig = { snapCount }
   const argv = ['--workload', 'mix', '--read-share', '0.5', '--connections', '16', '--window', '4', '--payload', `${NODE_BYTES}`]
   const durationS = plan.snapshotLoadS * patience
@@ -178,12 +187,13 @@ async function measureGap(
   const before = server.snapshots()
   const result = await measureLoad(server, [...argv, '--duration', `${durationS}`, '--warmup', '0'])
   const snapshots = newSnapshots(before, server.snapshots())
+  const rssMb = server.residentMb()
   await server.stop()
   if ('failed' in result) throw new Error(`loading ${server.name} while it holds ${plan.nodes} znodes failed: ${result.failed}`)
   const { longestGapMs, generator } = result.report.outcome
   const stall = `the generator's own longest stall ${generator.longestStallMs.toFixed(1)} ms`
   plan.log(`  ${snapshots} snapshots in ${durationS} s: ${server.name}, longest gap ${longestGapMs.toFixed(1)} ms, ${stall}`)
-  return { gapMs: longestGapMs, snapshots }
+  return { gapMs: longestGapMs, snapshots, perS: result.report.throughputPerS, rssMb }
 }
 
 /** Complete snapshots that were not there before. */

@@ -12,6 +12,8 @@ export interface MachineFacts {
   readonly node: string
   readonly java: string
   readonly date: string
+  /** The commit of this checkout. */
+  readonly commit: string
 }
 
 /** Describes the machine; the servers keep their data in `directory`. */
@@ -25,12 +27,13 @@ export function machineFacts(directory: string): MachineFacts {
     node: process.version,
     java: javaVersion(),
     date: new Date().toISOString().slice(0, 10),
+    commit: checkedOutCommit(),
   }
 }
 
-/** The machine and the version of Node, for the top of a result page. */
-export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node }: MachineFacts): string {
-  return `Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
+/** The commit, the machine and the version of Node, for the top of a result page. */
+export function machineText({ cores, processor, memoryGb, kernel, fileSystem, node, commit }: MachineFacts): string {
+  return `Commit: ${commit}. Machine: ${cores} x ${processor}, ${memoryGb} GB, Linux ${kernel}, ${fileSystem}; Node ${node}`
 }
 
 /** The name of the directory's file system: on tmpfs a sync costs nothing, and every set would be too fast. */
@@ -55,4 +58,10 @@ export function mountedOver(path: string, mounts: string): string {
 function javaVersion(): string {
   const { stderr, error } = spawnSync('java', ['-version'], { encoding: 'utf8' })
   return error === undefined ? (stderr.split('\n')[0] ?? '').replaceAll('"', '') : 'no Java'
+}
+
+function checkedOutCommit(): string {
+  const describe = ['describe', '--always', '--abbrev=8', '--exclude=*', '--dirty= with changes']
+  const { status, stdout } = spawnSync('git', describe, { cwd: import.meta.dirname, encoding: 'utf8' })
+  return status === 0 ? stdout.trim() : 'unknown'
 }

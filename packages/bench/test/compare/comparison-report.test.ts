@@ -34,6 +34,7 @@ function load(
 
 function comparison(pairs: LoadPair[], life: Comparison['life'] = []): Comparison {
   const machine = {
+    commit: '0123abcd',
     processor: 'P',
     cores: 2,
     memoryGb: 24,
