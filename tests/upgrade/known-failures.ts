@@ -3,187 +3,268 @@
 
 import type { Version } from './releases.ts'
 
+export interface ExpectedFailure {
+  /**
+   * As the suite prints it: `FILE: NAME`, or `FILE` if it cannot be loaded. In a name, `*` stands for any text, and every test that
+   * matches must fail.
+   */
+  readonly test: string
+  /** The message that the reason explains. A failure with another message is a regression. */
+  readonly message: RegExp
+}
+
 interface KnownFailure {
   readonly versions: readonly Version[]
   readonly reason: string
-  /**
-   * As the suite prints them: `FILE: NAME`, or `FILE` if it cannot be loaded. In a name, `*` stands for any text, and every test
-   * that matches must fail.
-   */
-  readonly tests: readonly string[]
+  readonly tests: readonly ExpectedFailure[]
 }
 
-function within(prefix: string, names: readonly string[]): string[] {
-  return names.map((name) => `${prefix} ${name}`)
+/** Tests whose names begin with `prefix`, each with the rest of its name and its message. */
+function within(prefix: string, messages: Readonly<Record<string, RegExp>>): ExpectedFailure[] {
+  return Object.entries(messages).map(([name, message]) => ({ test: `${prefix} ${name}`, message }))
 }
+
+/** The call that the test wants refused gave a result that begins like this. */
+function resolves(result: string): RegExp {
+  return new RegExp(`promise resolved "${result}[^]*" instead of rejecting`)
+}
+
+/** The list of classes has these names more than the test expects, and is otherwise the same. */
+function adds(...names: readonly string[]): RegExp {
+  const actual = names.map((name) => `(.*)'${name}', `).join('')
+  const expected = [...names, 'the rest'].map((_, index) => `\\${index + 1}`).join('')
+  return new RegExp(`expected \\[ ${actual}(.*) \\] to deeply equal \\[ ${expected} \\]`)
+}
+
+/** The call reached the server. An earlier test of the list has deleted its node. */
+const REACHES_SERVER = /expected ZooKeeperError: \w+ \/v: the node does not exist \(NO_NODE\) .* code: 'BAD_ARGUMENTS'/
+const NO_PIN = /expected \[\] to deeply equal \[ '_tskeeper_pin' \]/
+const NO_CLOCK = /Cannot read properties of undefined \(reading 'monotonicMs'\)/
+const MORE_FIELDS = /expected \{ (hosts: .*), service: null, (chroot: '.*') \} to deeply equal \{ \1, \2 \}/
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
   {
     versions: ['0.3.0', '0.4.0'],
     reason: 'It expects `status` to advise a plain port beside the TLS port. Only that line of advice is gone.',
-    tests: [
-      'tests/integration/launcher-status.test.ts: status uses the certificate in CLIENT_JVMFLAGS if the server does not trust its own',
-    ],
+    tests: within('tests/integration/launcher-status.test.ts:', {
+      'status uses the certificate in CLIENT_JVMFLAGS if the server does not trust its own':
+        /listens on the TLS port .* to contain 'clientPortAddress=127\.0\.0\.1'/,
+    }),
   },
   {
     versions: ['0.2.0', '0.3.0', '0.4.0'],
     reason: "They expect a new fencing token after `downgrade`, which exceeded the next writer's (docs/using/recipes.md).",
-    tests: [
-      'packages/recipes/test/lock/downgrade.test.ts: a writer becomes a reader before any other writer comes in (*)',
+    tests: within('packages/recipes/test/lock/downgrade.test.ts:', {
+      'a writer becomes a reader before any other writer comes in (*)': /expected (\d+) to be greater than \1\b/,
       // The failed test leaves its second writer waiting.
-      'packages/recipes/test/lock/downgrade.test.ts: an unhandled error',
-    ],
+      'an unhandled error': /getData \/catalogue\/\S+: the client is closed/,
+    }),
   },
   {
     versions: ['0.3.0'],
     reason: 'They list all exported classes, and so refuse the addition of `ScheduledJob`.',
     tests: [
-      'packages/recipes/test/every-recipe.test.ts: this file covers every recipe',
-      'packages/recipes/test/line/access.test.ts: this file covers every recipe that creates nodes',
+      { test: 'packages/recipes/test/every-recipe.test.ts: this file covers every recipe', message: adds('ScheduledJob') },
+      {
+        test: 'packages/recipes/test/line/access.test.ts: this file covers every recipe that creates nodes',
+        message: adds('ScheduledJob'),
+      },
     ],
   },
   {
     versions: ['0.2.0'],
     reason: 'It lists all exported classes, and so refuses the addition of `ScheduledJob`.',
-    tests: ['packages/recipes/test/line/access.test.ts: each recipe that makes nodes is looked at here'],
+    tests: within('packages/recipes/test/line/access.test.ts:', {
+      'each recipe that makes nodes is looked at here': adds('ScheduledJob'),
+    }),
   },
   {
     versions: ['0.3.0'],
     reason: 'They expect a refusal of calls that 0.2.0 accepted. These calls work again, with a warning.',
     tests: [
-      ...within('tests/integration/client-arguments.test.ts: a mistake * is refused with the right form', [
-        '() => connect({ username: *',
-        '() => connect({ namespace: *',
-        '() => connect({ chroot: *',
-        '() => connect({ sessionTimeout: *',
-        '() => connect({ tls: { cert: *',
-        '() => new loose.ZooKeeper(*, noop)',
-        '() => zk.create("/x", "", noop)',
-        '() => zk.set("/v", "lost", -1, noop)',
-        '() => zk.get("/v", true)',
-        '() => zk.get("/v", { timeout: 5 })',
-        '() => zk.get("/v", { linearisable: true })',
-        '() => zk.get("/v", { retry: 3 })',
-        '() => zk.get("/v", new AbortController().signal)',
-        '() => zk.get*("/v", { watch: *',
-        '() => zk.*("/v", *{ recursive: *',
-        '() => loose.retries.bounded({ maxAttempts: 2 })',
-        '*.text("hex")',
-        '*isZooKeeperError(error, "NoNode"))',
-      ]),
-      'tests/integration/client-arguments.test.ts: every public entry refuses a value that it cannot use, *',
-      ...within('packages/recipes/test/arguments.test.ts: an invalid call changes nothing, and its error says:', [
-        'write { deadlineMs: ... }',
-        'write { permits: ... }',
-        'write { termsMax: ... }',
-        'write { attemptsMax: ... }',
-        '{ signal, deadlineMs }',
-        'use tryAcquire',
-        'is an AbortSignal',
-        'the options come last',
-        'id is an object',
-        'subscription.states()',
-        'only a *Queue has it',
-        "to the consumer's queue",
-        'above 0',
-        'a finite number',
-      ]),
-      'packages/recipes/test/arguments.test.ts: a bad value fails only its own call',
-      ...within('packages/testing/test/arguments.test.ts:', [
-        '() => kit.startServer(2181) *',
-        '() => kit.startServer({ tickTime: 50 }) *',
-        '() => kit.startServer({ properties: { ticktime: 50 } }) *',
-        '() => kit.startServer({ dataDir: *',
-        '() => kit.startEnsemble(3, *',
-        '() => ensemble.stop(1) *',
-        '() => ensemble.heal(*',
-        '() => ensemble.server(1).*',
-        'every public entry with parameters refuses a value that it cannot use',
-      ]),
-      ...within('packages/recipes/test/lock/mixed-recipes.test.ts: a semaphore of', [
-        'one permit and the holder * refuse each other',
-        'several permits works beside a lock, but not beside permits of the other layout',
-      ]),
+      ...within('tests/integration/client-arguments.test.ts: a mistake * is refused with the right form', {
+        '() => connect({ username: *': resolves('ZooKeeper'),
+        '() => connect({ namespace: *': resolves('ZooKeeper'),
+        '() => connect({ chroot: *': resolves('ZooKeeper'),
+        '() => connect({ sessionTimeout: *': resolves('ZooKeeper'),
+        // The test's server has no TLS.
+        '() => connect({ tls: { cert: *':
+          /expected ZooKeeperError: connect: no server granted a session .* code: 'BAD_ARGUMENTS'/,
+        '() => new loose.ZooKeeper(*, noop)': resolves('ZooKeeper'),
+        '() => zk.create("/x", "", noop)': resolves("'/x'"),
+        '() => zk.set("/v", "lost", -1, noop)': REACHES_SERVER,
+        '() => zk.get("/v", true)': REACHES_SERVER,
+        '() => zk.get("/v", { timeout: 5 })': REACHES_SERVER,
+        '() => zk.get("/v", { linearisable: true })': REACHES_SERVER,
+        '() => zk.get("/v", { retry: 3 })': REACHES_SERVER,
+        '() => zk.get("/v", new AbortController().signal)': REACHES_SERVER,
+        '() => zk.get*("/v", { watch: *': REACHES_SERVER,
+        '() => zk.delete("/v", { recursive: *': resolves('undefined'),
+        '() => zk.addWatch("/v", *{ recursive: *': resolves("\\{ path: '/v', mode: 'persistent'"),
+        '() => zk.children("/v", { recursive: *': REACHES_SERVER,
+        '() => zk.observe("/v", { recursive: *': resolves('Observer'),
+        '() => loose.retries.bounded({ maxAttempts: 2 })': resolves('\\{ repeatsAmbiguousWrites'),
+        '*.text("hex")': REACHES_SERVER,
+        '*isZooKeeperError(error, "NoNode"))': resolves('ReadValue'),
+      }),
+      ...within('tests/integration/client-arguments.test.ts:', {
+        'every public entry refuses a value that it cannot use, *':
+          /expected '(.*) transaction\.commit whenAborted zk\.getConfig zk\.whoAmI' to be '\1 whenAborted'/,
+      }),
+      ...within('packages/recipes/test/arguments.test.ts: an invalid call changes nothing, and its error says:', {
+        'write { deadlineMs: ... }': /waiting for \/a was cancelled: its deadline has passed .* code: 'BAD_ARGUMENTS'/,
+        'write { permits: ... }': resolves('NodeLease'),
+        // The selector runs on, and this is how Vitest reports a timeout.
+        'write { termsMax: ... }': /^Error: STACK_TRACE_ERROR/,
+        'write { attemptsMax: ... }': resolves('FifoQueue'),
+        '{ signal, deadlineMs }': resolves('NodeLease'),
+        'use tryAcquire': resolves('NodeLease'),
+        'is an AbortSignal': resolves('NodeLease'),
+        'the options come last': resolves('Entry'),
+        'id is an object': resolves('LeaderLatch'),
+        'subscription.states()': resolves('Subscription'),
+        'only a *Queue has it': resolves("'/a/entries/"),
+        "to the consumer's queue": resolves("'/a/entries/"),
+        'above 0': resolves('FifoQueue'),
+        'a finite number': resolves('ProgressReporter'),
+      }),
+      ...within('packages/recipes/test/arguments.test.ts:', {
+        'a bad value fails only its own call': /expected '\+\+\+' to be '---'/,
+      }),
+      ...within('packages/testing/test/arguments.test.ts:', {
+        '() => kit.startServer(2181) *': resolves('TestServer'),
+        '() => kit.startServer({ tickTime: 50 }) *': resolves('TestServer'),
+        '() => kit.startServer({ properties: { ticktime: 50 } }) *': resolves('TestServer'),
+        '() => kit.startServer({ dataDir: *': resolves('TestServer'),
+        '() => kit.startEnsemble(3, *': resolves('TestEnsemble'),
+        '() => ensemble.stop(1) *': resolves('undefined'),
+        '() => ensemble.heal(*': resolves('undefined'),
+        '() => ensemble.server(1).*': resolves('undefined'),
+        'every public entry with parameters refuses a value that it cannot use':
+          /expected \[ 'startServer', 'whenReady' \] to deeply equal \[ 'whenReady' \]/,
+      }),
+      ...within('packages/recipes/test/lock/mixed-recipes.test.ts: a semaphore of', {
+        'one permit and the holder * refuse each other': resolves('NodeLease'),
+        'several permits works beside a lock, but not beside permits of the other layout': resolves('NodeLease'),
+      }),
     ],
   },
   {
     versions: ['0.3.0'],
     reason: 'They look for the pin with `children`, which now hides it from programs (docs/using/recipes.md).',
-    tests: within('packages/recipes/test/line/persistent.test.ts:', [
-      '* pins a container that has data, but does not pin a persistent node',
-      'a container is pinned if the read before its first write is sent again and shows that write',
-      'a value written to a new container before its first child is not deleted with the container',
-      "a configuration checks its node's type once, and again only if the node was replaced",
-      'recipes guess the type if the server cannot tell it',
-    ]),
+    tests: within('packages/recipes/test/line/persistent.test.ts:', {
+      '* pins a container that has data, but does not pin a persistent node': NO_PIN,
+      'a container is pinned if the read before its first write is sent again and shows that write':
+        /expected \[ 'child' \] to include '_tskeeper_pin'/,
+      'a value written to a new container before its first child is not deleted with the container':
+        /zk\.children\("\/value"\)\)\.includes\(.*PIN\)+: gave up waiting/,
+      "a configuration checks its node's type once, and again only if the node was replaced": NO_PIN,
+      'recipes guess the type if the server cannot tell it': /expected \[ 'lock' \] to include '_tskeeper_pin'/,
+    }),
   },
   {
     versions: ['0.1.0', '0.2.0'],
     reason: 'They expect the wording of an error message or of the help.',
     tests: [
-      'tests/integration/container-entrypoint.test.ts: a directory that cannot be written ends the start, *',
-      'tests/integration/shell-process.test.ts: --help explains the options without a server',
+      {
+        test: 'tests/integration/container-entrypoint.test.ts: a directory that cannot be written ends the start, *',
+        message: /Give the directory to that user but got .* cannot be written by user \d+\. Make that user the owner/,
+      },
+      {
+        test: 'tests/integration/shell-process.test.ts: --help explains the options without a server',
+        message: /expected 'tskeeper shell .*-waitforconnection.* to contain '-waitforconnection +wait for a connection before/,
+      },
     ],
   },
   {
     versions: ['0.2.0'],
     reason: 'They expect the wording of the advice that `status` prints after "Error contacting service".',
-    tests: within('tests/integration/launcher-status.test.ts:', [
-      'a TLS server that trusts only other certificates is asked with that of CLIENT_JVMFLAGS',
-      'a server that may not say its mode, and a program that is none, are no servers that do not run',
-    ]),
+    tests: within('tests/integration/launcher-status.test.ts:', {
+      'a TLS server that trusts only other certificates is asked with that of CLIENT_JVMFLAGS':
+        /does not say \/Somebody listens on the TLS port\/[^]*A process listens on the TLS port/,
+      'a server that may not say its mode, and a program that is none, are no servers that do not run':
+        /A process listens on port .* to contain 'Somebody listens on port/,
+    }),
   },
   {
     versions: ['0.1.0'],
     reason: 'Since 0.2.0, `--quickstart --port N` keeps new data in `./data-N` (docs/operating/upgrade.md).',
-    tests: ['tests/integration/launchers.test.ts: a quick start needs no file and tells in four lines where things are'],
+    tests: within('tests/integration/launchers.test.ts:', {
+      'a quick start needs no file and tells in four lines where things are':
+        /'Its data are in (\S+\/data)-\d+'.* to deeply equal .*'Its data are in \1'/,
+    }),
   },
   {
     versions: ['0.1.0'],
     reason: "They expect advice that `status` no longer needs, and a command that overwrites the server's output file.",
-    tests: within('tests/integration/launchers.test.ts:', [
-      'status of a TLS port that nobody serves explains what it needs',
-      'print-cmd prints a command line that a shell can run',
-    ]),
+    tests: within('tests/integration/launchers.test.ts:', {
+      'status of a TLS port that nobody serves explains what it needs':
+        /It is probably not running.* to contain 'NODE_EXTRA_CA_CERTS='/,
+      'print-cmd prints a command line that a shell can run': /zoo\.cfg" >> "\S+\.out" 2>&1 < \/dev\/null' to match/,
+    }),
   },
   {
     versions: ['0.1.0'],
     reason: 'Since 0.2.0, watches get what they missed instead of a gap (docs/operating/upgrade.md).',
     tests: [
-      'tests/integration/client/sessions.test.ts: persistent watches can be iterated over, and say when something may have been missed',
-      'tests/integration/client/sessions.test.ts: an observed node gives each value, and the latest with a gap when some were missed',
-      'tests/integration/client/sessions.test.ts: an observed tree is kept up to date, also across a lost connection',
-      'packages/client/test/watch/watches.test.ts: watches of all kinds are set again on a new connection, as of the last zxid, before any other request',
+      ...within('tests/integration/client/sessions.test.ts:', {
+        'persistent watches can be iterated over, and say when something may have been missed':
+          /expected \[ 'created \/p\/a', 'changed \/p\/a', 'deleted \/p\/a' \] to include 'gap \/p'/,
+        'an observed node gives each value, and the latest with a gap when some were missed':
+          /expected \[ '\d', false \] to deeply equal \[ '3', true \]/,
+        'an observed tree is kept up to date, also across a lost connection': /expected false to be true/,
+      }),
+      ...within('packages/client/test/watch/watches.test.ts:', {
+        'watches of all kinds are set again on a new connection, as of the last zxid, before any other request':
+          /expected \[ 101, 105, 4 \] to deeply equal \[ 105, 4 \]/,
+      }),
     ],
   },
   {
     versions: ['0.1.0'],
     reason: 'Since 0.2.0, the result of `get` has methods (docs/operating/upgrade.md). The test also compiles suspicion.test.ts.',
-    tests: [
-      'packages/client/test/types.test.ts: A262: illegal options of create, unknown codes and wrong callbacks do not compile',
-    ],
+    tests: within('packages/client/test/types.test.ts:', {
+      'A262: illegal options of create, unknown codes and wrong callbacks do not compile':
+        /expected '(\S+suspicion\.test\.ts\(\d+,\d+\): error TS(2307|7006)((?!error TS).)*){2}types\.ts\(54,67\): error TS2739((?!error TS).)*: json, text\\n' to be ''/,
+    }),
   },
   {
     versions: ['0.1.0'],
     reason: 'They import modules that no package exports, and that 0.2.0 has changed.',
     tests: [
-      'packages/client/test/connect-string.test.ts: a connect string has hosts, ports, IPv6 addresses in brackets, and a chroot',
-      'packages/client/test/connect-string.test.ts: a slash alone is no chroot, and empty names between commas are passed over',
-      'packages/client/test/session/suspicion.test.ts',
-      'packages/recipes/test/session/cancellation.test.ts: a deadline aborts with TIMEOUT when it has passed, and not before',
-      'packages/recipes/test/session/cancellation.test.ts: a deadline that is further away than a timer can wait is waited for in steps',
-      'packages/recipes/test/session/cancellation.test.ts: an inner wait that an outer one ends keeps the reason of the outer one',
-      'packages/recipes/test/session/cancellation.test.ts: what has been disposed of leaves no timer and no listener',
+      ...within('packages/client/test/connect-string.test.ts:', {
+        'a connect string has hosts, ports, IPv6 addresses in brackets, and a chroot': MORE_FIELDS,
+        'a slash alone is no chroot, and empty names between commas are passed over': MORE_FIELDS,
+      }),
+      {
+        test: 'packages/client/test/session/suspicion.test.ts',
+        message: /Cannot find module '\.\.\/\.\.\/src\/session\/suspicion\.ts'/,
+      },
+      ...within('packages/recipes/test/session/cancellation.test.ts:', {
+        'a deadline aborts with TIMEOUT when it has passed, and not before': NO_CLOCK,
+        'a deadline that is further away than a timer can wait is waited for in steps': NO_CLOCK,
+        'an inner wait that an outer one ends keeps the reason of the outer one': NO_CLOCK,
+        'what has been disposed of leaves no timer and no listener': NO_CLOCK,
+      }),
     ],
   },
   {
     versions: ['0.1.0'],
     reason:
-      'They refuse additions of 0.2.0: IPv6 addresses without brackets, `Partitioner`, and attempts at other servers while one hangs.',
+      'They refuse later additions: IPv6 addresses without brackets, `Partitioner`, `ScheduledJob`, and attempts at other servers while one hangs.',
     tests: [
-      'packages/client/test/connect-string.test.ts: "::1" is refused with the reason',
-      'packages/recipes/test/line/access.test.ts: each recipe that makes nodes is looked at here',
-      'packages/client/test/session/states.test.ts: an attempt may take the session time-out divided by the number of servers, then the next server is tried',
+      {
+        test: 'packages/client/test/connect-string.test.ts: "::1" is refused with the reason',
+        message: /expected \[Function\] to throw an error/,
+      },
+      {
+        test: 'packages/recipes/test/line/access.test.ts: each recipe that makes nodes is looked at here',
+        message: adds('Partitioner', 'ScheduledJob'),
+      },
+      {
+        test: 'packages/client/test/session/states.test.ts: an attempt may take the session time-out divided by the number of servers, then the next server is tried',
+        message: /expected 3 to be 1\b/,
+      },
     ],
   },
 ]

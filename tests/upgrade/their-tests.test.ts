@@ -124,9 +124,10 @@ function matches(entry: string, name: string): boolean {
 const RUNS = RELEASES.flatMap(({ version }) => Object.entries(PARTS).map(([part, filters]) => [version, part, filters] as const))
 
 test.each(RUNS)('the tests of %s for its %s pass, except for the known failures', async (version, part, filters) => {
-  const known = KNOWN_FAILURES.filter(({ versions }) => versions.includes(version))
+  const expected = KNOWN_FAILURES.filter(({ versions }) => versions.includes(version))
     .flatMap(({ tests }) => tests)
-    .filter((entry) => filters.some((filter) => entry.startsWith(filter)))
+    .filter(({ test }) => filters.some((filter) => test.startsWith(filter)))
+  const known = expected.map(({ test }) => test)
   const named = known.map((entry) => /^(.+?): (.+)$/.exec(entry)).filter((match) => match !== null)
   const files = [...new Set(named.map(([, file = '']) => file))]
   const listedNames = named.map(([, , name = '']) => patternOf(name)).join('|') || '(?!)'
@@ -138,9 +139,11 @@ test.each(RUNS)('the tests of %s for its %s pass, except for the known failures'
   const passed = runs.flatMap((run) => run.passed)
   const failures = new Map(runs.flatMap((run) => [...run.failures]))
   console.log(`${version}, ${part}: ${passed.length} tests pass; ${failures.size} tests or files fail`)
-  const unknown = [...failures.keys()].filter((name) => !known.some((entry) => matches(entry, name)))
+  const isExpected = (name: string, text: string): boolean =>
+    expected.some(({ test, message }) => matches(test, name) && message.test(text))
+  const unknown = [...failures].filter(([name, text]) => !isExpected(name, text)).map(([name]) => name)
   for (const name of unknown) console.log(`${name}\n${failures.get(name)}\n`)
-  expect.soft(unknown, 'fix the regression, or add these names and a reason to known-failures.ts').toEqual([])
+  expect.soft(unknown, 'fix the regression, or add these names, their messages and a reason to known-failures.ts').toEqual([])
   const unused = known.filter((entry) => ![...failures.keys()].some((name) => matches(entry, name)))
   const recovered = passed.filter((name) => !failures.has(name) && known.some((entry) => matches(entry, name)))
   expect([...unused, ...recovered], 'listed, but no longer failing').toEqual([])
