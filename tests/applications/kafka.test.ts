@@ -10,7 +10,7 @@ import { RawClient } from '../support/raw-client.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { freePort } from '../support/server-process.ts'
 import { Programs } from './programs.ts'
-import { creationsOf, look, migrateAndKillLeaders, startEnsemble } from './troubled-ensemble.ts'
+import { connectStringOf, creationsOf, look, migrateAndKillLeaders, startEnsemble } from './troubled-ensemble.ts'
 
 const BROKERS = ['1', '2', '3']
 const SERVICE = 'zookeeper/localhost'
@@ -44,7 +44,7 @@ test.each([
   const registered = await creationsOf(ensemble, ephemerals)
 
   const load = programs.start('load', 'java', [...java, join(import.meta.dirname, 'KafkaLoad.java'), addresses.join(',')])
-  const reported = (what: string): string[] => programs.output('load').match(new RegExp(`(?<=^${what} )n\\d+`, 'gm')) ?? []
+  const reported = (what: string): string[] => programs.reported('load', what)
   const progress = (): Promise<void> => {
     const [topics, messages] = [reported('created').length + 5, reported('sent').length + 100]
     return programs.until('Kafka works', () => reported('created').length >= topics && reported('sent').length >= messages)
@@ -120,7 +120,7 @@ async function startBroker(
     `broker.id=${id}`,
     `listeners=PLAINTEXT://${address}`,
     `log.dirs=${join(programs.directory, name)}`,
-    `zookeeper.connect=${ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(',')}/kafka`,
+    `zookeeper.connect=${connectStringOf(ensemble)}/kafka`,
     `zookeeper.set.acl=${setsAcls}`,
   ]
   const properties: Record<string, string> =

@@ -35,6 +35,11 @@ export class Programs implements AsyncDisposable {
     return readFileSync(join(this.directory, `${name}.log`), 'utf8')
   }
 
+  /** The names, such as `n12`, that follow `what` at the start of the program's lines. */
+  reported(name: string, what: string): string[] {
+    return this.output(name).match(new RegExp(`(?<=^${what} )n\\d+`, 'gm')) ?? []
+  }
+
   async stop(name: string, signal: NodeJS.Signals): Promise<void> {
     const started = this.#started.get(name)
     if (started === undefined) throw new Error(`there is no program ${name}`)

@@ -1,24 +1,42 @@
-// The scenario for each application: it starts on Apache's servers, ours replace them one by one, and then leaders are killed.
+// The scenario for each application: it starts on Apache's servers, ours replace them one by one, and then leaders are killed
+// and moved.
 
+import { fileURLToPath } from 'node:url'
 import { ErrorCode } from '@tskeeper/protocol/server'
+import { expect } from 'vitest'
 import { meaningOf } from '../../packages/console/src/decode/meaning.ts'
-import { ProcessEnsemble } from '../support/process-ensemble.ts'
+import { runProgram } from '../compat/external-program.ts'
+import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import { RawReplyError, type RawStat } from '../support/raw-client.ts'
-import type { ServerTarget } from '../support/server-process.ts'
+import { freePort, type ServerTarget } from '../support/server-process.ts'
 
 const KILL_COUNT = 3
+const TSKEEPER = fileURLToPath(new URL('../../bin/tskeeper', import.meta.url))
 
 export function startApacheEnsemble(properties: Readonly<Record<string, string>> = {}): Promise<ProcessEnsemble> {
   return startEnsemble('apache', properties)
 }
 
-export function startEnsemble(target: ServerTarget, properties: Readonly<Record<string, string>>): Promise<ProcessEnsemble> {
+const adminPortsOf = new WeakMap<ProcessEnsemble, readonly number[]>()
+
+export async function startEnsemble(
+  target: ServerTarget,
+  properties: Readonly<Record<string, string>>,
+): Promise<ProcessEnsemble> {
+  const adminPorts = [await freePort(), await freePort(), await freePort()]
   // Keep the default tick, because a shorter one would cap the session timeouts that the applications request.
-  const config = { tickTime: 2000, initLimit: 10, syncLimit: 5, extendedTypesEnabled: null }
-  return ProcessEnsemble.start([{ target }, { target }, { target }], {
-    config,
+  const timing = { tickTime: 2000, initLimit: 10, syncLimit: 5 }
+  const ensemble = await ProcessEnsemble.start([{ target }, { target }, { target }], {
+    config: { ...timing, extendedTypesEnabled: null, 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1' },
+    memberConfig: (id) => ({ 'admin.serverPort': adminPorts[id - 1] ?? null }),
     systemProperties: () => properties,
   })
+  adminPortsOf.set(ensemble, adminPorts)
+  return ensemble
+}
+
+export function connectStringOf(ensemble: ProcessEnsemble): string {
+  return ensemble.clientPorts.map((port) => `127.0.0.1:${port}`).join(',')
 }
 
 /** `progress` resolves when the application has done new work that needs the ensemble. */
@@ -38,7 +56,12 @@ export async function migrateAndKillLeaders(ensemble: ProcessEnsemble, progress:
     await progress()
     await ensemble.launch(leader)
   }
-  await ensemble.whenServing()
+  const leader = await ensemble.whenServing()
+  const options = ['--admin', `127.0.0.1:${adminPortsOf.get(ensemble)?.[0]}`, '--auth', `digest ${SUPER_IDENTITY}`]
+  const moved = await runProgram({ command: TSKEEPER, arguments: ['move-leader', ...options], timeoutMs: 60_000 })
+  expect(moved.code, moved.stderr).toBe(0)
+  expect(await ensemble.whenServing()).not.toBe(leader)
+  await progress()
 }
 
 export interface SeenNode {
