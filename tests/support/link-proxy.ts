@@ -1,7 +1,7 @@
 // Proxies for the links between the members of an ensemble. A test can cut or stop each of them. Every ordered pair of members
 // has one: server 1 reaches server 2 through another proxy than server 3 does.
 
-import { Transform } from 'node:stream'
+import { type Readable, Transform } from 'node:stream'
 import { ByteWriter } from '@tskeeper/protocol'
 import type { MemberPorts } from './process-ensemble.ts'
 import { type ProxyLink, TcpProxy } from './tcp-proxy.ts'
@@ -24,6 +24,11 @@ export class LinkProxies implements AsyncDisposable {
   readonly #links = new Map<string, Link>()
   /** Receives the data on the links of learners; null for none. */
   tap: LinkTap | null = null
+  readonly #roundTripMs: number
+
+  constructor(roundTripMs = 0) {
+    this.#roundTripMs = roundTripMs
+  }
 
   /** Opens a proxy from each member to each other one. */
   async open(members: ReadonlyMap<number, MemberPorts>): Promise<void> {
@@ -33,13 +38,17 @@ export class LinkProxies implements AsyncDisposable {
   }
 
   async #openLink(from: number, to: number, ports: MemberPorts): Promise<void> {
+    const distant = (source: Readable): Readable =>
+      this.#roundTripMs === 0 ? source : source.pipe(delaying(this.#roundTripMs / 2))
     const quorum = new PortProxy(ports.quorum, ({ client, server }) => {
       client.on('data', (bytes) => this.tap?.(from, to, 'there', bytes))
       server.on('data', (bytes) => this.tap?.(from, to, 'back', bytes))
-      client.pipe(server)
+      distant(client).pipe(server)
+      distant(server).pipe(client)
     })
     const election = new PortProxy(ports.election, ({ client, server }) => {
-      client.pipe(announcing(this.#linkOf(to, from).election.address)).pipe(server)
+      distant(client.pipe(announcing(this.#linkOf(to, from).election.address))).pipe(server)
+      distant(server).pipe(client)
     })
     this.#links.set(keyOf(from, to), { quorum: await quorum.listen(), election: await election.listen() })
   }
@@ -84,12 +93,12 @@ function keyOf(from: number, to: number): string {
 
 /** The proxy for one port of a member. It has no queue: if one side does not read, the proxy does not read from the other. */
 class PortProxy extends TcpProxy {
-  readonly #pipeToServer: (link: ProxyLink) => void
+  readonly #pipe: (link: ProxyLink) => void
   #isHeld = false
 
-  constructor(serverPort: number, pipeToServer: (link: ProxyLink) => void) {
+  constructor(serverPort: number, pipe: (link: ProxyLink) => void) {
     super(serverPort, { allowHalfOpen: true })
-    this.#pipeToServer = pipeToServer
+    this.#pipe = pipe
   }
 
   set(state: LinkState): void {
@@ -104,10 +113,20 @@ class PortProxy extends TcpProxy {
 
   protected override relay(link: ProxyLink): void {
     const { client, server } = link
-    this.#pipeToServer(link)
-    server.pipe(client)
+    this.#pipe(link)
     if (this.#isHeld) for (const socket of [client, server]) socket.pause()
   }
+}
+
+/** Passes on each piece after this time, without a limit on the bytes in flight. Timers of one length fire in order. */
+function delaying(delayMs: number): Transform {
+  return new Transform({
+    transform(bytes: Buffer, _encoding, done) {
+      setTimeout(() => this.push(bytes), delayMs)
+      done()
+    },
+    flush: (done) => void setTimeout(done, delayMs),
+  })
 }
 
 /**
