@@ -313,5 +313,12 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
 }
 
 function newDatabase(isDigestEnabled: boolean): Database {
-  return new Database({ hashSeed: 0, isDigestEnabled, areExtendedTypesEnabled: true, hasOldTtlNodes: false, crc32: nativeCrc32 })
+  return new Database({
+    hashSeed: 0,
+    isDigestEnabled,
+    areExtendedTypesEnabled: true,
+    hasOldTtlNodes: false,
+    areUnknownOwnersSessions: true,
+    crc32: nativeCrc32,
+  })
 }

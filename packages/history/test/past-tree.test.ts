@@ -153,3 +153,18 @@ test('the digests of the next epoch reveal that the last log of an epoch is trun
   tree.advance(null)
   expect(tree.isExact).toBe(false)
 })
+
+test('an ephemeral node of server 255 is no persistent node, although its owner looks like an extended type', async () => {
+  const session = BigInt.asIntN(64, 0xff00a4f7b1c00000n)
+  const txn = { path: '/lock', data: null, acl: OPEN, ephemeral: true, parentCVersion: 1 }
+  const log = [
+    transaction(1, session, { type: Op.create, txn }),
+    transaction(2, session, { type: Op.closeSession, txn: { paths: ['/lock'] } }),
+  ]
+  const { disk, source } = directoryWith(log)
+  putSnapshot(disk, 1, 1, true, log)
+  const tree = await PastTree.open(source, { zxid: 1 })
+  expect(tree.node('/lock')).toMatchObject({ kind: 'ephemeral', stat: { ephemeralOwner: session } })
+  tree.advance({ zxid: 2 })
+  expect(tree.node('/lock')).toBeNull()
+})

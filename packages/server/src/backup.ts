@@ -128,7 +128,14 @@ export async function openBackup(
 async function replay(disk: Disk, directory: string, logDirectory: string, workDirectory: string): Promise<Backup> {
   const { clock, crc32 } = nodeRuntime()
   const newDatabase = (): Database =>
-    new Database({ hashSeed: 0, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false, crc32 })
+    new Database({
+      hashSeed: 0,
+      isDigestEnabled: true,
+      areExtendedTypesEnabled: true,
+      hasOldTtlNodes: false,
+      areUnknownOwnersSessions: true,
+      crc32,
+    })
   const { database, replayedCount, snapshot, lastZxid } = await recover<Database>({
     disk,
     directories: { dataDir: '', dataLogDir: '', snapshotDirectory: directory, logDirectory, initializeFiles: [] },

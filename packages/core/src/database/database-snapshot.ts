@@ -131,7 +131,8 @@ export class DatabaseRestorer implements SnapshotTarget {
     const cversion = reader.readInt()
     const aversion = reader.readInt()
     node.owner = reader.readLong()
-    const kind = ownerKind(node.owner, this.rules)
+    const decoded = ownerKind(node.owner, this.rules)
+    const kind = decoded === 'unknown' && this.database.options.areUnknownOwnersSessions === true ? 'ephemeral' : decoded
     node.kind = KINDS[kind]
     const pzxid = reader.readNumber()
 

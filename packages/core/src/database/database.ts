@@ -39,6 +39,11 @@ export interface DatabaseOptions {
   readonly areExtendedTypesEnabled: boolean
   /** Also recognises TTL nodes in the encoding of Apache's release 3.5.3. */
   readonly hasOldTtlNodes: boolean
+  /**
+   * Treats an owner of an undefined extended type as a session. Tools set this, because they do not know the servers' settings:
+   * without extended types, the sessions of server 255 have such ids.
+   */
+  readonly areUnknownOwnersSessions?: boolean
   readonly crc32?: Crc32 | undefined
   /** Other threads may read the tree. */
   readonly isShared?: boolean
