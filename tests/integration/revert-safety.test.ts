@@ -1,12 +1,16 @@
 // A revert either applies exactly the plan that it showed, or refuses before it writes.
 
+import { once } from 'node:events'
 import { cpSync, readdirSync } from 'node:fs'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
 import { ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { freePort } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
 import { ADMIN } from './admin-properties.ts'
 import { ServerFixture } from './server-fixture.ts'
@@ -322,6 +326,67 @@ test('a revert that fails halfway reports its progress, and can be repeated', as
   expect(await revert('/app', then)).toMatchObject({ exitCode: 1, err: expect.stringContaining('1 of 2 nodes were reverted') })
   await client.delete('/zookeeper/quota/app', { recursive: true })
   expect(await revert('/app', then)).toMatchObject({ exitCode: 0, out: expect.stringContaining('Reverted 1 node.') })
+})
+
+test('past data are never readable under the present ACL, even if the revert fails halfway', async () => {
+  await using stage = await start({ enforceQuota: true })
+  const { client, put, revert } = stage
+  await using stranger = await new ZooKeeper(stage.address).connect()
+  await client.addAuth('digest', 'ops:pw')
+  const closed = [{ scheme: 'auth', id: '', perms: 31 }]
+  await put('/app')
+  for (const path of ['/app/a', '/app/b']) await client.create(path, 's'.repeat(300_000), { acl: closed })
+  const { acl } = await client.getAcl('/app/a')
+  const then = stage.now()
+  for (const path of ['/app/a', '/app/b']) {
+    await client.delete(path)
+    await client.create(path, 'public')
+  }
+  await put('/zookeeper/quota/app/zookeeper_limits', 'count=-1,bytes=-1,byteHardLimit=400000,countHardLimit=-1')
+  await client.create('/zookeeper/quota/app/zookeeper_stats', 'count=3,bytes=12')
+  const read = (path: string) =>
+    stranger.get(path).then(
+      (value) => value.text().slice(0, 6),
+      ({ code }) => code,
+    )
+  const seen = new Set()
+  const { multi } = ZooKeeper.prototype
+  using _multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(function (this: ZooKeeper, ...args) {
+    return multi.apply(this, args).finally(async () => seen.add(await read('/app/a')).add(await read('/app/b')))
+  })
+  const login = ['--auth', 'digest ops:pw']
+  expect(await revert('/app', then, ...login)).toMatchObject({ exitCode: 1, err: expect.stringContaining('1 of 2 nodes') })
+  expect([await read('/app/a'), await read('/app/b')]).toEqual(['NO_AUTH', 'public'])
+  await client.delete('/zookeeper/quota/app', { recursive: true })
+  expect((await revert('/app', then, ...login)).exitCode).toBe(0)
+  expect(seen).toEqual(new Set(['public', 'NO_AUTH']))
+  for (const path of ['/app/a', '/app/b']) expect((await client.getAcl(path)).acl).toEqual(acl)
+})
+
+test('past data are not written to a node that has new readers and an ACL that cannot be reverted', async () => {
+  await using stage = await start()
+  const { client } = stage
+  await client.addAuth('digest', 'ops:pw')
+  await client.create('/app', 'secret', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
+  const then = stage.now()
+  await client.set('/app', 'public')
+  await client.setAcl('/app', [{ scheme: 'digest', id: 'boss:hash', perms: 31 }, ...anyone(3)])
+  expect(await stage.revert('/app', then)).toMatchObject({ exitCode: 1, out: expect.stringContaining('ACL not reverted') })
+  expect(await stage.text('/app')).toBe('public')
+})
+
+test.each([0, 1, 2, 3])('an answer that a proxy ends after %i lines deletes nothing', async (count) => {
+  await using stage = await start(ADMIN)
+  await stage.put('/app/config', 'old')
+  const then = stage.now()
+  await using proxy = createServer(async ({ url = '', headers: { authorization = '' } }, reply) => {
+    const text = await (await fetch(new URL(url, stage.server.adminUrl), { headers: { authorization } })).text()
+    reply.end(url.includes('zxid') ? text.split(/(?<=\n)/, count).join('') : text)
+  }).listen(await freePort(), '127.0.0.1')
+  await once(proxy, 'listening')
+  const admin = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
+  expect(await stage.revert('/app', then, '--admin', admin)).toEqual(refusal('answer is incomplete'))
+  expect(await stage.text('/app/config')).toBe('old')
 })
 
 test('nothing is written if a node was replaced during the confirmation prompt', async () => {

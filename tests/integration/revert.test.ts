@@ -111,6 +111,41 @@ test('a change made after the plan was shown is either kept or reported', async 
   await client.close()
 })
 
+test('an ACL is not reverted if another client has written or replaced the node after the plan was shown', async () => {
+  await using server = await ServerFixture.start()
+  const client = await connect(server)
+  await client.addAuth('digest', 'ops:pw')
+  const acl = [{ scheme: 'auth', id: '', perms: 31 }]
+  const paths = ['/app/replaced', '/app/written']
+  for (const path of ['/app', ...paths]) await client.create(path)
+  const then = client.lastZxid
+  await client.delete('/app/replaced')
+  await client.create('/app/replaced', '', { acl })
+  await client.setAcl('/app/written', acl)
+  const plan = await planTo(server, client, then)
+  await client.delete('/app/replaced')
+  await client.create('/app/replaced', 'secret', { acl })
+  await client.set('/app/written', 'secret')
+  expect(await carryOut(client, plan, {})).toMatchObject({ doneCount: 0, changed: paths })
+  for (const path of paths) expect((await client.getAcl(path)).acl).toMatchObject([{ scheme: 'digest' }])
+  await client.close()
+})
+
+test('a node that was closed for its past data gets its ACL back if another client has written it', async () => {
+  await using server = await ServerFixture.start()
+  const client = await connect(server)
+  await client.addAuth('digest', 'ops:pw')
+  await client.create('/app', 'secret', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
+  const then = client.lastZxid
+  await client.delete('/app')
+  await client.create('/app', 'public')
+  const plan = await planTo(server, client, then)
+  await client.set('/app', 'newer')
+  expect(await carryOut(client, plan, {})).toMatchObject({ doneCount: 0, changed: ['/app'] })
+  expect((await client.getAcl('/app')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 31 }])
+  await client.close()
+})
+
 test('under load no write is lost without being reported', async () => {
   await using server = await ServerFixture.start()
   const client = await connect(server)

@@ -190,7 +190,7 @@ async function* answerTree(
   reader: Reader | null,
 ): AsyncGenerator<AnswerItem> {
   const tree = await PastTree.open(source, at)
-  yield { item: 'tree', zxid: tree.zxid, isExact: tree.isExact }
+  yield { item: 'tree', zxid: tree.zxid, isExact: tree.isExact, hasNode: tree.acl(path) !== null }
   const readable = new ReadableChanges(source, path, isDeep, reader)
   const waiting = [path]
   let isAnyDenied = false

@@ -62,8 +62,11 @@ export type AnswerItem =
   | { readonly item: 'version'; readonly version: NodeVersion | null }
   | { readonly item: 'ensemble'; readonly past: EnsemblePast }
   | { readonly item: 'story'; readonly story: NodeStory }
-  /** Precedes the nodes or differences: the zxid of the tree, and whether the tree is exact. */
-  | { readonly item: 'tree'; readonly zxid: number; readonly isExact: boolean }
+  /**
+   * Precedes the nodes or differences: the zxid of the tree, and whether the tree is exact. `hasNode` announces an item for the
+   * queried node, so that an answer that was cut here does not look like that for an absent node.
+   */
+  | { readonly item: 'tree'; readonly zxid: number; readonly isExact: boolean; readonly hasNode?: boolean }
   | { readonly item: 'node'; readonly path: string; readonly node: PastNode }
   | { readonly item: 'difference'; readonly difference: NodeDifference }
   /** Ends the answer with an error. `begin` is the start of the logs if the question went back too far. */

@@ -6,6 +6,7 @@ import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { isIncomplete } from '@tskeeper/history/node-story'
 import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem, Question } from '@tskeeper/history/question'
+import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
 import type { Environment } from '../environment.ts'
 import { type AskServer, askMembers } from './ask-members.ts'
@@ -69,6 +70,11 @@ export interface TreeView {
   node(path: string): PastNode | 'denied' | null
 }
 
+/** A proxy can end an answer early without an error, for example if the server behind it dies. */
+export function incomplete(path: string): CommandError {
+  return new CommandError(`The server's answer is incomplete: it lacks ${shownText(path)}. Try again, or ask another member`)
+}
+
 /** Loads the node at `path` at the moment `at`, with its subtree if `isDeep`. From a directory, the whole tree is loaded. */
 export async function openTree(
   place: HistoryPlace,
@@ -88,11 +94,15 @@ export async function openTree(
   const nodes = new Map<string, PastNode | 'denied'>()
   let tree = { zxid: 0, isExact: true }
   let moment: ResolvedMoment | null = null
+  let isAbsent = false
   for await (const item of ask(place, { ask: 'tree', path, isDeep, at }, environment)) {
-    if (item.item === 'tree') tree = item
-    else if (item.item === 'moment') moment = item.moment
+    if (item.item === 'tree') {
+      tree = item
+      isAbsent = item.hasNode !== true
+    } else if (item.item === 'moment') moment = item.moment
     else if (item.item === 'node') nodes.set(item.path, item.node)
     else if (item.item === 'denied') nodes.set(item.path, 'denied')
   }
+  if (!isAbsent && !nodes.has(path)) throw incomplete(path)
   return { ...tree, moment, node: (each) => nodes.get(each) ?? null }
 }

@@ -8,17 +8,19 @@ import {
   type ZooKeeper,
 } from '@tskeeper/client'
 import type { PastNode } from '@tskeeper/history/past-tree'
-import { baseName, counterOfChildName, formatAcl, Perm, parentPath } from '@tskeeper/protocol'
+import { type Acl, baseName, counterOfChildName, formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
 import { OpenNodes } from '../shell/subtree/open-nodes.ts'
 import { type CounterRaise, checkRaises, raiseOperations } from '../shell/subtree/sequence-counters.ts'
-import { TemporaryAccess } from '../shell/subtree/temporary-access.ts'
+import { GIVING_BACK_MS, TemporaryAccess } from '../shell/subtree/temporary-access.ts'
 import { describeFailure } from '../shell/text/error-text.ts'
 import { batchesOf, shorterBatches, tryOut, UNUSED_VERSION } from '../shell/transaction-batches.ts'
 import { forEachWide } from '../shell/tree-walk.ts'
 import type { LiveNode } from './live-subtree.ts'
-import type { RevertPlan, RevertStep } from './revert-plan.ts'
+import { hasNewReaders, letsRead, type RevertPlan, type RevertStep } from './revert-plan.ts'
+
+type AclStep = Extract<RevertStep, { readonly type: 'set-acl' }>
 
 export interface RevertOutcome {
   readonly doneCount: number
@@ -100,6 +102,8 @@ class Revert {
   private readonly deletions = new Set<string>()
   private readonly done = new Set<string>()
   private readonly openNodes = new OpenNodes()
+  /** The nodes that are closed while their data are written, each with the version of that ACL. */
+  private readonly closed = new Map<AclStep, number>()
 
   constructor(
     client: ZooKeeper,
@@ -124,22 +128,29 @@ class Revert {
   }
 
   async run(warn: (line: string) => void): Promise<RevertOutcome> {
-    const access = this.creations.size > 0 ? await TemporaryAccess.prepare(this.client, this.operation) : null
+    const written = new Set(this.steps.filter(({ type }) => type === 'set').map(({ path }) => path))
+    const lists = this.steps.filter((step) => step.type === 'set-acl')
+    const exposed = new Set(lists.filter(({ path, past, now }) => written.has(path) && hasNewReaders(past.acl, now.acl)))
+    const access = this.creations.size + exposed.size > 0 ? await TemporaryAccess.prepare(this.client, this.operation) : null
     try {
       await this.openNodes.prepare(
         this.client,
         new Map(this.steps.flatMap((step) => (step.type === 'create' ? [[step.path, step.past.acl]] : []))),
       )
+      if (access !== null) await this.close(exposed, access.entry)
       for (const batch of batchesOf(this.operations(access))) await this.commit(batch)
       for (const path of this.changed) if (!this.done.has(path)) access?.forget(path)
       await access?.end()
       await this.openNodes.end(this.client, this.operation, warn, (path) => this.done.has(path))
-      await this.setLists()
+      await this.endClosed(this.operation)
+      await this.setLists(lists.filter((step) => !exposed.has(step)))
       await checkRaises(this.client, this.raises.values(), this.operation)
     } catch (error) {
       const isUnknown = isZooKeeperError(error) && error.mayHaveBeenApplied
       const open = (await access?.giveBack((path) => this.done.has(path))) ?? []
-      throw this.unfinished(error, isUnknown, open)
+      // If it is unknown which data a node has, neither ACL is safe. The message counts the nodes that stay closed.
+      if (!isUnknown) await this.endClosed({ deadlineMs: GIVING_BACK_MS }).catch(() => undefined)
+      throw this.unfinished(error, isUnknown, [...open, ...[...this.closed.keys()].map(({ path }) => path)])
     }
     return { doneCount: this.done.size, changed: [...this.changed].sort(), overwritten: this.overwritten }
   }
@@ -245,16 +256,49 @@ class Revert {
   }
 
   /** Sets the ACLs one by one, because a multi cannot contain setACL. */
-  private async setLists(): Promise<void> {
-    for (const step of this.steps) {
-      if (step.type !== 'set-acl' || this.changed.has(step.path)) continue
-      try {
-        await this.client.setAcl(step.path, step.past.acl, { ...this.operation, version: step.now.stat.aversion })
-        this.done.add(step.path)
-      } catch (error) {
-        if (!isZooKeeperError(error) || !CHANGED.has(error.code)) throw error
-        this.changed.add(step.path)
-      }
+  private async setLists(steps: readonly AclStep[]): Promise<void> {
+    for (const { path, past, now } of steps) {
+      // The ACL's version does not show that another client has written or replaced the node, whose new data may be secret.
+      if (!this.done.has(path) && (await this.client.exists(path, this.operation))?.mzxid !== now.stat.mzxid)
+        this.changed.add(path)
+      if (this.changed.has(path)) continue
+      if ((await this.setList(path, past.acl, { ...this.operation, version: now.stat.aversion })) !== null) this.done.add(path)
+    }
+  }
+
+  /**
+   * Closes nodes to all but those who may read both their past and their present data. Data and ACL cannot change in one
+   * transaction, and either order would show one of the values to the readers of the other.
+   */
+  private async close(steps: Iterable<AclStep>, ownEntry: Acl): Promise<void> {
+    await forEachWide(steps, async (step) => {
+      const { path, past, now } = step
+      const acl = [...past.acl.filter((entry) => letsRead(now.acl, entry)), ownEntry]
+      const version = await this.setList(path, acl, { ...this.operation, version: now.stat.aversion })
+      if (version !== null) this.closed.set(step, version)
+    })
+  }
+
+  /** Gives each closed node the ACL that belongs to the data that it has now. */
+  private async endClosed(operation: OperationOptions): Promise<void> {
+    await forEachWide([...this.closed], async ([step, version]) => {
+      await this.setList(step.path, this.done.has(step.path) ? step.past.acl : step.now.acl, { ...operation, version })
+      this.closed.delete(step)
+    })
+  }
+
+  /** Returns the ACL's new version, or null if another client has changed the node. */
+  private async setList(
+    path: string,
+    acl: readonly Acl[],
+    options: OperationOptions & { readonly version: number },
+  ): Promise<number | null> {
+    try {
+      return (await this.client.setAcl(path, acl, options)).aversion
+    } catch (error) {
+      if (!isZooKeeperError(error) || !CHANGED.has(error.code)) throw error
+      this.changed.add(path)
+      return null
     }
   }
 }

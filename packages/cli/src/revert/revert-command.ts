@@ -219,7 +219,7 @@ function show(plan: RevertPlan, raises: ReadonlyMap<string, CounterRaise>, envir
     ['Kept, since they prevent containers from being deleted', plan.pins],
     ['Not recreated, since they were ephemeral', plan.gone],
     ['Not reverted, since ephemeral nodes of clients are in their place', plan.blocked],
-    ['ACL not reverted, since you lack the admin permission on these nodes', plan.locked],
+    ['ACL not reverted, since you lack the admin permission on these nodes (nor data that new readers would see)', plan.locked],
   ] as const
   for (const [note, paths] of notes) if (paths.length > 0) output.write(`${note}: ${listText(paths)}\n`)
   output.flush()

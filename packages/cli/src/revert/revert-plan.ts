@@ -3,10 +3,10 @@
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { shownData } from '@tskeeper/history/shown-text'
 import { isSameData } from '@tskeeper/history/tree-difference'
-import { type Acl, baseName, childPath, formatAcl, PIN_NAME, parentPath } from '@tskeeper/protocol'
+import { type Acl, baseName, childPath, formatAcl, Perm, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
-import type { TreeView } from '../history/ask.ts'
+import { incomplete, type TreeView } from '../history/ask.ts'
 import { isMasked, masked } from '../shell/text/acl-text.ts'
 import { aclChangeText, dataChangeText } from '../shell/text/change-text.ts'
 import type { LiveNode } from './live-subtree.ts'
@@ -26,7 +26,7 @@ export interface RevertPlan {
   readonly gone: readonly string[]
   /** Nodes that cannot be recreated, because an ephemeral node now exists at their path or at an ancestor's path. */
   readonly blocked: readonly string[]
-  /** Nodes whose ACL differs, but on which this session lacks the admin permission. */
+  /** Nodes whose ACL differs, but on which this session lacks the admin permission. If it has new readers, the data stay, too. */
   readonly locked: readonly string[]
   /**
    * Pin nodes that recipes created after the target moment. A pin keeps the servers from deleting a container that holds data, so
@@ -44,6 +44,7 @@ export function* pastNodes(tree: Pick<TreeView, 'node'>, root: string): Generato
   const waiting = [root]
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     const node = path === SYSTEM_PATH ? null : tree.node(path)
+    if (node === null && path !== root && path !== SYSTEM_PATH) throw incomplete(path)
     if (node === null) continue
     if (node === 'denied' || node.acl.some(isMasked)) throw unreadable(path)
     yield [path, node]
@@ -83,11 +84,15 @@ export function planRevert(then: ReadonlyMap<string, PastNode>, now: ReadonlyMap
     } else if (isEphemeralNow || blocked.has(parentPath(path))) blocked.add(path)
     else if (live === undefined) creations.push({ type: 'create', path, past: node })
     else {
-      if (!isSameData(node.data, live.data) && !QUOTA_USAGE.test(path)) changes.push({ type: 'set', path, past: node, now: live })
       // Servers mask password hashes for users without the admin permission.
-      if (!live.acl.some(isMasked)) {
-        if (!isSameAcl(node.acl, live.acl)) changes.push({ type: 'set-acl', path, past: node, now: live })
-      } else if (!isSameAcl(node.acl.map(masked), live.acl)) locked.push(path)
+      const isLocked = live.acl.some(isMasked)
+      const acl = isLocked ? node.acl.map(masked) : node.acl
+      const wouldReveal = isLocked && hasNewReaders(acl, live.acl)
+      if (!isSameData(node.data, live.data) && !QUOTA_USAGE.test(path) && !wouldReveal)
+        changes.push({ type: 'set', path, past: node, now: live })
+      if (isSameAcl(acl, live.acl)) continue
+      if (isLocked) locked.push(path)
+      else changes.push({ type: 'set-acl', path, past: node, now: live })
     }
   }
   const wasLasting = (path: string): boolean => (then.get(path)?.kind ?? 'ephemeral') !== 'ephemeral'
@@ -123,6 +128,18 @@ export function stepText(step: RevertStep): string {
     case 'delete':
       return `- ${path}  ${shownData(step.now.data)}`
   }
+}
+
+/** Whether `acl` is sure to let those read whom the entry names. */
+export function letsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
+  return acl.some(
+    (each) => (each.perms & Perm.read) !== 0 && (each.scheme === 'world' || (each.scheme === scheme && each.id === id)),
+  )
+}
+
+/** Whether somebody may read a node now who could not read it then. */
+export function hasNewReaders(then: readonly Acl[], now: readonly Acl[]): boolean {
+  return now.some((entry) => (entry.perms & Perm.read) !== 0 && !letsRead(then, entry))
 }
 
 function isSameAcl(then: readonly Acl[], now: readonly Acl[]): boolean {

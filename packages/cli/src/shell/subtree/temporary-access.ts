@@ -8,7 +8,7 @@ import { forEachWide } from '../tree-walk.ts'
 
 const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
 /** The timeout for restoring an ACL after a failure, when the server may be unreachable. */
-const GIVING_BACK_MS = 5_000
+export const GIVING_BACK_MS = 5_000
 
 /** The ACLs of a node that has the temporary entry. */
 interface Lists {
@@ -20,7 +20,7 @@ interface Lists {
 export class TemporaryAccess {
   private readonly client: ZooKeeper
   private readonly operation: OperationOptions
-  private readonly entry: Acl
+  readonly entry: Acl
   /** Nodes that have the entry, by path. */
   private readonly open = new Map<string, Lists>()
 
