@@ -8,6 +8,9 @@ import { persevereAcrossSessions } from '../session/persevere.ts'
  */
 export const PIN = '_tskeeper_pin'
 
+/** The mode of a directory that a recipe creates. */
+export type DirectoryMode = 'container' | 'persistent'
+
 /** Joins a node's path and a child's name. */
 export function childPath(directory: string, name: string): string {
   return directory === '/' ? `/${name}` : `${directory}/${name}`
@@ -37,18 +40,18 @@ export function checkDirectory(path: string): string {
 /**
  * Creates a node and its missing ancestors with `acl`. They are containers, which servers delete some time after their last
  * child, so a recipe leaves nothing behind. On servers without containers they are persistent. Existing nodes are not changed. An
- * empty path means the client's root.
+ * empty path means the client's root. `mode` applies to the node itself.
  */
 export async function ensureDirectory(
   zk: ZooKeeper,
   path: string,
   acl: readonly Acl[],
   signal: AbortSignal | null,
+  mode: DirectoryMode = 'container',
 ): Promise<void> {
   if (path === '') return ensureRoot(zk, acl, signal)
-  await inDirectory(zk, parentOf(path), acl, signal, () =>
-    persevereAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)),
-  )
+  const create = mode === 'container' ? createDirectory : createPersistentDirectory
+  await inDirectory(zk, parentOf(path), acl, signal, () => persevereAcrossSessions(zk, signal, () => create(zk, path, acl)))
 }
 
 /** Runs `create`, which creates a child of the directory. If that rejects with `NO_NODE`, creates the directory and runs it again. */
@@ -58,15 +61,16 @@ export async function inDirectory<T>(
   acl: readonly Acl[],
   signal: AbortSignal | null,
   create: () => Promise<T>,
+  mode: DirectoryMode = 'container',
 ): Promise<T> {
   for (let isNew = false; ; isNew = true) {
     try {
       const created = await create()
-      if (isNew && directory !== '') void pinIfWritten(zk, directory, acl)
+      if (isNew && directory !== '' && mode === 'container') void pinIfWritten(zk, directory, acl)
       return created
     } catch (error) {
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
-      await ensureDirectory(zk, directory, acl, signal)
+      await ensureDirectory(zk, directory, acl, signal, mode)
     }
   }
 }

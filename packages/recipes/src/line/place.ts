@@ -8,10 +8,10 @@ import { checks } from '../arguments.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { childPath, listDirectory, nameOf } from './directory.ts'
+import { childPath, type DirectoryMode, listDirectory, nameOf } from './directory.ts'
 import { LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
 import { createProtected, deleteInSession } from './protected-create.ts'
-import { compareSequence, parseSequentialName, type SequentialName } from './sequence.ts'
+import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
 /** The directory of a line, and the node to create in it. */
 export interface LineOptions {
@@ -24,6 +24,7 @@ export interface LineOptions {
   readonly acl: readonly Acl[]
   /** The recipe's class, if recipes of other classes share the line. */
   readonly recipe?: string
+  readonly directoryMode?: DirectoryMode
 }
 
 /** Finds the node that the node at `index` of a sorted line must wait for, or null if it need not wait. */
@@ -170,12 +171,25 @@ export async function sortLine(
   const line = names.flatMap((name) => parseSequentialName(name, options.kinds) ?? [])
   line.sort((left, right) => compareSequence(left.sequence, right.sequence))
   const hasTies = line.some((entry, index) => index > 0 && entry.sequence === line[index - 1]?.sequence)
-  return hasTies ? sortByCreation(zk, options.directory, line, signal) : line
+  if (!hasTies) return line
+  // The czxid only breaks ties: a downgraded reader keeps its writer's place, but is younger than the nodes that wait for it.
+  const byNumber = new Map<number, SequentialName[]>()
+  for (const entry of line) {
+    // An exhausted counter can also overflow for a moment.
+    const number = entry.sequence < 0 ? SEQUENCE_MAX : entry.sequence
+    const tied = byNumber.get(number) ?? []
+    tied.push(entry)
+    byNumber.set(number, tied)
+  }
+  const sorting = [...byNumber.values()].map((tied) =>
+    tied.length > 1 ? sortByCreation(zk, options.directory, tied, signal) : tied,
+  )
+  return (await Promise.all(sorting)).flat()
 }
 
 /**
- * Sorts by czxid, and drops nodes that were deleted meanwhile. Needed once a directory's sequence counter is exhausted, because
- * servers then give every node the same number.
+ * Sorts by czxid, and drops nodes that were deleted meanwhile. Nodes have the same number once a directory's sequence counter is
+ * exhausted, and while a writer of Curator also holds the read lock.
  */
 async function sortByCreation(
   zk: ZooKeeper,

@@ -13,6 +13,9 @@ import { checks, rules } from '../arguments.ts'
 const SEQUENCE = rules.number('a number from parseSequence')
 const SUFFIX = /^(?:\d{10}|-\d{9,10})$/
 
+/** The largest sequence number. Once it is reached, all further nodes get the same number. */
+export const SEQUENCE_MAX: number = 2 ** 31 - 1
+
 /** The parts of a sequential node's name. */
 export interface SequentialName {
   /** The node's own name, without its parent's path. */

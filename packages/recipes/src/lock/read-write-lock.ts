@@ -2,9 +2,9 @@ import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@ts
 import { checkRecipe, checks, LINE_TABLE, LOCK_METHODS, rules, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, nameOf, parentOf } from '../line/directory.ts'
-import { isKazoo, KAZOO_LOCK, KAZOO_READ, type LayoutOptions, LINE_KINDS, READ, WRITE } from '../line/layout.ts'
+import { exclusiveKinds, isKazoo, KAZOO_LOCK, KAZOO_READ, type LayoutOptions, READ, WRITE } from '../line/layout.ts'
 import { type Blocker, blockedByPredecessor, type LineOptions } from '../line/place.ts'
-import { parseSequentialName } from '../line/sequence.ts'
+import { parseSequentialName, SEQUENCE_MAX } from '../line/sequence.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { type Acquirable, type Lease, NodeLease, withLease } from './lease.ts'
 import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
@@ -61,9 +61,10 @@ export class ReadWriteLock {
   constructor(zk: ZooKeeper, path: string, options: AccessOptions & LayoutOptions & { readonly data?: DataInput } = {}) {
     ;[options = {}] = checkRecipe('ReadWriteLock', { options: OPTIONS }, [zk, path, options])
     this.path = checkDirectory(path)
-    const line = { recipe: 'ReadWriteLock', directory: path, kinds: LINE_KINDS, data: options.data ?? '', acl: aclOf(options) }
+    const data = options.data ?? ''
+    const line = { ...exclusiveKinds(options, WRITE), recipe: 'ReadWriteLock', directory: path, data, acl: aclOf(options) }
     this.read = new Side(zk, { ...line, kind: isKazoo(options) ? KAZOO_READ : READ }, blockedByWriter)
-    this.write = new Side(zk, { ...line, kind: isKazoo(options) ? KAZOO_LOCK : WRITE }, blockedByPredecessor)
+    this.write = new Side(zk, line, blockedByPredecessor)
     this.#zk = zk
     this.#readKind = isKazoo(options) ? KAZOO_READ : READ
   }
@@ -110,9 +111,6 @@ export class ReadWriteLock {
     }
   }
 }
-
-/** The largest sequence number. Once it is reached, all further nodes get the same number. */
-const SEQUENCE_MAX = 2 ** 31 - 1
 
 /** A reader waits for the nearest writer before it. Other locks and election candidates count as writers. */
 const blockedByWriter: Blocker = (line, index) =>

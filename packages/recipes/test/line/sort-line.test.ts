@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
+import { LINE_KINDS } from '../../src/line/layout.ts'
 import { sortLine } from '../../src/line/place.ts'
 import { manualClient, statOf } from '../support/manual-client.ts'
 
@@ -28,3 +29,33 @@ test('nodes with the same number are sorted by czxid, and deleted ones are dropp
   const line = await sortLine(zk, LINE, names, null)
   expect(line.map(({ name }) => name[0]).join('')).toBe('zyma')
 })
+
+test("Curator's downgraded reader stays ahead of a writer that was created before it", async () => {
+  // The list still shows Curator's writer, which is deleted a moment later.
+  const created = new Map([
+    ['/l/ours-__WRIT__0000000006', 6n],
+    ['/l/reader-__READ__0000000005', 7n],
+  ])
+  const names = ['ours-__WRIT__0000000006', 'reader-__READ__0000000005', 'writer-__WRIT__0000000005']
+  expect(await sortedWith(created, names)).toEqual(['reader-__READ__0000000005', 'ours-__WRIT__0000000006'])
+})
+
+test('a writer that downgrades during the sort still blocks the nodes of an exhausted counter', async () => {
+  const created = new Map([
+    ['/l/a-lock-2147483647', 5n],
+    ['/l/b-lock--2147483648', 6n],
+    ['/l/c-lock-2147483647', 7n],
+  ])
+  const names = ['writer-__WRIT__2147483646', 'a-lock-2147483647', 'b-lock--2147483648', 'c-lock-2147483647']
+  expect(await sortedWith(created, names.toReversed())).toEqual(names)
+})
+
+async function sortedWith(created: ReadonlyMap<string, bigint>, names: readonly string[]): Promise<string[]> {
+  const zk = manualClient(new ManualTime(), {
+    exists: (path) => {
+      const czxid = created.get(path)
+      return Promise.resolve(czxid === undefined ? null : statOf(czxid))
+    },
+  })
+  return (await sortLine(zk, { directory: '/l', kinds: LINE_KINDS }, names, null)).map(({ name }) => name)
+}

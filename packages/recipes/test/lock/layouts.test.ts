@@ -35,6 +35,19 @@ test('with the kazoo layout, nodes have the names that kazoo recognizes', async 
   expect(await zk.exists('/semaphore-__lock__')).not.toBe(null)
 })
 
+test.each(['kazoo', 'curator'] as const)('directories are persistent only for kazoo, which needs that (%s)', async (layout) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await new Lock(zk, '/lock', { layout }).acquire()
+  await new ReadWriteLock(zk, '/read', { layout }).read.acquire()
+  await new Semaphore(zk, '/waited', { permitsMax: 2, layout }).acquire()
+  await new Semaphore(zk, '/tried', { permitsMax: 2, layout }).tryAcquire()
+  await using latch = new LeaderLatch(zk, '/latch', { layout })
+  await latch.whenLeading()
+  const paths = ['/lock', '/read', '/waited', '/tried', '/latch']
+  expect(await Promise.all(paths.map((path) => zk.isContainer(path)))).toEqual(paths.map(() => layout === 'curator'))
+})
+
 test('an unknown layout is refused, and the error lists the valid ones', async () => {
   await using world = await World.start()
   const zk = await world.client()
