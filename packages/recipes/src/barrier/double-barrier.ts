@@ -184,13 +184,14 @@ export class DoubleBarrier {
 
   /**
    * The member with the lowest name leaves last and watches the highest remaining member. All others delete their nodes and watch
-   * the lowest. So each member watches one node. The last member deletes the `ready` node before its own.
+   * the lowest. So each member watches one node. The last member deletes the `ready` node and its own in one transaction,
+   * because a member without that node counts for the next round.
    */
   async #leaveStep(me: Member, left: readonly string[], roundZxid: bigint, signal: AbortSignal): Promise<void> {
     const lowest = left[0] ?? me.name
     const highest = left.at(-1) ?? me.name
     if (lowest === me.name && highest === me.name) {
-      await this.#removeReady(roundZxid, signal)
+      await this.#removeReady(roundZxid, signal, me)
       await deleteSurely(this.#zk, me.path, signal)
       return
     }
@@ -207,7 +208,7 @@ export class DoubleBarrier {
    * the version and returns the czxid that identifies the round. The delete then requires the raised version, so it cannot hit a
    * new node, whose version is 0.
    */
-  async #removeReady(roundZxid: bigint, signal: AbortSignal): Promise<void> {
+  async #removeReady(roundZxid: bigint, signal: AbortSignal, last?: Member): Promise<void> {
     for (let failures = 1; ; failures += 1) {
       try {
         const stat = await unlessAborted(signal, this.#zk.exists(this.#readyPath))
@@ -220,7 +221,9 @@ export class DoubleBarrier {
           },
         )
         if (marked.czxid !== roundZxid) continue
-        await unlessAborted(signal, this.#zk.delete(this.#readyPath, { version: marked.version }))
+        const deletion = this.#zk.transaction().delete(this.#readyPath, { version: marked.version })
+        if (last !== undefined) deletion.delete(last.path)
+        await unlessAborted(signal, deletion.commit())
       } catch (error) {
         if (isZooKeeperError(error, 'NO_NODE')) return
         if (isTransient(error)) await recover(this.#zk, signal, failures)

@@ -146,3 +146,21 @@ test('a cancelled enter rejects even if the server does not answer the deletion'
   const entering = new DoubleBarrier(zk, PATH, { participants: 2 }).enter({ deadlineMs: 20 })
   await expect(entering).rejects.toMatchObject({ code: 'TIMEOUT' })
 })
+
+test('the last participant to leave a round is not counted for the next one', async () => {
+  await using world = await World.start()
+  const [zk, dying, next] = [await world.proxied(), await world.client(), await world.client()]
+  const barrierOf = (client: ZooKeeper): DoubleBarrier => new DoubleBarrier(client, PATH, { participants: 2 })
+  const [round] = await Promise.all([barrierOf(zk).enter(), barrierOf(dying).enter()])
+  await dying.close()
+  // The connection breaks right after the request that deletes `ready`.
+  const lost = Promise.race([world.proxy.loseReplyTo(Opcode.delete), world.proxy.loseReplyTo(Opcode.multi)])
+  const leaving = round.leave()
+  leaving.catch(() => undefined)
+  await lost
+  world.proxy.block()
+  await expect(barrierOf(next).enter({ deadlineMs: 200 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  world.proxy.unblock()
+  await leaving
+  expect(await members(next)).toEqual([])
+})
