@@ -148,8 +148,11 @@ export class Observer<T> implements AsyncIterableIterator<T> {
   }
 
   #onEvent(event: WatchEvent): void {
-    if (event.type === 'none' || event.type === 'persistent-watch-removed') this.#handle = null
-    else if (!this.#subject.onEvent(event)) return
+    if (event.type === 'none' || event.type === 'persistent-watch-removed') {
+      this.#handle = null
+      // Changes cause no events until the watch is set again.
+      this.#subject.onEvent({ ...event, type: 'gap' })
+    } else if (!this.#subject.onEvent(event)) return
     this.#mustLook = true
     this.#wakeUp()
   }

@@ -126,3 +126,13 @@ test('a new observer reports the changes that the previous one read but never pu
   const { value: first } = await zk.observeTree('/top')[Symbol.asyncIterator]().next()
   expect(source.resume(last, first)).toMatchObject({ changed: ['/top/gone', '/top/new'], gap: true })
 })
+
+test('a tree cache catches up after the program has removed its watch', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/tree/a', 'old', { withParents: true })
+  await using cache = new TreeCache(zk, '/tree')
+  await cache.ready()
+  await Promise.all([zk.removeWatches('/tree', 'any'), zk.set('/tree/a', 'new')])
+  await until(() => cache.get('/tree/a')?.stat.version === 1)
+})
