@@ -9,7 +9,7 @@ import {
 } from '@tskeeper/client'
 import { ACCESS, CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, loggerOf, WAIT, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory } from '../line/directory.ts'
+import { checkDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
 import { SameNode } from '../line/same-node.ts'
@@ -22,8 +22,8 @@ import { watchNode } from '../session/shared-watch.ts'
 import { Latest } from '../state/latest.ts'
 
 /**
- * The maintained nodes of each client, by path. Two objects for one path in one session would overwrite each other's data
- * forever. A closed node stays here until it is deleted, and its successor waits for that.
+ * The maintained nodes of each client, by path on the server. Two objects for one path in one session would overwrite each
+ * other's data forever. A closed node stays here until it is deleted, and its successor waits for that.
  */
 const nodesOfClient = new WeakMap<ZooKeeper, Map<string, MaintainedNode>>()
 
@@ -77,6 +77,7 @@ export type MaintainedState =
 export class MaintainedNode implements AsyncDisposable {
   readonly path: string
   readonly #zk: ZooKeeper
+  readonly #serverPath: string
   readonly #acl: readonly Acl[]
   readonly #ending = new AbortController()
   readonly #state = new Latest<MaintainedState>({ type: 'absent' })
@@ -107,7 +108,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   /**
    * Starts creating the node. `ready` waits until it exists. Throws `BAD_ARGUMENTS` if the client already maintains a node at
-   * this path.
+   * this path. If another client from `at` does so with the same data, it only warns.
    */
   constructor(zk: ZooKeeper, path: string, data: DataInput = '', options: AccessOptions = {}) {
     ;[data, options = {}] = checkRecipe('MaintainedNode', { data: checks.data, options: ACCESS }, [zk, path, data, options])
@@ -115,12 +116,17 @@ export class MaintainedNode implements AsyncDisposable {
     this.#zk = zk
     this.#acl = aclOf(options)
     this.#content = contentOf(data, 0, null)
-    const predecessor = nodesOf(zk).get(path)
-    if (predecessor !== undefined && !predecessor.#ending.signal.aborted) {
-      throw new ZooKeeperError('BAD_ARGUMENTS', `this client maintains ${path} already`, { path })
-    }
-    nodesOf(zk).set(path, this)
-    this.#loop = this.#run(predecessor ?? null)
+    this.#serverPath = zk.chroot + path
+    const other = nodesOf(zk).get(this.#serverPath) ?? null
+    const isInUse = other !== null && !other.#ending.signal.aborted
+    if (isInUse) {
+      const message = `this client maintains ${path} already`
+      // Earlier releases accepted a second object in a client from `at`, which works as long as both have the same data.
+      if (other.#zk === zk || !equalBytes(other.#content.data, this.#content.data))
+        throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+      checks.warn(`${message}; use one object, because two overwrite each other's updates`, zk)
+    } else nodesOf(zk).set(this.#serverPath, this)
+    this.#loop = this.#run(isInUse ? null : other)
   }
 
   get state(): MaintainedState {
@@ -201,7 +207,7 @@ export class MaintainedNode implements AsyncDisposable {
     this.#deleted = this.#deleteOwn(predecessor).catch(() => undefined)
     await withinSession(this.#zk, this.#zk.sessionId, this.#deleted)
     void this.#deleted.then(() => {
-      if (nodesOf(this.#zk).get(this.path) === this) nodesOf(this.#zk).delete(this.path)
+      if (nodesOf(this.#zk).get(this.#serverPath) === this) nodesOf(this.#zk).delete(this.#serverPath)
     })
     this.#state.set({ type: 'ended', cause })
     this.#state.end()
@@ -307,7 +313,7 @@ export class MaintainedNode implements AsyncDisposable {
   async #deleteOwn(predecessor: MaintainedNode | null): Promise<void> {
     if (predecessor !== null) await predecessor.#untilDeleted()
     const { sessionId } = this.#zk
-    const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.path) ?? this) !== this
+    const isAdopted = (): boolean => (nodesOf(this.#zk).get(this.#serverPath) ?? this) !== this
     if (await persevere(this.#zk, null, () => this.#belongsTo(sessionId)))
       await deleteWithSession(this.#zk, this.path, sessionId, undefined, isAdopted)
   }
@@ -358,7 +364,7 @@ function equalBytes(left: Uint8Array, right: Uint8Array): boolean {
 }
 
 function nodesOf(zk: ZooKeeper): Map<string, MaintainedNode> {
-  const nodes = nodesOfClient.get(zk) ?? new Map<string, MaintainedNode>()
-  nodesOfClient.set(zk, nodes)
+  const nodes = nodesOfClient.get(rootOf(zk)) ?? new Map<string, MaintainedNode>()
+  nodesOfClient.set(rootOf(zk), nodes)
   return nodes
 }

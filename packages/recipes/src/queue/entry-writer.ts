@@ -21,7 +21,7 @@ import {
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
-import { childPath, ensureDirectory } from '../line/directory.ts'
+import { childPath, ensureDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { childrenOrNone, deleteInSession } from '../line/protected-create.ts'
 import { pause, unlessAborted } from '../session/cancellation.ts'
@@ -101,12 +101,14 @@ export class EntryWriter {
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
   static of(zk: ZooKeeper, path: string): EntryWriter {
-    const writers = writersOfClient.get(zk) ?? new Map<string, EntryWriter>()
-    writersOfClient.set(zk, writers)
-    const writer = writers.get(path) ?? new EntryWriter(zk, path)
+    const writers = writersOfClient.get(rootOf(zk)) ?? new Map<string, EntryWriter>()
+    writersOfClient.set(rootOf(zk), writers)
+    // A writer returns paths below its client's root, so clients from `at` share it only if their roots are equal.
+    const key = `${zk.chroot}/${path}`
+    const writer = writers.get(key) ?? new EntryWriter(zk, path)
     // Reinsert, to keep the map in least-recently-used order.
-    writers.delete(path)
-    writers.set(path, writer)
+    writers.delete(key)
+    writers.set(key, writer)
     for (const [other, candidate] of writers) {
       if (writers.size <= WRITERS_MAX) break
       if (candidate.#isWriting || candidate === writer) continue
@@ -217,7 +219,10 @@ export class EntryWriter {
         }
       }
     } catch (error) {
-      throw isLost ? unknownOutcome(this.#entries, error) : error
+      if (!isLost) throw error
+      // The receipt's version is unknown now. A later batch would mistake its BAD_VERSION for proof that it was added.
+      this.#retire()
+      throw unknownOutcome(this.#entries, error)
     }
   }
 

@@ -8,7 +8,7 @@
 
 import { type Acl, isZooKeeperError, makeUuid, Perm, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
-import { childPath, inDirectory, isContainer, listDirectory, parentOf } from '../line/directory.ts'
+import { childPath, inDirectory, isContainer, listDirectory, parentOf, rootOf } from '../line/directory.ts'
 import { deleteSurely } from '../line/protected-create.ts'
 import { isOutOfRoom, persevereAcrossSessions } from '../session/persevere.ts'
 
@@ -26,7 +26,7 @@ const enforcesQuotas = new WeakMap<ZooKeeper, boolean>()
 /** How many more nodes the hard count quota allows below a path. Null if the quota cannot be read. */
 export async function roomBelow(zk: ZooKeeper, path: string): Promise<number | null> {
   const hooks = checks.hooksOf(zk)
-  return hooks === undefined || enforcesQuotas.get(zk) === false
+  return hooks === undefined || enforcesQuotas.get(rootOf(zk)) === false
     ? Number.POSITIVE_INFINITY
     : await hooks.quotaRoom(path).catch(() => null)
 }
@@ -77,7 +77,7 @@ export async function refusalOfPut(zk: ZooKeeper, queue: string, room: number, a
 
 /** Servers without `enforceQuota` ignore hard quotas, and no request tells. So each client exceeds a nearly full quota once, briefly. */
 async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]): Promise<boolean> {
-  const known = enforcesQuotas.get(zk)
+  const known = enforcesQuotas.get(rootOf(zk))
   if (known !== undefined) return known
   const last = childPath(receipts, makeUuid(zk.runtime.random))
   const paths = Array.from({ length: PROBE_NODES }, (_, index) => `${last}-${index}`)
@@ -90,14 +90,14 @@ async function isEnforced(zk: ZooKeeper, receipts: string, acl: readonly Acl[]):
       paths.reduce((all, path) => all.create(path, '', options), attempt()).commit(once),
     )
     await paths.reduce((all, path) => all.delete(path), attempt()).commit(once)
-    enforcesQuotas.set(zk, false)
+    enforcesQuotas.set(rootOf(zk), false)
   } catch (error) {
     // NO_NODE means that a consumer was refused and has deleted the nodes.
-    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) enforcesQuotas.set(zk, true)
+    if (isZooKeeperError(error, 'QUOTA_EXCEEDED') || isZooKeeperError(error, 'NO_NODE')) enforcesQuotas.set(rootOf(zk), true)
     if (isZooKeeperError(error, 'NO_AUTH')) return false
     await Promise.allSettled(paths.map((path) => deleteSurely(zk, path)))
   }
-  return enforcesQuotas.get(zk) ?? false
+  return enforcesQuotas.get(rootOf(zk)) ?? false
 }
 
 /** A queue and its dead-letter queue, given either. */

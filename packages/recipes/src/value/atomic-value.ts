@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/client'
 import { ACCESS_TABLE, ASKS, CLOSES, checkRecipe, checks, codecRule, rules, settled, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, isContainer, pin, readNode } from '../line/directory.ts'
+import { checkDirectory, childPath, isContainer, pin, readNode, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
@@ -36,6 +36,7 @@ interface Markers {
   readonly limit: number
 }
 
+/** By client, and by path on the server. */
 const markersOfClient = new WeakMap<ZooKeeper, Map<string, Markers>>()
 
 function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void, wasDropped: boolean): void {
@@ -216,9 +217,10 @@ export class AtomicValue<T> implements AsyncDisposable {
     await this.#queue
     const session = this.#markerSession
     this.#markerSession = null
-    const paths = markersOfClient.get(this.#zk)
-    const drops = paths?.get(this.path)?.drops
-    if (drops?.delete(this.#dropMarker) === true && drops.size === 0) paths?.delete(this.path)
+    const paths = markersOfClient.get(rootOf(this.#zk))
+    const serverPath = this.#zk.chroot + this.path
+    const drops = paths?.get(serverPath)?.drops
+    if (drops?.delete(this.#dropMarker) === true && drops.size === 0) paths?.delete(serverPath)
     if (session !== null) await deleteWithSession(this.#zk, this.#marker, session)
   }
 
@@ -336,7 +338,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#czxid = (await this.#stat(signal)).czxid
     const stat = await createEphemeral(this.#zk, { path: this.#marker, data: '', acl: this.#acl }, signal)
     this.#markerSession = stat?.ephemeralOwner ?? null
-    limitMarkers(this.#zk, this.path, this.#dropMarker, this.#wasDropped)
+    limitMarkers(rootOf(this.#zk), this.#zk.chroot + this.path, this.#dropMarker, this.#wasDropped)
     this.#wasDropped = false
   }
 

@@ -1,4 +1,4 @@
-import { CREATOR_ALL_ACL, decodeText, type ZooKeeper } from '@tskeeper/client'
+import { CREATOR_ALL_ACL, decodeText, OPEN_ACL, Perm, type ZooKeeper } from '@tskeeper/client'
 import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
 import { DelayQueue, FifoQueue, PriorityQueue, type TakenEntry, type TakeSide } from '../../src/index.ts'
@@ -409,4 +409,23 @@ test('every rank is read back from a name', () => {
       expect(parsed).toMatchObject({ rank, sequence })
     }),
   )
+})
+
+test('after a put with an unknown outcome, a put whose request is lost still adds its entry', async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.proxied(), await world.client()]
+  const queue = new FifoQueue(zk, PATH)
+  await queue.put('first')
+  const receipt = `${PATH}/receipts/${(await names(other, 'receipts'))[0]}`
+  const lost = world.proxy.loseReplyTo(Opcode.multi)
+  const unknown = expect(queue.put('second')).rejects.toMatchObject({ code: 'NO_AUTH', mayHaveBeenApplied: true })
+  await lost
+  world.proxy.block()
+  await other.setAcl(receipt, [{ scheme: 'world', id: 'anyone', perms: Perm.read | Perm.admin }])
+  world.proxy.unblock()
+  await unknown
+  await other.setAcl(receipt, OPEN_ACL).catch((error) => expect(error.code).toBe('NO_NODE'))
+  void world.proxy.loseRequest(Opcode.multi)
+  await queue.put('third')
+  expect(await drain(queue)).toEqual(['first', 'second', 'third'])
 })
