@@ -89,10 +89,12 @@ test("the values of Apache's JMX beans are where the admin server's documentatio
   const client = await ensemble.connect(leader)
   await client.create('/mine', '', RawCreateMode.ephemeral)
   const page = readFileSync(new URL('../../docs/operating/migration.md', import.meta.url), 'utf8')
-  const rows = [...page.matchAll(/^\| .+ \| `(\w+)` \| `(\w+)` \| `([\w.]+)` \|$/gm)]
+  const rows = [...page.matchAll(/^\| .+ \| `(\w+)` \| (`\w+`: .+) \|$/gm)].flatMap(([, command, pairs = '']) =>
+    [...pairs.matchAll(/`(\w+)`: `([\w.]+)`/g)].map(([, attribute, field]) => [attribute, command, field]),
+  )
   expect(rows.length).toBeGreaterThan(60)
   const answers = new Map<string, unknown>()
-  for (const [, attribute, command = '', field = ''] of rows) {
+  for (const [attribute, command = '', field = ''] of rows) {
     if (!answers.has(command)) answers.set(command, await ask(ensemble, leader, command))
     expect(at(answers.get(command), field.split('.')), `${attribute}: ${field} of ${command}`).not.toBeUndefined()
   }

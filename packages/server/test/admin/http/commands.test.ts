@@ -44,12 +44,11 @@ test("the commands and aliases match Apache's, in alphabetical order", () => {
 })
 
 test('the manual has a row for each command', () => {
-  const page = readFileSync(new URL('../../../../../docs/operating/admin.md', import.meta.url), 'utf8')
-  const rows = COMMANDS.map(({ name, aliases, summary }) => {
-    const short = aliases.map((alias) => `\`${alias}\``).join(', ')
-    return `| \`${name}\` |${short === '' ? '' : ` ${short}`} | ${summary} |`
-  })
-  expect(page).toContain(`| command | short | |\n|---|---|---|\n${rows.join('\n')}\n\n`)
+  const page = readFileSync(new URL('../../../../../docs/operating/monitoring.md', import.meta.url), 'utf8')
+  const rows = COMMANDS.map(
+    ({ name, aliases, summary }) => `| \`${name}\` | ${aliases.map((alias) => `\`${alias}\``).join(', ')} | ${summary} |`,
+  )
+  expect(page).toContain(`|---|---|---|\n${rows.join('\n')}\n\n`)
 })
 
 test('the command URL lists links to all commands', async () => {
