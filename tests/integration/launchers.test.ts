@@ -608,6 +608,17 @@ test('initialize --force leaves the data of a running server alone', { timeout: 
   await run('zkServer.sh', ['stop', config])
 })
 
+test('initialize --force also notices a server that has no PID file', { timeout: PATIENCE_MS }, async () => {
+  launch('tskeeper', ['serve', config])
+  await untilServing(port)
+  writeFileSync(join(dataDir, 'myid'), '7\n')
+  const outcome = await run('zkServer-initialize.sh', [`--configfile=${config}`, '--force'])
+  expect(outcome).toMatchObject({ exitCode: 1, stdout: expect.stringContaining('The server is running: stop it') })
+  expect(readdirSync(dataDir)).not.toContain('initialize')
+  expect(readFileSync(join(dataDir, 'myid'), 'utf8')).toBe('7\n')
+  expect(readdirSync(join(dataDir, 'version-2'))).toEqual(expect.arrayContaining(['snapshot.0', 'tskeeper.lock']))
+})
+
 test('zkCleanup.sh keeps the newest snapshots and names what it removes', { timeout: PATIENCE_MS }, async () => {
   const child = launch('tskeeper', ['serve', config])
   await untilServing(port)

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { isSameDirectory, recordPath } from '@tskeeper/server/tools'
 import { type DataDirectories, locateDirectories } from '@tskeeper/storage/directory/data-directories'
+import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { setHistoryAside } from '@tskeeper/storage/directory/lineage-change'
 import { SET_ASIDE } from '@tskeeper/storage/directory/set-aside-folder'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -20,6 +21,8 @@ const OPTIONS = {
   myid: { value: 'N', help: "this server's id in its ensemble, for the file myid" },
   force: { help: 'set existing data aside' },
 } as const
+
+const RUNNING = 'The server is running: stop it before its data are removed'
 
 /** Runs `zkServer-initialize.sh`. The first argument is the name that the script was called by. */
 export async function runInitializeScript(args: readonly string[], environment: Environment): Promise<number> {
@@ -50,15 +53,28 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   if (readKeys(settings.configPath) === null) return refuse(`Unable to find config file at ${settings.configPath}`, environment)
   if (dataDir === null) return refuse(`Unable to determine dataDir from ${settings.configPath}`, environment)
   const dataLogDir = configuredDirectory(settings, 'dataLogDir') ?? dataDir
-  if (isServerRunning(settings, environment))
-    return refuse('The server is running: stop it before its data are removed', environment)
+  if (isServerRunning(settings, environment)) return refuse(RUNNING, environment)
   if (options.isForced) environment.out('Force enabled, data/txnlog directories will be re-initialized\n')
   else if (existsSync(join(dataDir, 'version-2'))) return refuse(occupied('data', dataDir), environment)
   else if (existsSync(join(dataLogDir, 'version-2'))) return refuse(occupied('txnlog', dataLogDir), environment)
 
-  rmSync(join(dataDir, 'myid'), { force: true })
-  rmSync(recordPath(dataDir), { force: true })
-  emptyDirectories(locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir), environment)
+  const disk = new NodeDisk()
+  const directories = locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir)
+  const live = [...new Set([directories.snapshotDirectory, directories.logDirectory])]
+  for (const directory of live) disk.makeDirectory(directory)
+  // A server in the foreground, as under systemd or in a container, has no PID file.
+  const lock = disk.lock(
+    live.map((directory) => join(directory, LOCK_NAME)),
+    program,
+  )
+  if (!lock.isHeld) return refuse(`${RUNNING} (${lock.holder})`, environment)
+  try {
+    rmSync(join(dataDir, 'myid'), { force: true })
+    rmSync(recordPath(dataDir), { force: true })
+    emptyDirectories(disk, directories, environment)
+  } finally {
+    lock.release()
+  }
   if (options.myId === null) {
     environment.out(`No myid provided, be sure to specify it in ${dataDir}/myid if using non-standalone\n`)
   } else {
@@ -70,18 +86,15 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
 }
 
 /** Empties both directories. Existing data is set aside instead of deleted, because it may be the last copy. */
-function emptyDirectories(directories: DataDirectories, environment: Environment): void {
-  const disk = new NodeDisk()
-  const live = new Set([directories.snapshotDirectory, directories.logDirectory])
-  for (const directory of live) disk.makeDirectory(directory)
+function emptyDirectories(disk: NodeDisk, directories: DataDirectories, environment: Environment): void {
   const logger = { ...silentLogger, warn: (message: string) => environment.out(`${message}\n`) }
   setHistoryAside(
     { disk, directories, clock: { nowMs: () => Date.now() }, logger },
     'an operator initialized the directories anew',
   )
-  for (const directory of live) {
+  for (const directory of [directories.snapshotDirectory, directories.logDirectory]) {
     for (const name of disk.list(directory)) {
-      if (name !== SET_ASIDE) rmSync(join(directory, name), { recursive: true, force: true })
+      if (name !== SET_ASIDE && name !== LOCK_NAME) rmSync(join(directory, name), { recursive: true, force: true })
     }
   }
 }
