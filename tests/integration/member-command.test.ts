@@ -1,8 +1,11 @@
 // `tskeeper member` on real processes, whose files come from `tskeeper init`.
 
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { TLSSocket } from 'node:tls'
+import { fileURLToPath } from 'node:url'
 import { parseEnv } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -149,6 +152,29 @@ test('a server whose name is loopback only on its own machine gets no vote', { t
   expect(await run(`doctor --server ${address(2).split(':', 2).join(':')}`)).toMatchObject({
     text: expect.stringContaining(cause),
   })
+})
+
+test('if the members also have plain ports, the change still uses TLS', { timeout: 60_000 }, async () => {
+  const golden = (name: string) =>
+    fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url)).replaceAll('\\', '/')
+  const trust = `ssl.trustStore.location=${golden('authority.pem')}`
+  const ports = await Promise.all(Array.from({ length: 3 }, freePort))
+  const { json, path, start } = await setUp(3, (text) => {
+    const listed = text.replace(/^server\.(\d)=.*/gm, (line, id) => `${line};127.0.0.1:${ports[id - 1]}`)
+    return `${listed}ssl.keyStore.location=${golden('server.pem')}\n${trust}\nssl.clientAuth=none\n`
+  })
+  await start()
+  const write = vi.spyOn(Socket.prototype, 'write')
+  onTestFinished(() => write.mockRestore())
+
+  const flags = `-Dzookeeper.${trust}`
+  const named = await json(`member remove 3 --server 127.0.0.1:${ports[1]}`, { CLIENT_JVMFLAGS: flags })
+  expect(named).toMatchObject({ outcome: 'done' })
+  const own = { TSKEEPER_SERVER: undefined, ZOOCFGDIR: path('server-1') }
+  const found = await json('member remove 2', { ...own, CLIENT_JVMFLAGS: `${flags} -Dzookeeper.client.secure=true` })
+  expect(found).toMatchObject({ outcome: 'done' })
+  const logins = write.mock.contexts.filter((_, index) => Buffer.from(write.mock.calls[index]?.[0] ?? '').includes('super:'))
+  expect(new Set(logins.map((socket) => socket instanceof TLSSocket))).toEqual(new Set([true]))
 })
 
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {

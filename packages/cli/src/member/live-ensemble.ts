@@ -10,7 +10,7 @@ import { whyNoAdmin } from '../find-ensemble.ts'
 import { askEnsemble, type Start } from '../members/ask-ensemble.ts'
 import { askMember } from '../members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from '../members/facts.ts'
-import { placeOfMember } from '../members/member-places.ts'
+import { type Place, placeOfMember } from '../members/member-places.ts'
 import { isReliable, type MemberStanding, type Standing, standingOf } from '../members/standing.ts'
 import { lineOf, type Newcomer } from './new-member.ts'
 
@@ -96,18 +96,25 @@ export type Change = { readonly joining: Member } | { readonly leaving: number }
 /** Returns the error code if the change must be checked and perhaps sent again, and throws a `CommandError` if that is useless. */
 export async function reconfigure(change: Change, { standing, membership }: View, connector: Connector): Promise<string | null> {
   const id = 'leaving' in change ? change.leaving : change.joining.id
-  const trusted = standing.members.filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
+  const { target, environment } = connector
+  const values = { ...target, auth: target.auth === 'ip' ? undefined : target.auth }
   // A member that is removed may drop its clients before it answers.
-  const [address] = trusted
+  const places = standing.members
+    .filter(({ isUp, facts }) => isUp && (facts.isNamed || facts.isAdminVerified))
     .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
-    .flatMap(({ facts }) => (facts.place.client === null ? [] : addressText(facts.place.client)))
+    .map(({ facts }) => facts.place)
+  // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
+  const speaksTls = ({ client }: Place): boolean => client !== null && connector.speaksTls(addressText(client))
+  const isTlsNamed = standing.members.some(({ facts }) => speaksTls(facts.place))
+  const options = await clientOptions({ ...values, ...(isTlsNamed && { 'require-tls': true }) }, environment)
+  const secure = [...places.filter(speaksTls).map(({ client }) => client), ...places.map((place) => place.secure)]
+  const [address] = [...(options.tls === undefined ? [] : secure), ...places.map(({ client }) => client)].flatMap((each) =>
+    each == null ? [] : addressText(each),
+  )
   if (address === undefined)
     throw new CommandError(
       `Name a running member with --server. ${standing.members.map(({ facts }) => whyNoAdmin(facts)).join('\n')}`,
     )
-  const { target, environment } = connector
-  const tls = connector.speaksTls(address) && { 'require-tls': true }
-  const options = await clientOptions({ ...target, ...tls, auth: target.auth === 'ip' ? undefined : target.auth }, environment)
   await using client = await openSession(address, options)
   try {
     // The version makes the leader refuse the change if another operator has changed the list since it was judged.
