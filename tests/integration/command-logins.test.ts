@@ -68,6 +68,18 @@ async function relay(port: number | string): Promise<{ port: number; sent: strin
   return Object.assign(record, { port: (server.address() as AddressInfo).port })
 }
 
+test('several standalone servers are not taken for one ensemble', async () => {
+  await using one = await ServerFixture.start(ADMIN)
+  await using other = await ServerFixture.start(ADMIN)
+  const both = `${one.port},127.0.0.1:${other.port}`
+  const problem = expect.stringContaining('run standalone, and each has its own data')
+  expect(await run(both, {}, 'status', '--wait')).toMatchObject({ code: 1, out: problem })
+  expect(JSON.parse((await run(both, {}, 'doctor', '--json')).out).findings).toContainEqual(
+    expect.objectContaining({ check: 'leader', severity: 'warning', problem }),
+  )
+  expect(await run(`${one.port},localhost:${one.port}`, {}, 'status', '--wait')).toMatchObject({ code: 0 })
+})
+
 test('after a refused certificate, commands use HTTP only with a warning, and never if TLS is required', async () => {
   await using server = await ServerFixture.start({ ...HTTPS, 'admin.portUnification': true })
   for (const words of [['backup', 'file'], ['why', '/'], ['status']]) {

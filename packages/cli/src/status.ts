@@ -10,7 +10,7 @@ import { startOf } from './find-ensemble.ts'
 import { askEnsemble, type Start } from './members/ask-ensemble.ts'
 import { DIFFERENCE_ADVICE } from './members/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from './members/facts.ts'
-import { isReliable, type MemberStanding, measure, type Standing } from './members/standing.ts'
+import { isReliable, type MemberStanding, measure, type Standing, separateServersText } from './members/standing.ts'
 
 const TIMEOUT_SECONDS = 300
 const POLL_MS = 500
@@ -80,6 +80,7 @@ async function untilInSync(
     const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.place.secure !== undefined)
     if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
+    if (separateServersText(ensemble.members) !== null) return { standing, problem: 'Not in sync: the servers are no ensemble.' }
     if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
       (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
@@ -174,7 +175,8 @@ function verdictOf(standing: Standing): string {
       return 'None of the named servers serves. Their addresses must be client ports, as in tskeeper status zk1:2181.'
     return areOthersUnknown(standing)
       ? 'A quorum serves. The other members are unknown, because /zookeeper/config could not be read: set TSKEEPER_AUTH.'
-      : 'A standalone server has no other voter to take over.'
+      : (separateServersText(standing.members.map(({ facts }) => facts)) ??
+          'A standalone server has no other voter to take over.')
   }
   const { count, upCount, unknownCount, spareCount } = voters
   if (!hasQuorum)

@@ -95,6 +95,13 @@ export function standingOf({ members, membership }: Ensemble, followerCount: num
   return { members: standings, difference, dataWarnings, leader, hasQuorum, voters: { count, upCount, unknownCount, spareCount } }
 }
 
+/** Null unless several standalone servers were named. Two names of one server do not count. */
+export function separateServersText(members: readonly MemberFacts[]): string | null {
+  const alone = members.filter(({ diagnosis }) => diagnosis?.server_state === 'standalone')
+  if (new Set(alone.flatMap(({ diagnosis }) => diagnosis?.instance ?? [])).size < 2) return null
+  return `The servers at ${alone.map(({ address }) => address).join(', ')} run standalone, and each has its own data.`
+}
+
 /** Whether the leader can count on the member's acknowledgements. */
 export function isReliable({ isUp, whyDetached, facts }: MemberStanding): boolean {
   return isUp && whyDetached === null && facts.diagnosis?.hung_disk == null

@@ -1,16 +1,25 @@
 import { serverNames } from '@tskeeper/server/tools'
 import { diagnosed, type EnsembleFacts } from '../../members/facts.ts'
+import { separateServersText } from '../../members/standing.ts'
 import type { Finding } from '../finding.ts'
 
-/** Reports members that follow different leaders. */
+const SEPARATE = {
+  severity: 'warning',
+  meaning: 'They are no ensemble. Clients that name them all see different data, and can hold the same lock twice.',
+  remedy: 'If they should be one, choose the data to keep, and see "One server becomes three" in docs/operating/ensemble.md.',
+} as const
+
+/** Reports members that follow different leaders, and servers that have formed no ensemble. */
 export function checkLeaders(facts: EnsembleFacts): readonly Finding[] {
+  const problem = separateServersText(facts.members)
+  const separate: Finding[] = problem === null ? [] : [{ ...SEPARATE, problem }]
   const followersOf = new Map<number, number[]>()
   for (const { diagnosis } of diagnosed(facts)) {
     const { leader_id: leader, server_id: id, serving_state: state } = diagnosis
     if (leader === null || id === null || state !== 'serving') continue
     followersOf.set(leader, [...(followersOf.get(leader) ?? []), id])
   }
-  if (followersOf.size < 2) return []
+  if (followersOf.size < 2) return separate
   const sides = [...followersOf].map(([leader, ids]) => `${serverNames(ids)} with server ${leader} as leader`)
   return [
     {
