@@ -20,6 +20,9 @@ import { watchNode } from '../session/shared-watch.ts'
  * After a lost reply, `open` leaves a gate alone that was shut again meanwhile, provided that the client may read the gate.
  * Without `retryWrites`, `shut` may close a gate again that another client has opened since the lost reply.
  *
+ * `open` first reads the gate, which takes one round trip that the client's later requests wait for. If another client opens and
+ * shuts the gate before that read is answered, for example during an outage, `open` opens the new gate.
+ *
  * **Layout**, that of Curator's DistributedBarrier: the gate is closed while the persistent node `<path>` exists. If `<path>`
  * is a container, `shut` adds the persistent child `_tskeeper_pin`, because servers would delete it with its last child.
  *

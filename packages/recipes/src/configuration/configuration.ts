@@ -81,6 +81,12 @@ const NO_LISTENER = rules.rule(
  * write succeeded and its reply was lost. Read the value to find out. A cancelled call may still write if its error says
  * `mayHaveBeenApplied`. With the client's option `retryWrites`, a lost reply has these effects only if the server cannot repeat it.
  *
+ * With a version, `publish` first reads the node to learn its `czxid`, so that it never repeats its write on a successor. That
+ * takes one round trip, and the client's later requests wait for it. Concurrent calls share the round trip, unless an earlier one
+ * creates or deletes the same node, and none is needed if the client's previous request has read that version. If another client
+ * replaces the node before that read is answered, for example during an outage, `publish` treats the new node as its own, and the
+ * version may match by chance. A client that may not read the node repeats its write unchecked.
+ *
  * **Layout**: the encoded value as data of `<path>`, persistent. If `<path>` is a container, it gets the
  * persistent child `_tskeeper_pin`, because servers would delete it with its last child.
  *

@@ -191,6 +191,32 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  *
  * An entry that fails each time blocks a consumer that only releases it. Use `process`, set `attemptsMax`, or call `entry.retry` or `entry.fail`.
  *
+ * **Full queues.** Each claim is a node. So under a hard quota on nodes, producers leave the last three nodes free, for all
+ * queues below it; a `put` into an empty queue leaves one. Under a quota on bytes a claim has no data, and servers with a full
+ * memory keep room for such empty nodes. Until there is room again, a failed job may lose its reason, and `retry` and `fail`
+ * reject if the job's copy does not fit. `process` then goes on with other jobs, and another consumer may take that job before
+ * its delay ends.
+ *
+ * To leave nodes free, producers need two permissions:
+ *
+ * - Read in `/zookeeper/quota`. Without it they also stop batching.
+ * - Delete below `<path>/receipts`. Each client exceeds a nearly full quota there once, to learn whether the servers enforce it.
+ *   Other writes below the quota are refused for that moment.
+ *
+ * The last nodes can be gone if producers race, you lower the quota, or other programs write below it. Then:
+ *
+ * 1. Consumers delete empty directories and the producers' receipts. A `put` whose reply is lost just then may reject with
+ *    `mayHaveBeenApplied`. Consumers of earlier releases and kazoo cannot make room.
+ * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
+ * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
+ *
+ * **Traffic.** A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
+ * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
+ * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
+ * It frees the memory, too, when it finds the queue empty or has not used it for four minutes. Servers before ZooKeeper 3.6 have
+ * no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment get
+ * `CONNECTION_LOSS`. Each call then lists the queue.
+ *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
  * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
  * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
