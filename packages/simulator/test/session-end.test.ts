@@ -1,9 +1,13 @@
-// Writes that reach the leader just before or just after the end of their session.
+// Requests that reach the leader just before or just after the end of their session.
 
+import { SessionTracker } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
-import { ErrorCode } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
-import { create, exists, sync, TIMEOUT_MS } from './raw-client.ts'
+import { ErrorCode, Op } from '@tskeeper/protocol/server'
+import { expect, onTestFinished, test } from 'vitest'
+import { LearnerRequests } from '../../server/src/roles/quorum/leader/learner-requests.ts'
+import { insteadOf } from '../src/probe/instead-of.ts'
+import { serverAddress } from '../src/world/server-node.ts'
+import { create, exists, RawClient, sync, TIMEOUT_MS } from './raw-client.ts'
 import { ARRIVAL_MS, Trio } from './trio.ts'
 
 const LOCAL = { localSessionsEnabled: 'true', localSessionsUpgradingEnabled: 'true' }
@@ -32,10 +36,38 @@ test('with local sessions, a create that arrives after the expiry of its session
   expect(witness.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.NO_NODE, ErrorCode.NO_NODE])
 })
 
-test('a session lives for a whole timeout after an answered write, even if its follower has not reported it yet', async () => {
+/** The leaders of Apache and of earlier releases do not renew a session when they get its write. */
+function renewOnlyByReports() {
+  const restore = insteadOf(
+    LearnerRequests,
+    'submit',
+    (own) =>
+      function (this: object, ...call: Parameters<LearnerRequests['submit']>) {
+        const restoreTouch = call[1].op === Op.create ? insteadOf(SessionTracker, 'touch', () => () => true) : null
+        own.apply(this, call)
+        restoreTouch?.()
+      },
+  )
+  onTestFinished(restore)
+}
+
+/** A follower, or an observer behind a master. */
+async function startWithLearner(isBehindMaster: boolean) {
+  const settings = { tickTime: '1000', ...(isBehindMaster ? { observerMasterPort: '2191' } : {}) }
+  const ensemble = await Trio.start(settings, isBehindMaster ? 1 : 0)
+  if (isBehindMaster) await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
+  return { ensemble, learnerId: isBehindMaster ? 4 : ensemble.followerIds[0] }
+}
+
+test.each([
+  { isEarlierLeader: false, isBehindMaster: false },
+  { isEarlierLeader: true, isBehindMaster: false },
+  { isEarlierLeader: true, isBehindMaster: true },
+])('a session lives for a whole timeout after an answered write that precedes the next report: %o', async (kind) => {
+  if (kind.isEarlierLeader) renewOnlyByReports()
   async function open() {
-    const ensemble = await Trio.start({ tickTime: '1000' })
-    return { ensemble, ...(await ensemble.openSession(ensemble.followerIds[0])) }
+    const { ensemble, learnerId } = await startWithLearner(kind.isBehindMaster)
+    return { ensemble, ...(await ensemble.openSession(learnerId)) }
   }
   // The world is deterministic, so the first run tells when the silent session of the second run is due.
   const first = await open()
@@ -48,3 +80,21 @@ test('a session lives for a whole timeout after an answered write, even if its f
   expect(old.replies).toEqual([{ xid: 1, err: ErrorCode.OK, path: '/late' }])
   expect(ensemble.world.nowMs - sentMs).toBeGreaterThan(TIMEOUT_MS)
 })
+
+test.each([{ isBehindMaster: false }, { isBehindMaster: true }])(
+  'a late report of the old connection does not shorten the timeout of a session that is resumed on the same server: %o',
+  async ({ isBehindMaster }) => {
+    const { ensemble, learnerId } = await startWithLearner(isBehindMaster)
+    const { network, machine } = ensemble
+    const { old, sessionId } = await ensemble.openSession(learnerId)
+    old.send(exists(1, '/'))
+    await ensemble.until(() => old.replies.length === 1)
+    network.reset(machine.address, serverAddress(learnerId))
+    await ensemble.pass(ARRIVAL_MS)
+    const resumedMs = ensemble.world.nowMs
+    const next = new RawClient(network, machine, learnerId, sessionId, [], 5 * TIMEOUT_MS)
+    await ensemble.until(() => isExpired(ensemble, sessionId))
+    expect(next.sessionId).toBe(sessionId)
+    expect(ensemble.world.nowMs - resumedMs).toBeGreaterThan(5 * TIMEOUT_MS)
+  },
+)

@@ -111,7 +111,12 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   // --- RequestSender ---------------------------------------------------------------------------
 
-  submit(_connection: ClientConnection, { sessionId, xid, op, record, identities }: RequestCursor): void {
+  submit({ session }: ClientConnection, { sessionId, xid, op, record, identities, arrivedMs }: RequestCursor): void {
+    // The reply restarts the client's own timeout, but the leaders of Apache and of earlier releases renew a session only by a report.
+    if (session !== null && !session.isLocal && arrivedMs >= session.leaseEndMs) {
+      this.touched(sessionId, session.timeoutMs)
+      this.reportSessions()
+    }
     const out = this.beginRequest()
     if (out !== null) writeRequest(out, sessionId, xid, op, record, identities)
   }
@@ -149,6 +154,8 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     if (link === null) return
     this.learner.observers?.takenUpHere(sessionId)
+    // A later report of the old connection would give the session its old timeout again.
+    this.learner.serving?.touched.movedAway(sessionId)
     this.expectAnswer(sessionId, null)
     writeRevalidation(link.out, sessionId, timeoutMs)
     // An Apache leader answers before it has committed all requests that the session sent through its old server.
@@ -194,18 +201,26 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   askForLeases(confirmed: (isVouchedFor: boolean) => void, silences?: readonly Silence[]): void {
     const link = this.openLink()
-    const touched = this.learner.serving?.touched
-    if (link === null || touched === undefined) return
-    // Round 0 marks an unsolicited report.
-    if (!touched.isEmpty) writeSessionReport(link.out, 0, touched)
+    if (link === null || this.learner.serving === null) return
+    this.reportSessions()
     this.expectAnswer(LEASE_QUESTION, ({ isValid }) => confirmed(isValid))
     writeRevalidation(link.out, LEASE_QUESTION, 0, silences)
     link.flushLater()
   }
 
+  /** The caller must flush the link. */
+  private reportSessions(): void {
+    const link = this.openLink()
+    const touched = this.learner.serving?.touched
+    // Round 0 marks an unsolicited report.
+    if (link !== null && touched?.isEmpty === false) writeSessionReport(link.out, 0, touched)
+  }
+
   // --- ObserverUpstream ------------------------------------------------------------------------
 
   forward(packet: Uint8Array): void {
+    // An observer's report must stay ahead of its write.
+    this.reportSessions()
     this.beginRequest()?.writeBytes(packet)
   }
 
