@@ -2,15 +2,17 @@
 
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Database } from '@tskeeper/core'
-import type { Logger } from '@tskeeper/server'
+import type { Logger, RunningServer } from '@tskeeper/server'
 import { QuorumLink } from '@tskeeper/server/internals'
 import { afterEach, expect, test, vi } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
+import { dataCommandsOf } from '../src/run/backups.ts'
 import type { Machine } from '../src/world/machine.ts'
 import { machineClientRuntime } from '../src/world/machine-client-runtime.ts'
 import { CLIENT_PORT, type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 import { World } from '../src/world/world.ts'
+import { Trio } from './trio.ts'
 import { placeServers } from './virtual-servers.ts'
 
 const SERVER_COUNT = 3
@@ -160,4 +162,45 @@ test('a follower that reads a snapshot more slowly than clients write needs only
   await scene.pass(2000)
   scene.checkTrees()
   expect(scene.lines.filter((line) => line.includes(`Sending server ${lost.id},`))).toHaveLength(2)
+})
+
+/** Runs the work of a new client of the leader to its end. */
+async function withClient<T>(trio: Trio, work: (zk: ZooKeeper) => Promise<T>, serverId = trio.leaderId): Promise<T> {
+  const runtime = machineClientRuntime(trio.machine, trio.network)
+  return settled(trio, connect(`${serverAddress(serverId)}:${CLIENT_PORT}`, { runtime }).then(work))
+}
+
+async function settled<T>(trio: Trio, work: Promise<T>): Promise<T> {
+  let isSettled = false
+  const end = (): void => {
+    isSettled = true
+  }
+  work.then(end, end)
+  await trio.until(() => isSettled)
+  return work
+}
+
+test('after the restore of a backup from a later epoch, a slow follower gets the nodes whose ACL changes during its snapshot', async () => {
+  const dataOf = (trio: Trio) => dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
+  const source = await Trio.start()
+  const firstLeaderId = source.leaderId
+  source.node(firstLeaderId).crash()
+  await source.until(() => source.leaderId !== firstLeaderId)
+  await withClient(source, async (zk) => {
+    // A snapshot reaches the oldest node last.
+    for (const path of ['/app', '/app/child']) await zk.create(path, '')
+    for (let i = 0; i < NODE_COUNT; i++) await zk.create(`/n${i}`, new Uint8Array(4 * NODE_BYTES))
+  })
+  const backup = await settled(source, dataOf(source).takeSnapshot())
+
+  const trio = await Trio.start()
+  const [slowId] = trio.followerIds
+  const slow = trio.node(slowId)
+  trio.network.narrow(serverAddress(trio.leaderId), slow.machine.address, 500)
+  await settled(trio, dataOf(trio).restore(backup.read(), { isAnew: true, ending: 'changed' }))
+  await withClient(trio, (zk) => zk.setAcl('/app', [{ perms: 3, scheme: 'world', id: 'anyone' }]))
+  expect(slow.server?.mode).toBeNull()
+  await trio.until(() => slow.server?.mode === 'follower')
+
+  expect(await withClient(trio, (zk) => zk.children('/app'), slowId)).toEqual(['child'])
 })

@@ -23,6 +23,7 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
+import type { TreeCursor } from '../tree/tree-access.ts'
 import { TreeWalk } from '../tree/tree-walk.ts'
 
 /** The fixed part of an encoded node: the lengths of path and data, the ACL id and StatPersisted. */
@@ -38,12 +39,18 @@ export interface SnapshotStart {
   readonly placeholderId: number
 }
 
-export class SnapshotCursor {
+export class SnapshotCursor implements TreeCursor {
   private readonly tree: DataTree
   private readonly start: SnapshotStart
   private readonly dataBytesMax: number
   private readonly onLongData: (path: string, dataBytes: number) => void
   private readonly walk: TreeWalk
+  /**
+   * The zxids of the first and the last create since the start. A czxid after the start does not prove that a node is new, because
+   * the nodes of a restored backup may be from a later epoch than the restore.
+   */
+  private firstCreateZxid = Number.POSITIVE_INFINITY
+  private lastCreateZxid = 0
 
   /** See `beginSnapshot`. */
   constructor(tree: DataTree, start: SnapshotStart, dataBytesMax: number, onLongData: (path: string, dataBytes: number) => void) {
@@ -52,6 +59,7 @@ export class SnapshotCursor {
     this.dataBytesMax = dataBytesMax
     this.onLongData = onLongData
     this.walk = new TreeWalk(tree, tree.root)
+    tree.addCursor(this)
   }
 
   /** Appends nodes until `out` has grown by about `byteCount`; true when there are no more. */
@@ -75,11 +83,19 @@ export class SnapshotCursor {
 
   close(): void {
     this.walk.close()
+    this.tree.removeCursor(this)
+  }
+
+  nodeAdded(node: number): void {
+    this.lastCreateZxid = this.tree.nodes.getNumber(node, CZXID)
+    if (this.lastCreateZxid > this.start.zxid) this.firstCreateZxid = Math.min(this.firstCreateZxid, this.lastCreateZxid)
   }
 
   private isLeftToLog(node: number): boolean {
     const { nodes } = this.tree
-    return nodes.getInt(node, ACL_ID) >= this.start.placeholderId && nodes.getNumber(node, CZXID) > this.start.zxid
+    if (nodes.getInt(node, ACL_ID) < this.start.placeholderId) return false
+    const czxid = nodes.getNumber(node, CZXID)
+    return czxid >= this.firstCreateZxid && czxid <= this.lastCreateZxid
   }
 
   private write(node: number, out: ByteWriter): void {
