@@ -3,13 +3,16 @@
 
 import { ErrorCode, EventType } from '@tskeeper/protocol/server'
 import type { ByteArea } from '../lib/byte-area.ts'
+import { isCompact } from '../nodes/compact-table.ts'
 import {
   ACL_ID,
   AVERSION,
   CHILD_COUNT,
+  CZXID,
   DATA_LENGTH,
   FIRST_CHILD,
   FLAG_IN_DIGEST,
+  MZXID,
   PARENT,
   PERSISTED_CVERSION,
   PZXID,
@@ -56,6 +59,7 @@ export class TreeChanges {
       tree.makeNewest(existing)
       this.raiseCversion(parent, node.parentCversion, node.zxid, 0)
       tree.refreshDigest(parent)
+      this.undoEarlierChanges(existing, node)
       return ErrorCode.NODE_EXISTS
     }
     parent = tree.expand(parent)
@@ -77,6 +81,22 @@ export class TreeChanges {
       tree.nodes.getInt(parent, ACL_ID),
     )
     return ErrorCode.OK
+  }
+
+  /**
+   * A closeSession without its list of paths does not delete a node that was recreated later. Replay over a fuzzy snapshot may
+   * then have applied the changes of the ephemeral node to its successor, whose own changes are all still to come.
+   */
+  private undoEarlierChanges(existing: number, node: NewNode): void {
+    const { tree } = this
+    const { nodes } = tree
+    if (isCompact(existing) || nodes.getNumber(existing, CZXID) !== node.zxid) return
+    tree.beforeChange(existing)
+    nodes.setInt(existing, AVERSION, 0)
+    if (nodes.getNumber(existing, MZXID) < node.zxid)
+      this.setData(node.source, node.pathStart, node.pathLength, node.dataStart, node.dataLength, 0, node.zxid, node.timeMs)
+    tree.refreshDigest(existing)
+    this.changed = 0
   }
 
   /**

@@ -18,8 +18,12 @@ type Change = Exclude<Step, { readonly kind: 'apply' }>
 
 /** A workbench that keeps its log. */
 class Recorded {
-  readonly bench: Workbench = new Workbench()
+  readonly bench: Workbench
   readonly log: Prepared[] = []
+
+  constructor(bench = new Workbench()) {
+    this.bench = bench
+  }
 
   run(step: Change): void {
     const { bench } = this
@@ -307,6 +311,16 @@ test('ACLs set after the ACL table was copied are restored from the log', () => 
   expect(loaded.find('/secret')).toBe(0)
   expect(loaded.acls.list(MISSING_ACL_ID)).toEqual([{ perms: 0, scheme: 'world', id: 'anyone' }])
   expectSame(whole, recorded)
+})
+
+test('changes to an ephemeral node do not stay on its successor, if the end of its session lists no paths', () => {
+  const recorded = new Recorded(new Workbench({}, { isCloseSessionListed: false }))
+  const { bench } = recorded
+  recorded.record(bench.createSession(1n, 4000), bench.createSession(2n, 4000), bench.create('/e', 'first', 1, 1n))
+  const snapshot = new SnapshotInProgress(recorded.database)
+  recorded.record(bench.setData('/e', 'changed'), bench.setAcl('/e', openAcl), bench.closeSession(1n))
+  recorded.record(bench.create('/e', 'second', 1, 2n))
+  expectSame(snapshot.finish(), recorded)
 })
 
 test('sessions opened or closed after the session table was copied are restored from the log', () => {

@@ -155,6 +155,11 @@ export class TreeModel {
     if (existing !== undefined) {
       // In replay over a fuzzy snapshot the node already exists, but its ACL may be missing.
       existing.acl = acl ?? OPEN_ACL
+      // Replayed changes of an earlier node with this path must not stay.
+      if (existing.czxid === zxid) {
+        existing.aversion = 0
+        if (existing.mzxid < zxid) Object.assign(existing, { data, version: 0, mzxid: zxid, mtime: time })
+      }
       return ErrorCode.NODE_EXISTS
     }
     const born = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: time, mtime: time }
