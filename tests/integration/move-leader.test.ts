@@ -144,10 +144,17 @@ test('tskeeper move-leader skips a member that is down', async () => {
   ])
 })
 
-test('admin.restore.enabled=false turns the admin command off', async () => {
+test('admin.restore.enabled=false turns the admin command and the move in the console off', async () => {
   await using ensemble = await EnsembleFixture.start(3, { properties: { ...ADMIN, 'admin.restore.enabled': 'false' } })
   const leader = await ensemble.whenServing()
   expect(await post(ensemble.adminUrl(leader), '')).toEqual(failure(503, 'admin.restore.enabled=false'))
+  await using client = await connect(`127.0.0.1:${ensemble.clientPort(leader)}`)
+  await client.addAuth('digest', 'root:secret')
+  await client.create('/own', '', { acl: [{ perms: 31, scheme: 'auth', id: '' }] })
+  const visitor = await new ConsoleVisitor(ensemble.consoleUrl(leader)).signIn()
+  await visitor.post('identity', { user: 'root', password: 'secret' })
+  const { status, text } = await visitor.post('move-leader', { id: (leader % 3) + 1 })
+  expect([status, text]).toEqual([403, expect.stringContaining('admin.restore.enabled is false')])
 })
 
 test('a standalone server and an invalid id are explained', async () => {

@@ -6,10 +6,12 @@ import type { EditRequests } from './edit-requests.ts'
 import { Refused } from './refused.ts'
 import { numberOf } from './request-body.ts'
 
-export function leaderCalls({ moveLeader, logger }: ConsoleParts, edits: EditRequests): Calls {
+export function leaderCalls({ config, moveLeader, logger }: ConsoleParts, edits: EditRequests): Calls {
   return {
     'POST move-leader': edits.edit(async ({ name, remoteAddress }, { body }, { access }): Promise<LeaderMove> => {
       // The console must not allow more than the admin command does.
+      if (!config.admin.isRestoreAllowed)
+        throw new Refused('not allowed', 'Moving the leader is disabled: admin.restore.enabled is false in the configuration.')
       if (!access.mayAdminister())
         throw new Refused('not allowed', 'To move the leader, add a user with all permissions on / under "Reading as".')
       const id = numberOf(body, 'id')
