@@ -40,6 +40,29 @@ test('reading an old version needs permission in its ACL, and restoring it needs
   expect(await restore(visitor, '/a', zxid, mzxid)).toBe('The ACLs do not let you do this with /a.')
 })
 
+test('a restore that shows old data to new readers needs a confirmation', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const client = await server.connect()
+  await client.auth('digest', 'ops:secret')
+  const zxid = (await client.create2('/a', 'secret', RawCreateMode.persistent, OWN)).stat.czxid
+  const { mzxid } = await client.setData('/a', 'public')
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  await visitor.post('identity', OPS)
+  const preview = async (at: number): Promise<string | undefined> =>
+    (await visitor.read<RestorationReply>('restoration', { path: '/a', zxid: String(at), part: '0' })).warning
+  expect(await preview(zxid)).toBeUndefined()
+  await client.setAcl('/a', [...OWN, { perms: 1, scheme: 'world', id: 'anyone' }])
+  const refusal = await restore(visitor, '/a', zxid, mzxid)
+  expect([await client.getText('/a'), refusal]).toEqual(['public', expect.stringContaining('who could not read this version')])
+  expect(await preview(zxid)).toContain('who could not read this version')
+  await visitor.post('restore', { path: '/a', zxid, part: 0, mzxid, acceptsNewReaders: true })
+  expect(await client.getText('/a')).toBe('secret')
+  // A narrower ACL needs no confirmation.
+  const later = await client.setData('/a', 'later')
+  await client.setAcl('/a', OWN)
+  expect(await preview(later.mzxid)).toBeUndefined()
+})
+
 test('a deleted node is restored with its ACL, unseen changes are not overwritten, and the audit log names the operator', async () => {
   await using server = await ServerFixture.start({ ...ADMIN, 'audit.enable': true })
   const client = await server.connect()

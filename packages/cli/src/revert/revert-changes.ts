@@ -7,6 +7,7 @@ import {
   type TransactionOperation,
   type ZooKeeper,
 } from '@tskeeper/client'
+import { hasNewReaders, letsRead } from '@tskeeper/history/acl-readers'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { type Acl, baseName, counterOfChildName, formatAcl, Perm, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
@@ -18,7 +19,7 @@ import { describeFailure } from '../shell/text/error-text.ts'
 import { batchesOf, shorterBatches, tryOut, UNUSED_VERSION } from '../shell/transaction-batches.ts'
 import { forEachWide } from '../shell/tree-walk.ts'
 import type { LiveNode } from './live-subtree.ts'
-import { hasNewReaders, letsRead, type RevertPlan, type RevertStep } from './revert-plan.ts'
+import type { RevertPlan, RevertStep } from './revert-plan.ts'
 
 type AclStep = Extract<RevertStep, { readonly type: 'set-acl' }>
 

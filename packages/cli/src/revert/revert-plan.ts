@@ -1,9 +1,10 @@
 // Plans the steps that return a subtree to an earlier state.
 
+import { hasNewReaders } from '@tskeeper/history/acl-readers'
 import type { PastNode } from '@tskeeper/history/past-tree'
 import { shownData } from '@tskeeper/history/shown-text'
 import { isSameData } from '@tskeeper/history/tree-difference'
-import { type Acl, baseName, childPath, formatAcl, Perm, PIN_NAME, parentPath } from '@tskeeper/protocol'
+import { type Acl, baseName, childPath, formatAcl, PIN_NAME, parentPath } from '@tskeeper/protocol'
 import { shownText } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command-error.ts'
 import { incomplete, type TreeView } from '../history/ask.ts'
@@ -128,18 +129,6 @@ export function stepText(step: RevertStep): string {
     case 'delete':
       return `- ${path}  ${shownData(step.now.data)}`
   }
-}
-
-/** Whether `acl` is sure to let those read whom the entry names. */
-export function letsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
-  return acl.some(
-    (each) => (each.perms & Perm.read) !== 0 && (each.scheme === 'world' || (each.scheme === scheme && each.id === id)),
-  )
-}
-
-/** Whether somebody may read a node now who could not read it then. */
-export function hasNewReaders(then: readonly Acl[], now: readonly Acl[]): boolean {
-  return now.some((entry) => (entry.perms & Perm.read) !== 0 && !letsRead(then, entry))
 }
 
 function isSameAcl(then: readonly Acl[], now: readonly Acl[]): boolean {

@@ -21,8 +21,9 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
   const { isSending, problem, send, forget } = useChange<unknown>()
   const lines = useMemo(() => (reply === null ? [] : diffData(reply.present?.data ?? null, reply.data)), [reply])
   const isSame = reply !== null && reply.present?.data === reply.data
+  const hasNewReaders = reply?.shape === null && reply.warning !== undefined && !isSame
   const restore = (): void => {
-    const request: RestoreRequest = { path, zxid, part, mzxid: reply?.present?.mzxid ?? null }
+    const request: RestoreRequest = { path, zxid, part, mzxid: reply?.present?.mzxid ?? null, acceptsNewReaders: hasNewReaders }
     send('restore', request, () => {
       onClose()
       onRestored()
@@ -41,6 +42,11 @@ export function RestorePanel({ version: { path, zxid, part }, onRestored, onClos
           <p>
             <Honest text={isSame ? 'The node already has this data.' : consequenceText(reply)} />
           </p>
+          {hasNewReaders && (
+            <p class="problem-box" role="alert">
+              {reply.warning}
+            </p>
+          )}
           {lines.length > 0 && <Difference lines={lines} />}
         </>
       )}

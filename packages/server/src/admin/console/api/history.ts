@@ -70,7 +70,10 @@ export interface RestorationReply extends VersionReply {
   readonly present: { readonly data: string | null; readonly mzxid: number } | null
   /** The kind and ACL that the deleted node had; null if the node exists. */
   readonly shape: { readonly kind: NodeKind; readonly acl: readonly AclEntryView[] } | null
-  /** Present if the node will not get its former ACL. The reply to the restore repeats it. */
+  /**
+   * For a deleted node: present if it will not get its former ACL, and the reply to the restore repeats it. For an existing node:
+   * present if the restore needs `acceptsNewReaders`.
+   */
   readonly warning?: string
 }
 
@@ -78,6 +81,8 @@ export interface RestoreRequest extends ChangePlace {
   readonly path: string
   /** The mzxid that the operator saw; null if the node did not exist. */
   readonly mzxid: number | null
+  /** The operator has seen the warning that the node's present ACL shows the old data to more users. */
+  readonly acceptsNewReaders?: boolean
 }
 
 export interface TimelineReply {

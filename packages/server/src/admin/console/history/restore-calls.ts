@@ -2,6 +2,7 @@
 // the operator's identities.
 
 import { maskAcl, NodeField } from '@tskeeper/core'
+import { hasNewReaders } from '@tskeeper/history/acl-readers'
 import type { NodeShape, NodeVersion } from '@tskeeper/history/node-version'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DELIBERATELY_OPEN_ACL, isOpenAcl, Perm, parentPath } from '@tskeeper/protocol/server'
@@ -20,6 +21,8 @@ interface VersionPlace extends ChangePlace {
   readonly path: string
 }
 
+const NEW_READERS = 'The present ACL may show the data to users who could not read this version.'
+
 export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditRequests): Calls {
   return {
     'GET version': json(async (call): Promise<VersionReply> => {
@@ -29,9 +32,12 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
     'GET restoration': json(async (call): Promise<RestorationReply> => {
       const place = placeOf(call)
       const node = presentNode(parts, call, place.path)
-      const version = await readVersion(parts, members, call, place, node === null)
+      const version = await readVersion(parts, members, call, place, !hasSameAcl(parts, place))
       const data = base64Of(version.data)
-      if (node !== null) return { data, present: { data: node.data, mzxid: node.stat.mzxid }, shape: null }
+      if (node !== null) {
+        const present = { data: node.data, mzxid: node.stat.mzxid }
+        return { data, present, shape: null, ...(wouldReveal(parts, call, place, version) && { warning: NEW_READERS }) }
+      }
       const shape = restorableShape(version, place.path)
       const { kind, acl } = shape
       return { data, present: null, shape: { kind, acl: aclView(maskAcl(acl)) }, ...warningOf(parts, call, place.path, shape) }
@@ -41,10 +47,13 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
       const path = checkedPath(textOf(body, 'path'))
       const zxid = numberOf(body, 'zxid')
       const seenZxid = body['mzxid'] === null ? null : numberOf(body, 'mzxid')
-      const version = await readVersion(parts, members, call, { path, zxid, part: numberOf(body, 'part') }, seenZxid === null)
+      const place = { path, zxid, part: numberOf(body, 'part') }
+      const version = await readVersion(parts, members, call, place, seenZxid === null || !hasSameAcl(parts, place))
       const node = presentNode(parts, call, path)
       // Compare the mzxid, because a node that was deleted and recreated can have the same version again.
       if ((node?.stat.mzxid ?? null) !== seenZxid) throw new Refused('conflict', `Somebody has changed ${path} meanwhile.`)
+      if (body['acceptsNewReaders'] !== true && wouldReveal(parts, call, place, version))
+        throw new Refused('conflict', `Nothing is changed. ${NEW_READERS} Reload the preview to restore it anyway.`)
       const past = { path, zxid, data: version.data }
       if (node !== null) return edits.editor.restore(editor, past, node.stat)
       const shape = restorableShape(version, path)
@@ -57,6 +66,22 @@ export function restoreCalls(parts: ConsoleParts, members: Members, edits: EditR
       return reply
     }),
   }
+}
+
+/** Whether the node has had one ACL since before this version. That saves a search of the logs for the version's ACL. */
+function hasSameAcl({ accessControl }: ConsoleParts, { path, zxid }: VersionPlace): boolean {
+  const { tree } = accessControl.database()
+  const node = tree.findPath(path)
+  return node !== 0 && tree.nodes.getInt(node, NodeField.AVERSION) === 0 && tree.nodes.getNumber(node, NodeField.CZXID) < zxid
+}
+
+/** Whether the operator can overwrite an existing node that has, or may have, gained readers since this version. */
+function wouldReveal(parts: ConsoleParts, call: Call, place: VersionPlace, { shape }: NodeVersion): boolean {
+  const { tree, acls } = parts.accessControl.database()
+  const node = tree.findPath(place.path)
+  if (node === 0 || hasSameAcl(parts, place)) return false
+  const acl = acls.list(tree.nodes.getInt(node, NodeField.ACL_ID))
+  return treeOf(parts, inquiryOf(call)).access.isGranted(acl, Perm.write) && hasNewReaders(shape?.acl ?? [], acl)
 }
 
 function wouldInherit({ config }: ConsoleParts, path: string, { acl }: NodeShape): boolean {

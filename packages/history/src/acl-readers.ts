@@ -1,0 +1,15 @@
+// Compares the readers of two ACLs, so that past data are not written where more users can read them.
+
+import { type Acl, Perm } from '@tskeeper/protocol/server'
+
+/** Whether `acl` is sure to let those read whom the entry names. */
+export function letsRead(acl: readonly Acl[], { scheme, id }: Acl): boolean {
+  return acl.some(
+    (each) => (each.perms & Perm.read) !== 0 && (each.scheme === 'world' || (each.scheme === scheme && each.id === id)),
+  )
+}
+
+/** Whether somebody may read a node now who could not read it then. */
+export function hasNewReaders(then: readonly Acl[], now: readonly Acl[]): boolean {
+  return now.some((entry) => (entry.perms & Perm.read) !== 0 && !letsRead(then, entry))
+}
