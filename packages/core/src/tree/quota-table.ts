@@ -3,7 +3,7 @@
 // The server updates the usage without transactions.
 
 import { ErrorCode, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
-import { DATA_LENGTH, MZXID } from '../nodes/node-fields.ts'
+import { DATA_LENGTH, MZXID, VERSION } from '../nodes/node-fields.ts'
 import { nextInPreorder } from '../nodes/node-links.ts'
 import { QuotaCount } from './quota-count.ts'
 import { QUOTA_PATH } from './reserved-paths.ts'
@@ -11,6 +11,8 @@ import type { TreeAccess } from './tree-access.ts'
 
 const LIMITS_NAME = '/zookeeper_limits'
 const STATS_NAME = '/zookeeper_stats'
+/** The usage that the server writes, which changes neither mzxid nor version, is always shorter than this. */
+const SHORT_TEXT_BYTES_MAX = 128
 
 /** -1 means no limit. */
 export interface QuotaLimits {
@@ -60,6 +62,8 @@ export class QuotaTable {
    * not enforced.
    */
   private readonly counts: Map<string, QuotaCount> = new Map()
+  /** The parsed long texts by node. Every write below a quota reads its texts, and a client can make them a megabyte long. */
+  private readonly longTexts: Map<number, { readonly mark: string; readonly pairs: Pairs }> = new Map()
   private readonly countWaiters: (() => void)[] = []
   /** The zxid of the last transaction that began a count. */
   private countedZxid = 0
@@ -91,7 +95,7 @@ export class QuotaTable {
     const limitsNode = this.tree.findPath(QUOTA_PATH + path + LIMITS_NAME)
     const statsNode = this.tree.findPath(QUOTA_PATH + path + STATS_NAME)
     if (limitsNode === 0) return null
-    return { path, limits: parseLimits(this.text(limitsNode)), usage: parseUsage(statsNode === 0 ? '' : this.text(statsNode)) }
+    return { path, limits: limitsOf(this.pairs(limitsNode)), usage: usageOf(statsNode === 0 ? new Map() : this.pairs(statsNode)) }
   }
 
   /** A node below /zookeeper/ was created. */
@@ -106,6 +110,7 @@ export class QuotaTable {
 
   /** A node below /zookeeper/ is about to be deleted. */
   nodeDeleted(node: number): void {
+    this.longTexts.delete(node)
     const path = this.tree.path(node)
     if (path.startsWith(`${QUOTA_PATH}/`) && path.endsWith(LIMITS_NAME)) {
       const prefix = path.slice(QUOTA_PATH.length, -LIMITS_NAME.length)
@@ -140,7 +145,7 @@ export class QuotaTable {
       count.bytes += addedBytes
       return
     }
-    const usage = parseUsage(this.text(stats))
+    const usage = usageOf(this.pairs(stats))
     this.writeUsage(stats, { count: usage.count + addedNodes, bytes: usage.bytes + addedBytes })
   }
 
@@ -166,10 +171,10 @@ export class QuotaTable {
     if (prefix === null) return WITHIN_QUOTA
     const limitsNode = this.tree.findPath(QUOTA_PATH + prefix + LIMITS_NAME)
     if (limitsNode === 0) return WITHIN_QUOTA
-    const limits = parseLimits(this.text(limitsNode))
+    const limits = limitsOf(this.pairs(limitsNode))
     const statsNode = this.tree.findPath(QUOTA_PATH + prefix + STATS_NAME)
     if (statsNode === 0 || this.counts.has(prefix)) return WITHIN_QUOTA
-    const usage = parseUsage(this.text(statsNode))
+    const usage = usageOf(this.pairs(statsNode))
     const count =
       addedNodes === 0 ? null : excessOf(prefix, 'count', limits.count, limits.countHardLimit, usage.count + addedNodes)
     const bytes =
@@ -277,6 +282,18 @@ export class QuotaTable {
     return found === 0 ? null : path.slice(0, found)
   }
 
+  private pairs(node: number): Pairs {
+    const { nodes } = this.tree
+    if (nodes.getInt(node, DATA_LENGTH) <= SHORT_TEXT_BYTES_MAX) return parsePairs(this.text(node))
+    const mark = `${nodes.getNumber(node, MZXID)} ${nodes.getInt(node, VERSION)}`
+    let parsed = this.longTexts.get(node)
+    if (parsed?.mark !== mark) {
+      parsed = { mark, pairs: parsePairs(this.text(node)) }
+      this.longTexts.set(node, parsed)
+    }
+    return parsed.pairs
+  }
+
   private text(node: number): string {
     const data = this.tree.data(node)
     return data === null ? '' : utf8Read(data, 0, data.length)
@@ -327,7 +344,10 @@ function excessOf(path: string, what: 'count' | 'bytes', soft: number, hard: num
  * compatibility with old parsers. Malformed entries, which earlier releases could store, are ignored.
  */
 export function parseLimits(text: string): QuotaLimits {
-  const values = parsePairs(text)
+  return limitsOf(parsePairs(text))
+}
+
+function limitsOf(values: Pairs): QuotaLimits {
   return {
     count: values.get('count') ?? -1,
     bytes: values.get('bytes') ?? -1,
@@ -336,16 +356,20 @@ export function parseLimits(text: string): QuotaLimits {
   }
 }
 
-function parseUsage(text: string): QuotaUsage {
-  const values = parsePairs(text)
+function usageOf(values: Pairs): QuotaUsage {
   return { count: values.get('count') ?? 0, bytes: values.get('bytes') ?? 0 }
 }
 
-function parsePairs(text: string): Map<string, number> {
+type Pairs = ReadonlyMap<string, number>
+
+const KEYS = ['count', 'bytes', 'countHardLimit', 'byteHardLimit']
+
+function parsePairs(text: string): Pairs {
   const values = new Map<string, number>()
   for (const entry of text.split(SEPARATORS)) {
     const pair = parsePair(entry)
-    if (pair !== null) values.set(...pair)
+    const key = KEYS.find((each) => each === pair?.[0])
+    if (pair !== null && key !== undefined) values.set(key, pair[1])
   }
   return values
 }

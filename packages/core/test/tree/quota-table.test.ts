@@ -2,7 +2,7 @@
 
 import { ErrorCode } from '@tskeeper/protocol/server'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { DATA_LENGTH } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { parseLimits } from '../../src/tree/quota-table.ts'
@@ -76,6 +76,23 @@ test('the usage follows creates, deletes and updates, without changing a version
   }
   expect(bench.stat('/zookeeper/quota/a/zookeeper_stats')).toEqual({ ...stat, dataLength: 'count=1,bytes=0'.length })
   expect(bench.database.digestMismatchCount).toBe(0)
+})
+
+test('long limits are parsed once for each change, not for each write below them', () => {
+  const bench = new Workbench()
+  const { tree } = bench.database
+  const path = '/zookeeper/quota/a/zookeeper_limits'
+  const long = (count: number): string => `${'other=1,'.repeat(1000)}countHardLimit=${count}`
+  const limit = (): number | undefined => tree.quotas.check('/a/b', 0, 100).excess?.limit
+  bench.apply(bench.create('/a'))
+  setQuota(bench, '/a', long(5))
+  const read = vi.spyOn(tree, 'data')
+  expect([limit(), limit(), limit()]).toEqual([5, 5, 5])
+  expect(read.mock.calls.filter(([node]) => node === tree.findPath(path))).toHaveLength(1)
+  bench.apply(bench.setData(path, long(6)))
+  expect(limit()).toBe(6)
+  bench.apply(bench.delete(path), bench.create(path, long(7)))
+  expect(limit()).toBe(7)
 })
 
 test('only the deepest quota above a node counts it', () => {
