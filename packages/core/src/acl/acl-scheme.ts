@@ -10,6 +10,11 @@ export interface AclScheme {
   isValid(id: string): boolean
   /** Whether the identity `identityId` matches an ACL entry with `aclId`. */
   matches(identityId: string, aclId: string): boolean
+  /**
+   * `matches` for a long ACL: takes the permissions by ACL id, and returns a quick lookup of an identity's permissions. A scheme
+   * that only compares strings needs none.
+   */
+  index?(permsById: ReadonlyMap<string, number>): (identityId: string) => number
   /** Whether identities of this scheme replace `auth` when an ACL is set. */
   readonly countsForAuth: boolean
   /** The user name in an id, without any secret. */

@@ -16,6 +16,8 @@ export const ipScheme: AclScheme = {
     const network = parseNetwork(aclId)
     return address !== null && network !== null && contains(network, address)
   },
+  index: indexNetworks,
+
   displayUser(id: string): string {
     return id
   },
@@ -47,6 +49,30 @@ function contains(network: Network, address: IpGroups): boolean {
     if (difference >>> Math.max(16 - bits, 0) !== 0) return false
   }
   return true
+}
+
+/** A lookup tries each prefix length that occurs in the ACL. */
+function indexNetworks(permsById: ReadonlyMap<string, number>): (identityId: string) => number {
+  const permsByPrefix = new Map<string, number>()
+  const lengths = new Set<number>()
+  for (const [id, perms] of permsById) {
+    const network = parseNetwork(id)
+    if (network === null) continue
+    const prefix = prefixOf(network.groups, network.bits)
+    permsByPrefix.set(prefix, (permsByPrefix.get(prefix) ?? 0) | perms)
+    lengths.add(network.bits)
+  }
+  return (identityId) => {
+    const address = parseIpAddress(identityId)
+    let perms = 0
+    if (address !== null) for (const bits of lengths) perms |= permsByPrefix.get(prefixOf(address, bits)) ?? 0
+    return perms
+  }
+}
+
+/** A key that is equal for all addresses of one network. */
+function prefixOf(groups: IpGroups, bits: number): string {
+  return String.fromCharCode(bits, ...groups.map((group, index) => group >>> Math.min(Math.max(16 * (index + 1) - bits, 0), 16)))
 }
 
 const BITS = /^[0-9]{1,3}$/

@@ -1,5 +1,5 @@
 import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { isAllowed } from '../../src/acl/acl-check.ts'
 import { AclSchemes } from '../../src/acl/acl-scheme.ts'
 import { type AclList, AclTable, MISSING_ACL_ID } from '../../src/acl/acl-table.ts'
@@ -80,4 +80,37 @@ test('only the super user can access a node whose ACL is missing from the snapsh
   const list = new AclTable().list(MISSING_ACL_ID)
   expect(may(list, Perm.all, alice)).toBe(false)
   expect(may(list, Perm.all, superIdentity)).toBe(true)
+})
+
+const others: AclList = Array.from({ length: 100 }, (_, index) => ({ perms: Perm.all, scheme: 'ip', id: `192.0.2.${index}` }))
+
+test('a long ACL is not scanned for each check', () => {
+  const read = vi.fn(Reflect.get)
+  const list = new Proxy<AclList>(others, { get: read })
+  expect(may(list, Perm.read)).toBe(false)
+  read.mockClear()
+  expect(may(list, Perm.write, alice)).toBe(false)
+  expect(may(list, Perm.write, { scheme: 'ip', id: '192.0.2.99' })).toBe(true)
+  expect(read.mock.calls.length).toBeLessThan(10)
+})
+
+test('a long ACL grants the same as a short one', () => {
+  const ip = (id: string): Identity => ({ scheme: 'ip', id })
+  const addresses = ['10.1.2.3', '10.1.3.3', '10.129.2.3', '11.1.2.3', 'a01:203::', '2001:db8::1', '2001:db9::1', 'none']
+  const networks = ['10.1.2.3', '010.1.2.9/24', '10.0.0.0/9', '0.0.0.0/0', '::/0', '2001:DB8::/32', '2001:db8:0::1', 'none']
+  const named = [alice, { scheme: 'unknown', id: 'x' }, { scheme: 'world', id: 'somebody' }]
+  const ids = [...named, { scheme: 'world', id: 'anyone' }, ...networks.map(ip)]
+  const lists = ids.flatMap((first) =>
+    ids.map((second) => [
+      { ...first, perms: Perm.read },
+      { ...second, perms: Perm.write },
+    ]),
+  )
+  const verdicts = (list: AclList): boolean[] =>
+    [...named, bob, ...addresses.map(ip)].flatMap((identity) =>
+      [Perm.read, Perm.write, Perm.admin, Perm.read | Perm.admin].map((perms) =>
+        isAllowed(list, perms, [identity], defaultSchemes, false),
+      ),
+    )
+  for (const list of lists) expect(verdicts([...others, ...list]), JSON.stringify(list)).toEqual(verdicts(list))
 })

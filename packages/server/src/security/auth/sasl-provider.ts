@@ -15,6 +15,11 @@ export function saslProvider(anyUserId: string | null): AuthProvider {
     countsForAuth: true,
     isValid: (id) => !id.includes('@') || PRINCIPAL.test(id),
     matches: (identityId, aclId) => identityId === aclId || identityId === SUPER_ID || aclId === anyUserId,
+    index: (permsById) => {
+      const ofSuper = [...permsById.values()].reduce((all, perms) => all | perms, 0)
+      const ofAny = anyUserId === null ? 0 : (permsById.get(anyUserId) ?? 0)
+      return (identityId) => (identityId === SUPER_ID ? ofSuper : ofAny | (permsById.get(identityId) ?? 0))
+    },
     displayUser: (id) => id,
   }
   return { scheme: NAME, aclScheme, authenticate: () => null }

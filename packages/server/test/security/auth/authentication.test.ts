@@ -1,3 +1,4 @@
+import { isAllowed } from '@tskeeper/core'
 import { type Logger, silentLogger } from '@tskeeper/protocol/basics'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { expect, test } from 'vitest'
@@ -102,6 +103,15 @@ test('naming the SASL provider class enables the sasl scheme in ACLs and allows 
   // An auth packet never yields a `sasl` identity.
   expect(authentication.authenticate('sasl', userAndPassword, connection)).toBeNull()
   expect(authentication.mandatory.schemes).toEqual(['sasl'])
+})
+
+test('a long ACL admits the SASL user super, and every SASL user through letAnySaslUserDoX', () => {
+  const { schemes } = configured({ 'authProvider.1': `${PACKAGE}SASLAuthenticationProvider`, letAnySaslUserDoX: 'anybody' })
+  const users = Array.from({ length: 100 }, (_, index) => ({ perms: 2, scheme: 'sasl', id: `user${index}` }))
+  const list = [...users, { perms: 1, scheme: 'sasl', id: 'anybody' }]
+  const permsOf = (id: string): number[] =>
+    [1, 2, 4].filter((perm) => isAllowed(list, perm, [{ scheme: 'sasl', id }], schemes, false))
+  expect(['eve', 'user7', 'super'].map(permsOf)).toEqual([[1], [1, 2], [1, 2]])
 })
 
 test('the ensemble scheme accepts only the configured names, or any name if none is set', () => {
