@@ -464,6 +464,8 @@ export class Leader<Link extends object> {
       this.refuseStranger(link, learner)
       return
     }
+    if (lineage.isFromElsewhere && !lineage.isNewDiskApproved && learner.sid !== null && this.hasHistory())
+      this.disks.copies.add(learner.sid)
     if (this.state !== 'promises') {
       this.beginSynchronisation(link, learner)
       return
@@ -590,7 +592,9 @@ export class Leader<Link extends object> {
 
   private countNewLeader(sid: number): void {
     this.quorum.addAck(sid)
-    if (this.state === 'newLeader' && this.quorum.hasAllQuorums()) this.establish()
+    if (this.state !== 'newLeader' || !this.quorum.hasAllQuorums()) return
+    // Rule copied-disk-is-new.
+    if (this.disks.isConfirmed(this.quorum.verifiers, this.quorum.acks)) this.establish()
   }
 
   private establish(): void {

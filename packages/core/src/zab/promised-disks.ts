@@ -15,6 +15,8 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 export class PromisedDisks {
   /** The servers whose disks are new. */
   readonly newcomers: Set<number> = new Set()
+  /** The learners whose disks come from another server, so that they may lack a promise to a later leader. */
+  readonly copies: Set<number> = new Set()
   /** The servers whose histories contradict that of this leader. */
   readonly strangers: Set<number> = new Set()
   /** The servers whose histories continue after the end of this leader's history. */
@@ -24,10 +26,22 @@ export class PromisedDisks {
 
   /** Whether the leader may proceed with the promises of `acks`, although new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
-    if (this.newcomers.size === 0 || this.areNewDisksApproved) return true
+    return this.coversWithout(this.newcomers, verifiers, acks)
+  }
+
+  /**
+   * Whether the acknowledgements of NEWLEADER prove that no later leader has a quorum. The promises do not, because this leader may
+   * have been paused since.
+   */
+  isConfirmed(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
+    return this.coversWithout(this.copies, verifiers, acks)
+  }
+
+  private coversWithout(doubtful: ReadonlySet<number>, verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
+    if (doubtful.size === 0 || this.areNewDisksApproved) return true
     // Rule promises-cover-quorums.
     return verifiers.every((verifier) => {
-      const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || this.newcomers.has(sid))
+      const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || doubtful.has(sid))
       const isComplete = unseen.every((sid) => acks.has(sid))
       return isComplete || !verifier.containsQuorum(new Set(unseen))
     })
