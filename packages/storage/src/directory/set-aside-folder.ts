@@ -136,7 +136,8 @@ export function listSetAside(disk: Disk, { dataDir, dataLogDir }: DataDirectorie
     for (const position of ['beside', 'inside'] as const) {
       const root = rootOf(base, position)
       if (!disk.exists(root)) continue
-      for (const name of disk.list(root)) found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
+      for (const name of disk.list(root))
+        if (isReadableFolder(disk, `${root}/${name}`)) found.set(name, [...(found.get(name) ?? []), `${root}/${name}`])
     }
   }
   const histories: SetAsideLineage[] = []
@@ -145,6 +146,17 @@ export function listSetAside(disk: Disk, { dataDir, dataLogDir }: DataDirectorie
     if (createdMs !== null) histories.push({ name, createdMs, paths })
   }
   return histories.sort((a, b) => a.createdMs - b.createdMs || (a.name < b.name ? -1 : 1))
+}
+
+/** False for an operator's archive or private copy of a folder, whose name may begin like the folder's. */
+function isReadableFolder(disk: Disk, path: string): boolean {
+  try {
+    if (disk.list(path).includes(VERSION_DIRECTORY)) disk.list(`${path}/${VERSION_DIRECTORY}`)
+    return true
+  } catch (error) {
+    if (error instanceof DiskError && ['ENOTDIR', 'ENOENT', 'EACCES', 'EPERM'].includes(error.code)) return false
+    throw error
+  }
 }
 
 /** False if no log or snapshot has been moved into the folder yet. */

@@ -66,3 +66,13 @@ test('nothing changes if the folder cannot be created', () => {
   expect(disk.list('/data/version-2')).toEqual(['log.1'])
   expect(listSetAside(disk, store.directories)).toEqual([])
 })
+
+test('an archive of a folder is left alone, and does not prevent a start', () => {
+  const disk = emptyDisk()
+  const store = storeOf(disk)
+  disk.makeDirectory('/data/set-aside')
+  putFile(disk, '/data/set-aside/20231114-221320-refused.tar.gz', new Uint8Array(20))
+  finishLineageChange(store)
+  expect(listSetAside(disk, store.directories)).toEqual([])
+  expect(disk.list('/data/set-aside')).toEqual(['20231114-221320-refused.tar.gz'])
+})
