@@ -76,7 +76,8 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     const journal = config.isJournalKept
       ? new Journal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
       : null
-    checkLogPlace({ disk, clock, random, logger, directories, isDistributed: config.isDistributed })
+    const isWithoutLog = config.isDistributed && ownMember(config).role === 'observer' && !config.quorum.isObserverLogging
+    checkLogPlace({ disk, clock, random, logger, directories, isDistributed: config.isDistributed, isWithoutLog })
     if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger })
     tracing = await tracingOf(config, server, options.runtime, logger)
     const slowRequests = tracing?.requests ?? null

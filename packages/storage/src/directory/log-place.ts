@@ -4,13 +4,14 @@
 // data. To detect this, each directory has a note with the path of the other and a shared id. There are no notes without
 // `dataLogDir`.
 
-import type { Random } from '@tskeeper/protocol/basics'
+import { hexText, isEpochStart, type Random } from '@tskeeper/protocol/basics'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
 import { disownDisk } from './disk-owner.ts'
+import { readHeartbeat } from './heartbeat.ts'
 import { finishLineageChange, type HistoryStore, setHistoryAside } from './lineage-change.ts'
 
 /** The note in the snapshot directory that points to the logs. */
@@ -28,6 +29,8 @@ export interface LogPlaceOptions extends HistoryStore {
   readonly random: Random
   /** True for an ensemble member, which can get lost data from its leader. */
   readonly isDistributed: boolean
+  /** True for an observer that writes no log. */
+  readonly isWithoutLog?: boolean
 }
 
 /** Throws a `StartupError` if the logs of these snapshots are elsewhere or lost. Otherwise updates the notes. */
@@ -46,6 +49,7 @@ export function checkLogPlace(options: LogPlaceOptions): void {
     checkMove(options, logs)
     if (data !== null && logs.directory === logDirectory) distrustLogs(options)
   }
+  if (options.isWithoutLog !== true) checkDeletedLogs(options)
   // Each log directory gets its own id, so that a former one is recognised if it is mounted again.
   const keptId = isOtherPlace ? undefined : data?.id
   if (isApart) writeNotes(options, keptId ?? newId(options.random), { logs, data })
@@ -106,6 +110,20 @@ function distrustLogs({ disk, directories, isDistributed, logger }: LogPlaceOpti
   logger.warn(
     `${logDirectory} is not the log directory that ${snapshotDirectory} was last used with, so it may lack the latest writes. ` +
       (isDistributed ? 'This disk counts as new until a leader has synchronised it' : 'Check that the right disk is mounted'),
+  )
+}
+
+/** An operator may mistake the files `log.*` for text logs. The heartbeat file then shows that the snapshot lacks transactions. */
+function checkDeletedLogs({ disk, directories, isDistributed, logger }: LogPlaceOptions): void {
+  const { snapshotDirectory, logDirectory } = directories
+  const snapshot = newestSnapshot(disk, snapshotDirectory)
+  if (snapshot === null || newestLog(disk, logDirectory) !== null) return
+  const committedZxid = readHeartbeat({ disk, logDirectory })?.committedZxid ?? 0
+  if (committedZxid <= snapshot.zxid || isEpochStart(committedZxid)) return
+  if (isDistributed) disownDisk(disk, snapshotDirectory)
+  logger.warn(
+    `This server had committed ${hexText(committedZxid)}, but has only ${snapshot.path}: the logs were deleted from ${logDirectory}. ` +
+      (isDistributed ? 'This disk counts as new until a leader has synchronised it' : 'Clients will find old data'),
   )
 }
 

@@ -4,6 +4,8 @@ import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { locateDirectories, openDirectories, prepareDirectories } from '../../src/directory/data-directories.ts'
 import { lookForDataElsewhere } from '../../src/directory/data-elsewhere.ts'
+import { isFromElsewhere } from '../../src/directory/disk-owner.ts'
+import { HEARTBEAT_NAME, heartbeatBytes } from '../../src/directory/heartbeat.ts'
 import { isAwaitingLeader } from '../../src/directory/lineage-change.ts'
 import { checkLogPlace } from '../../src/directory/log-place.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -159,4 +161,17 @@ test('no notes are written without a separate dataLogDir', () => {
   const disk = new MemoryDisk()
   start(disk, { dataDir: '/data' })
   expect(disk.list('/data/version-2')).toEqual([])
+})
+
+test.each([
+  ['a later transaction', 0x1_0000_0006, true],
+  ['the snapshot', 0x1_0000_0005, false],
+  ['the start of a later epoch', 0x2_0000_0000, false],
+])('a member without logs that had committed up to %s', (_, committedZxid, isLost) => {
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/data/version-2')
+  put(disk, '/data/version-2/snapshot.100000005')
+  disk.writeFile(`/data/version-2/${HEARTBEAT_NAME}`, heartbeatBytes({ zxid: committedZxid, timeMs: 0, committedZxid }))
+  expect(start(disk, { dataDir: '/data', isDistributed: true }).includes('the logs were deleted')).toBe(isLost)
+  expect(isFromElsewhere(disk, '/data/version-2', 1)).toBe(isLost)
 })
