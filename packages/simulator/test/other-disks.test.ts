@@ -88,3 +88,71 @@ test('a log disk that is mounted again after the member has run without it count
 
   await expectToWaitForServer3(trio)
 })
+
+test('a copied disk does not give a quorum to a leader that was replaced before it had established its epoch', async () => {
+  const trio = await Trio.start({ tickTime: '2000' })
+  await write(trio, '/early')
+  const oldCopy = trio.node(1).disk.disk.clone()
+  trio.node(2).killProcess()
+  await write(trio, '/electing', 1)
+  trio.node(3).killProcess()
+  await trio.pass(100)
+  const epochOf1 = () => Buffer.from(trio.node(1).disk.disk.readFile('/data/version-2/currentEpoch')).toString()
+  const before = epochOf1()
+  Object.assign(trio.node(2).disk.pace, { syncMinMs: 50, syncMaxMs: 50 })
+  trio.node(2).start()
+  await trio.until(() => epochOf1() !== before)
+  trio.node(1).machine.pause()
+  for (const id of [2, 3]) trio.network.cut(serverAddress(id), serverAddress(1))
+  trio.node(2).crash()
+  for (const id of [2, 3]) trio.node(id).start()
+  await allServe(trio, 2, 3)
+  await write(trio, '/acknowledged')
+  for (const id of [2, 3]) trio.node(id).crash()
+  trio.network.mendAll()
+
+  trio.node(2).replaceDisk(oldCopy)
+  trio.node(2).start()
+  await trio.pass(100)
+  trio.node(1).machine.resume()
+
+  await expectToWaitForServer3(trio)
+})
+
+test('a member whose logs were deleted counts as new', async () => {
+  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  trio.node(1).killProcess()
+  await write(trio, '/acknowledged')
+  await trio.pass(2000)
+  for (const id of [2, 3]) trio.node(id).killProcess()
+  trio.world.active = null
+  const { disk } = trio.node(2).disk
+  for (const name of disk.list(LOGS)) if (name.startsWith('log.')) disk.remove(`${LOGS}/${name}`)
+
+  for (const id of [1, 2]) trio.node(id).start()
+
+  await expectToWaitForServer3(trio)
+})
+
+test('a follower that was paused does not take a voter with a later epoch for one of another installation', async () => {
+  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  await write(trio, '/early')
+  for (const id of [2, 3]) trio.network.cut(serverAddress(id), serverAddress(1))
+  for (const id of [2, 3]) trio.network.cut(serverAddress(1), serverAddress(id))
+  trio.node(3).crash()
+  trio.node(2).crash()
+  for (const id of [2, 3]) trio.node(id).start()
+  await allServe(trio, 2, 3)
+  trio.node(3).crash()
+  trio.node(2).killProcess()
+  trio.network.mendAll()
+  trio.network.cut(serverAddress(3), serverAddress(1))
+  trio.node(2).start()
+  await trio.pass(1000)
+  expect(trio.node(1).server?.mode).toBe('follower')
+  trio.node(1).machine.pause()
+  await trio.pass(30_000)
+  trio.node(1).machine.resume()
+
+  await allServe(trio, 1, 2)
+})

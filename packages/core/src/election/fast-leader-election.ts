@@ -208,11 +208,14 @@ export class FastLeaderElection {
     this.electorate = new Electorate(configuration, this.options.isMultiAddressEnabled)
   }
 
-  /** This server has lost its leader or its leadership. It looks for a leader as soon as it knows its own last zxid. */
-  beginLooking(nowMs: number): void {
+  /**
+   * This server has lost its leader or its leadership. It looks for a leader as soon as it knows its own last zxid. Until
+   * `stalledUntilMs` it may have been unable to notice the loss.
+   */
+  beginLooking(nowMs: number, stalledUntilMs: number = Number.NEGATIVE_INFINITY): void {
     this.peerState = PeerState.looking
     this.supporters = new Set()
-    if (this.servingEpoch !== null) this.outsiders.servingEnded(nowMs)
+    if (this.servingEpoch !== null) this.outsiders.servingEnded(nowMs, stalledUntilMs)
     this.servingEpoch = null
   }
 
@@ -410,7 +413,7 @@ export class FastLeaderElection {
    */
   consultOracle(isAllowed: boolean, patienceMs: number, nowMs: number): void {
     const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== UNTRUSTED_ZXID && this.partner() !== null
-    if (!this.partnerAbsence.consult(isAllowed && hasSay, patienceMs, nowMs)) return
+    if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), patienceMs, nowMs)) return
     this.decide({ ...this.initialVote, round: this.roundNumber }, new Set([this.serverId]))
   }
 

@@ -29,9 +29,10 @@ export class Outsiders {
       this.claims.set(vote.leader, { vote, sinceMs: nowMs })
   }
 
-  /** This server no longer serves. */
-  servingEnded(nowMs: number): void {
-    for (const [id, { vote, sinceMs }] of this.claims) if (nowMs - sinceMs >= this.proofMs) this.proven.set(id, vote)
+  /** This server no longer serves. The time before the end of its last stall does not prove that the leader kept leading. */
+  servingEnded(nowMs: number, stalledUntilMs: number): void {
+    for (const [id, { vote, sinceMs }] of this.claims)
+      if (nowMs - Math.max(sinceMs, stalledUntilMs) >= this.proofMs) this.proven.set(id, vote)
     this.claims = new Map()
   }
 

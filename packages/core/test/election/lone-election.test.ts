@@ -66,3 +66,13 @@ test('without an oracle, a leader is not followed on its own claim alone', () =>
   subject.election.notification(2, notify(2, { state: PeerState.leading, zxid: 3, electionEpoch: 4, peerEpoch: 3 }), 100)
   expect(subject.election.state).toBe(PeerState.looking)
 })
+
+test('a server whose data were set aside leads alone only if an operator allows its new disk', () => {
+  const subject = makeElection(1, majorityOf(2), { hasOracle: true })
+  subject.election.lookForLeader(0, 0, 0, { isElectorOnly: false, isNewDiskApproved: false, hadHistory: true })
+  consult(subject, true, 500, 5000)
+  expect(subject.election.state).toBe(PeerState.looking)
+  subject.election.approveNewDisk(5000)
+  consult(subject, true, 5500, 7500)
+  expect(subject.election.state).toBe(PeerState.leading)
+})

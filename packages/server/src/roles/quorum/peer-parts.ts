@@ -204,7 +204,7 @@ export class PeerParts {
       adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
       onPortProblem: (problem) => this.leadingPort.failed(problem),
       reportLeaderMissed: () => election.reportLeaderMissed(),
-      onEnding: () => election.beginLooking(),
+      onEnding: (stalledUntilMs) => election.beginLooking(stalledUntilMs),
       onEnded: () => host.ended(),
     }
   }

@@ -73,8 +73,8 @@ export interface RoleParts extends MemberParts {
   readonly onPortProblem: (problem: string) => void
   /** Tells the other voters that this server has lost its leader. */
   readonly reportLeaderMissed: () => void
-  /** Called when the role stops serving clients. `onEnded` follows. */
-  readonly onEnding: () => void
+  /** Called when the role stops serving clients. `onEnded` follows. See `FastLeaderElection.beginLooking` for the time. */
+  readonly onEnding: (stalledUntilMs?: number) => void
   /** Called when the role has ended and all its pending work is complete. */
   readonly onEnded: () => void
 }

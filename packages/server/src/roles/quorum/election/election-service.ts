@@ -111,8 +111,8 @@ export class ElectionService {
   }
 
   /** See `FastLeaderElection.beginLooking`. */
-  beginLooking(): void {
-    this.machine.beginLooking(this.nowMs())
+  beginLooking(stalledUntilMs?: number): void {
+    this.machine.beginLooking(this.nowMs(), stalledUntilMs)
   }
 
   approveNewDisk(): void {

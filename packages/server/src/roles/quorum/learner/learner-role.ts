@@ -61,6 +61,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private readonly heartbeats: Heartbeats
   /** When the connection was established, in monotonic milliseconds. */
   private connectedMs = 0
+  /** The last heartbeat at which this server did not read from its leader, in monotonic milliseconds. */
+  private deafAtMs = Number.NEGATIVE_INFINITY
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
 
@@ -103,6 +105,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     )
     this.heartbeats = new Heartbeats(parts, this.learner.heartbeatMs, () => {
       if (this.serving?.flow.isPaused !== true) this.learner.heartbeat()
+      else this.deafAtMs = parts.runtime.clock.monotonicMs()
       this.observers?.heartbeat()
     })
   }
@@ -209,7 +212,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.enter({ name: 'over', serving, hasJoined })
     this.learner.stop()
     serving?.stack.commits.finishSteps()
-    this.parts.onEnding()
+    this.parts.onEnding(Math.max(this.heartbeats.lastDelayMs(), this.deafAtMs))
     this.search.cancel()
     this.heartbeats.stop()
     this.liveness.stop()
