@@ -1,10 +1,10 @@
-import { readFileSync, rmSync } from 'node:fs'
+import { existsSync, readFileSync, rmSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@tskeeper/client'
 import { type Network, nodeRuntime } from '@tskeeper/server'
 import { expect, test } from 'vitest'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
-import { type RawClient, RawReplyError } from '../support/raw-client.ts'
+import { RawClient, RawReplyError } from '../support/raw-client.ts'
 import { fourLetterWord, freePort } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
 import { ADMIN } from './admin-properties.ts'
@@ -263,4 +263,32 @@ test('A reconfiguration takes effect in an ensemble that has lost its data and k
   await ensemble.launch(follower)
   await ensemble.whenServing([leader, follower])
   expect(await (await ensemble.connect(follower)).getText('/zookeeper/config')).toBe(smaller)
+})
+
+test('Members that have lost their data leave the only surviving disk alone, until an operator reconfigures them', async () => {
+  const ours = { target: 'ours' } as const
+  await using ensemble = await ProcessEnsemble.start([ours, ours, ours], { config: { reconfigEnabled: 'true' } })
+  await ensemble.kill(await ensemble.whenServing())
+  await ensemble.whenServing()
+  for (const id of ensemble.ids) if (!ensemble.isRunning(id)) await ensemble.launch(id)
+  const change = { joining: `server.1=${ensemble.memberText(1)}` }
+  await reconfigure(await ensemble.connect(await ensemble.whenServing()), change)
+  await ensemble.checkTrees()
+  for (const id of ensemble.ids) await ensemble.kill(id)
+  for (const id of [1, 2]) rmSync(`${ensemble.serverDirectory(id)}/data/version-2`, { recursive: true })
+  await Promise.all([1, 2].map((id) => ensemble.launch(id)))
+  const follower = 3 - (await ensemble.whenServing())
+
+  const stranger = await RawClient.connect('127.0.0.1', ensemble.portsOf(follower).client)
+  await expect(reconfigure(stranger, change)).rejects.toThrow(RawReplyError)
+  await stranger.close()
+  const survivor = await ensemble.launch(3)
+  await until(() => /stays outside the ensemble|FOLLOWING in epoch/.test(survivor.log()), 'server 3 has met the leader')
+  expect(survivor.log()).toContain('stays outside the ensemble')
+  expect(existsSync(`${ensemble.serverDirectory(3)}/data/set-aside`)).toBe(false)
+
+  await ensemble.kill(3)
+  const operator = await ensemble.connect(follower)
+  await reconfigure(operator, { leaving: '3' })
+  expect(memberIds(await operator.getText('/zookeeper/config'))).toEqual([1, 2])
 })

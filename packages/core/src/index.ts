@@ -59,7 +59,13 @@ export {
   participants,
 } from './membership/membership.ts'
 export { makeQuorumVerifier, type QuorumVerifier } from './membership/quorum-verifier.ts'
-export { isPeerPort, LeaderReconfigAuthority, type ReconfigAuthority } from './membership/reconfig.ts'
+export {
+  ADOPTED_EPOCH_MAX,
+  epochToExceed,
+  isPeerPort,
+  LeaderReconfigAuthority,
+  type ReconfigAuthority,
+} from './membership/reconfig.ts'
 export {
   type ClientAddress,
   formatClient,

@@ -1,6 +1,7 @@
 // Turns a reconfig request into a new configuration or an error code. The checks run in the protocol's order. The preparer checks
 // the session before them and the permission after them.
 
+import { epochOf } from '@tskeeper/protocol/basics'
 import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
 import { ConfigError, parseWholeNumber } from './config-error.ts'
 import { bracketedHost, expandIpv6, isAnyAddress, isIpv4 } from './ip-literal.ts'
@@ -65,6 +66,21 @@ export class LeaderReconfigAuthority implements ReconfigAuthority {
   }
 }
 
+/** The latest epoch that a backup or a file of members can impose, so that neither can use up the range of epochs. */
+export const ADOPTED_EPOCH_MAX: number = 2 ** 20
+
+/**
+ * The version of the members is a zxid, and their file can outlive the data and the epochs. Returns the epoch that the ensemble
+ * must exceed before a reconfiguration that would now get `zxid`, or null if the request needs no other epoch or cannot have one.
+ *
+ * Only an operator's request may skip epochs. Members that have lost their data must begin with the first epoch, because a disk
+ * that has survived stays outside only while its epoch is later than theirs.
+ */
+export function epochToExceed(lastSeen: QuorumVerifier, zxid: number): number | null {
+  const epoch = epochOf(lastSeen.version)
+  return zxid <= lastSeen.version && epoch <= ADOPTED_EPOCH_MAX ? epoch : null
+}
+
 function planReconfig(
   request: ReconfigRequest,
   zxid: number,
@@ -74,7 +90,7 @@ function planReconfig(
 ): ReconfigPlan {
   if (lastSeen.version !== state.committed.version) return refusal(ErrorCode.RECONFIG_IN_PROGRESS)
   if (request.curConfigId !== -1 && request.curConfigId !== lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
-  // Members ignore a version that is not newer than their own. See `KeptEpochs.usedUpTo`.
+  // Members ignore a version that is not newer than their own. See `epochToExceed`.
   if (zxid <= lastSeen.version) return refusal(ErrorCode.BAD_VERSION)
   const membership = requestedMembership(request, lastSeen.membership, rules.isMultiAddressEnabled)
   if (membership === null) return refusal(ErrorCode.BAD_ARGUMENTS)

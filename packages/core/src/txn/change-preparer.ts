@@ -510,16 +510,10 @@ export class ChangePreparer {
   }
 
   /** Whether the requester has one of `perms` on the node. */
-  isAllowed(node: number, perms: number): boolean {
+  isAllowed(node: number, perms: number, requester: Requester = this.requester): boolean {
     const aclId = this.database.tree.nodes.getInt(node, ACL_ID)
     if (aclId === OPEN_ACL_ID) return true
-    return isAllowed(
-      this.database.acls.list(aclId),
-      perms,
-      this.requester.identities,
-      this.options.schemes,
-      this.options.isAclSkipped,
-    )
+    return isAllowed(this.database.acls.list(aclId), perms, requester.identities, this.options.schemes, this.options.isAclSkipped)
   }
 
   /**

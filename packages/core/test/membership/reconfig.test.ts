@@ -2,7 +2,7 @@ import { ErrorCode, type ReconfigRequest } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { formatMembership, parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
-import { LeaderReconfigAuthority, type ReconfigRules } from '../../src/membership/reconfig.ts'
+import { epochToExceed, LeaderReconfigAuthority, type ReconfigRules } from '../../src/membership/reconfig.ts'
 
 const ZXID = 0x200000003
 const THREE =
@@ -74,6 +74,15 @@ test.each(['zk4\r', 'zk\n4', '[2001:db8:4]', '[[zk4]', 'zk4\\u', 'zk4\u200a'])(
 
 test('a change is refused if its version would not be the newest, because the members would ignore it', () => {
   expect(plan({ leavingServers: '3' }, { committed: THREE.replace('100000000', '200000003') })).toBe(ErrorCode.BAD_VERSION)
+})
+
+test.each([
+  ['200000002', null],
+  ['200000003', 2],
+  ['700000000', 7],
+  ['10000100000000', null],
+])('after the version %s, a change must wait for an epoch after %s', (version, epoch) => {
+  expect(epochToExceed(verifier(THREE.replace('100000000', version)), ZXID)).toBe(epoch)
 })
 
 test('a joining server replaces the member with the same id', () => {

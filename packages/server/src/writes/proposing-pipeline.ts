@@ -10,7 +10,7 @@
 
 import { changesPerStep, type Database, type Preparer, type Steps } from '@tskeeper/core'
 import { asError, assert } from '@tskeeper/protocol/basics'
-import { ErrorCode, RESUMPTION_CXID } from '@tskeeper/protocol/server'
+import { ErrorCode, Op, RESUMPTION_CXID } from '@tskeeper/protocol/server'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
@@ -151,8 +151,9 @@ export class ProposingPipeline implements WritePath {
    * server. The caller must have checked `mayPrepare`.
    */
   submitChecked(connection: ClientConnection | null, request: RequestCursor, code: number = ErrorCode.OK): void {
-    if (code === ErrorCode.OK) this.prepare.request(connection, request)
-    else this.prepare.refusal(connection, request, code)
+    if (code !== ErrorCode.OK) this.prepare.refusal(connection, request, code)
+    else if (request.op !== Op.reconfig || this.replication.postponesReconfig?.(request) !== true)
+      this.prepare.request(connection, request)
   }
 
   submitCreateSession(connection: ClientConnection | null, session: SessionFacts, timeMs: number, arrivedMs: number): void {

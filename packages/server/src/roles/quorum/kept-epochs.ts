@@ -1,5 +1,4 @@
 import { assert } from '@tskeeper/core'
-import { epochOf } from '@tskeeper/protocol/basics'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import {
   ACCEPTED_EPOCH_FILE,
@@ -9,9 +8,6 @@ import {
   writeEpochFile,
 } from '@tskeeper/storage/directory/epoch-files'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-
-/** The latest epoch that a backup or a file of members can impose, so that neither can use up the range of epochs. */
-export const ADOPTED_EPOCH_MAX: number = 2 ** 20
 
 /** The accepted and current epoch of a member. Each change is durable when the method returns. */
 export class KeptEpochs {
@@ -38,15 +34,6 @@ export class KeptEpochs {
     const { acceptedEpoch, currentEpoch } = loadEpochs(this.disk, this.directory, 0)
     this.accepted = acceptedEpoch
     this.current = currentEpoch
-  }
-
-  /**
-   * The epoch that a new leader must exceed. The version of the members is a zxid, and their file can outlive the data and the
-   * epochs. The version of the next reconfiguration must still be greater.
-   */
-  usedUpTo(configVersion: number): number {
-    const epoch = epochOf(Math.max(configVersion - 1, 0))
-    return epoch <= ADOPTED_EPOCH_MAX ? Math.max(this.accepted, epoch) : this.accepted
   }
 
   accept(epoch: number): void {

@@ -70,7 +70,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.leader = new Leader<QuorumLink>(
       {
         sid: parts.serverId,
-        acceptedEpoch: config.reconfigEnabled ? epochs.usedUpTo(membership.lastSeen.version) : epochs.accepted,
+        acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
         lastZxid: replica.lastZxid,
         hasTransactions: replica.lastTransactionZxid > 0,

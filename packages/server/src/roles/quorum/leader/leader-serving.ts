@@ -1,11 +1,13 @@
 import {
   assert,
+  epochToExceed,
   type Leader,
   LeaderReconfigAuthority,
   type LeaderTerm,
   localOwner,
   type Preparer,
   type QuorumVerifier,
+  type Requester,
   type Session,
 } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
@@ -23,7 +25,7 @@ import type { WriteBatch } from '../../../writes/write-batch.ts'
 import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-parts.ts'
-import type { RoleParts } from '../role-parts.ts'
+import { type RoleParts, store } from '../role-parts.ts'
 import { type LeaderHandover, makeHandover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
@@ -278,7 +280,19 @@ export class LeaderServing {
         assert(write.connection === connection && write.xid === xid, 'the pipeline must answer the oldest unanswered write')
       },
       exhausted: () => this.handover.begin('the counter of this epoch is used up'),
+      postponesReconfig: (requester) => this.postponesReconfig(requester),
     }
+  }
+
+  /** The member that sent the request sends it again to the next leader, whose epoch exceeds the one that this server accepts. */
+  private postponesReconfig(requester: Requester): boolean {
+    const { epochs } = this.parts
+    const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
+    if (epoch === null || !this.preparer.mayReconfigure(requester) || epochs.tryWrite() !== null) return false
+    this.pipeline.close()
+    if (store(this.parts, () => epochs.accept(Math.max(epoch, epochs.accepted))))
+      this.handover.begin('a reconfig needs an epoch after that of the list of members')
+    return true
   }
 
   private makeReconfigAuthority(): LeaderReconfigAuthority {

@@ -13,7 +13,7 @@
 // role ends. So the others are without a leader for no longer than after any other change of leaders, however large the data are. If they
 // elect another server nevertheless, the old data win, and this server gets them back from the new leader.
 
-import { type Database, endRestoredSessions, type SessionEnding, sharesSessions } from '@tskeeper/core'
+import { ADOPTED_EPOCH_MAX, type Database, endRestoredSessions, type SessionEnding, sharesSessions } from '@tskeeper/core'
 import { asError, epochEnd, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -22,7 +22,7 @@ import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
 import { snapshotSteps } from '../../../serving/snapshot-service.ts'
-import { ADOPTED_EPOCH_MAX, type KeptEpochs } from '../kept-epochs.ts'
+import type { KeptEpochs } from '../kept-epochs.ts'
 import type { MemberParts } from '../member-parts.ts'
 import { type Leadership, orFail, type Role } from '../role-parts.ts'
 import { sendBackup } from './backup-sender.ts'
