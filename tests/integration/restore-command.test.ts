@@ -112,6 +112,20 @@ test('restores a backup on a standalone server', async () => {
   expect(stdout).toMatch(/^Restored\. The server has 6 nodes\.$/m)
 })
 
+test('warns if a directory has no logs, as when --logs was forgotten', async () => {
+  await using ensemble = await EnsembleFixture.start(3, OPTIONS)
+  const leader = await ensemble.whenServing()
+  await (await ensemble.connect(leader)).create('/logged')
+  const [logs, snapshots] = [join(FOLDER, 'only-logs'), join(FOLDER, 'only-snapshots')]
+  cpSync(ensemble.dataDirectory(leader), logs, { recursive: true, filter: (path) => !/snapshot\.\w+$/.test(path) })
+  cpSync(ensemble.dataDirectory(leader), snapshots, { recursive: true, filter: (path) => !/log\.\w+$/.test(path) })
+  const forgotten = await restore(snapshots, [ensemble.adminUrl(leader)])
+  expect(forgotten.stderr).toMatch(/^Warning: .*only-snapshots has no transaction logs, .* --logs$/m)
+  const whole = await restore(snapshots, [ensemble.adminUrl(await ensemble.whenServing())], '--logs', logs)
+  expect([whole.exitCode, whole.stderr]).toEqual([0, expect.not.stringContaining('transaction logs')])
+  expect(await (await ensemble.connect(leader)).getChildren('/')).toContain('logged')
+})
+
 /** A directory with a snapshot that Apache's server wrote while the ACL of /late changed. The log with that change is missing. */
 function writeFuzzyDirectory(directory: string): string {
   const bench = new Workbench()

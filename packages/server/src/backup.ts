@@ -75,6 +75,8 @@ export interface Backup {
    * applied transactions.
    */
   readonly lacksLogs: boolean
+  /** True for a directory without any log. Its server may have kept the logs elsewhere. */
+  readonly isWithoutLogs?: boolean
   /**
    * The nodes whose ACL is missing from the snapshot. That can happen if Apache's server took the snapshot while clients were
    * writing.
@@ -119,10 +121,16 @@ export async function openBackup(
         : `${path} has neither snapshots nor a ${VERSION_DIRECTORY} directory that contains snapshots`,
     )
   }
-  if (moment === null) return replay(disk, directory, logDirectory, workDirectory)
+  const isWithoutLogs = listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
+  if (moment === null) return { ...(await replay(disk, directory, logDirectory, workDirectory)), isWithoutLogs }
   const source = { disk, snapshotDirectory: directory, logDirectory, journalDirectories: [], clock: WALL_CLOCK }
   const { tree, moment: resolved } = await PastTree.at(source, moment, { hasDigest: true })
-  return { ...(await save(tree.database, tree.replayedCount, workDirectory)), isExact: tree.isExact, moment: resolved }
+  return {
+    ...(await save(tree.database, tree.replayedCount, workDirectory)),
+    isExact: tree.isExact,
+    moment: resolved,
+    isWithoutLogs,
+  }
 }
 
 async function replay(disk: Disk, directory: string, logDirectory: string, workDirectory: string): Promise<Backup> {

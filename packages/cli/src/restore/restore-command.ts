@@ -31,6 +31,8 @@ const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
 const LOGS_LACKING =
   'The logs end before the snapshot was finished, so the backup may hold parts of later transactions. Add the later logs, or name their directory with --logs\n'
+const NO_LOGS =
+  'has no transaction logs, so the backup lacks all writes after its snapshot. If its server had a dataLogDir, name that with --logs\n'
 const OPENS_ROOT =
   'Warning: in this backup everybody has all permissions on /, and so may back up and restore through the admin port. Close it again right after the restore, as with tskeeper shell setAcl / world:anyone:r\n'
 /** A larger upload takes long enough to need a progress message. */
@@ -78,6 +80,7 @@ async function restore(
   if (backup.moment?.missing) environment.error(missingText(backup.moment))
   if (!backup.isExact) environment.error(DOUBT)
   if (backup.lacksLogs) environment.error(LOGS_LACKING)
+  if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
   const { server, forecast } = await chooseServer(given, environment)
   const sessions = sessionForecast(forecast, backup, given.ending)
