@@ -4,7 +4,8 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, test } from 'vitest'
+import { ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { afterAll, expect, test, vi } from 'vitest'
 import { ServerFixture } from './server-fixture.ts'
 import { ShellStage, type ShellStageOptions } from './shell-stage.ts'
 
@@ -224,6 +225,33 @@ test('an import that may not change one node leaves the ACLs of the others uncha
   expect((await stranger.enter('import -f lists.jsonl /t')).err).toBe('Insufficient permission : /t/locked\n')
   expect(await owner.ask('export -a /t')).toBe(before)
 })
+
+test.each(['cp -r -a -f /from /to', 'import -f mixed.jsonl /to'])(
+  '%s shows neither the old nor the new data to the readers of the other, even if an answer is lost',
+  async (line) => {
+    rmSync(join(folder, 'mixed.jsonl'), { force: true })
+    await using server = await ServerFixture.start()
+    const from = ['create /from public', 'create /from/a secret auth::cdrwa']
+    const to = ['create /to secret auth::cdrwa', 'create /to/a public']
+    await using stage = await shellOf(server, [OWNER, ...from, ...to, 'export -a /from mixed.jsonl'])
+    await using stranger = await shellOf(server)
+    const seen = async () => (await stranger.enter('get /to')).out + (await stranger.enter('get /to/a')).out
+    const { multi } = ZooKeeper.prototype
+    for (const isApplied of [false, true]) {
+      using _multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(async function (this: ZooKeeper, ...args) {
+        if (args[0][0]?.type !== 'set') return multi.apply(this, args)
+        if (isApplied) await multi.apply(this, args)
+        throw new ZooKeeperError('CONNECTION_LOSS', 'lost', { mayHaveBeenApplied: true })
+      })
+      const { err } = await stage.enter(line)
+      expect(await seen()).toBe('')
+      expect(err).toContain('temporary ACL entry for this session: /to\n')
+    }
+    await stage.ask(line)
+    expect(await seen()).toBe('public\n')
+    expect(await stage.ask('export -a /to')).toBe(await stage.ask('export -a /from'))
+  },
+)
 
 test('importing / overwrites the root of a new server, but not that of a used one', async () => {
   await using here = await ServerFixture.start()

@@ -173,7 +173,7 @@ export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Prom
     return await openNodes.end(client, operation, warn)
   } catch (error) {
     const isUnknown = isZooKeeperError(error) && error.mayHaveBeenApplied
-    const open = (await access?.giveBack((path) => isUnknown || written.has(path))) ?? []
+    const open = (await access?.giveBack((path) => written.has(path), isUnknown)) ?? []
     throw unfinished(error, plan, written.size, open)
   }
 }

@@ -3,6 +3,7 @@
 // that no node inherits it under `acl.inherit`, whichever client creates the node.
 
 import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
+import { hasNewReaders, letsRead } from '@tskeeper/history/acl-readers'
 import { type Acl, Perm, TEMPORARY_ENTRY } from '@tskeeper/protocol'
 import { forEachWide } from '../tree-walk.ts'
 
@@ -42,11 +43,15 @@ export class TemporaryAccess {
     return [...wanted, this.entry]
   }
 
-  /** Adds the entry to an existing node. Requires the admin permission. */
+  /**
+   * Adds the entry to an existing node. Requires the admin permission. Data and ACL cannot change in one transaction, so until
+   * `end` only those may read the node whom both its ACL and `wanted` let read it.
+   */
   async openExisting(path: string, wanted: readonly Acl[]): Promise<void> {
     const { acl: before } = await this.client.getAcl(path, this.operation)
     this.open.set(path, { wanted, before })
-    await this.client.setAcl(path, [...wanted, this.entry], this.operation)
+    const acl = hasNewReaders(before, wanted) ? withoutNewReaders(before, wanted) : wanted
+    await this.client.setAcl(path, [...acl, this.entry], this.operation)
   }
 
   /** Sets the final ACL of each node, which removes the entry. */
@@ -59,11 +64,13 @@ export class TemporaryAccess {
 
   /**
    * Removes the entries after a failure. Nodes for which `isWritten` is true get their final ACL, other existing nodes get their
-   * previous ACL, and nodes that another client created are left alone. Returns the paths that still have the entry.
+   * previous ACL, and nodes that another client created are left alone. With `isUnknown`, the other nodes may have been written,
+   * too: they get their final ACL if it adds no readers, and otherwise stay closed. Returns the paths that still have the entry.
    */
-  async giveBack(isWritten: (path: string) => boolean): Promise<readonly string[]> {
+  async giveBack(isWritten: (path: string) => boolean, isUnknown = false): Promise<readonly string[]> {
     await forEachWide([...this.open], async ([path, { wanted, before }]) => {
-      const acl = isWritten(path) ? wanted : before
+      if (isUnknown && !isWritten(path) && before !== null && hasNewReaders(before, wanted)) return
+      const acl = isUnknown || isWritten(path) ? wanted : before
       try {
         if (acl !== null) await this.client.setAcl(path, acl, { deadlineMs: GIVING_BACK_MS })
         this.open.delete(path)
@@ -81,6 +88,14 @@ export class TemporaryAccess {
   forget(path: string): void {
     this.open.delete(path)
   }
+}
+
+/** The entries of new readers stay, without `read` and `admin`, so that the servers refuse an invalid one before any write. */
+function withoutNewReaders(before: readonly Acl[], wanted: readonly Acl[]): Acl[] {
+  return [
+    ...wanted.map((entry) => (letsRead(before, entry) ? entry : { ...entry, perms: entry.perms & ~(Perm.read | Perm.admin) })),
+    ...before.filter((entry) => (entry.perms & Perm.read) !== 0 && letsRead(wanted, entry)),
+  ]
 }
 
 /** The ACL entry for this session: its logins, or else its IP address, or else everyone. */
