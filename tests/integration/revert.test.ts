@@ -5,7 +5,7 @@ import { ZooKeeper } from '@tskeeper/client'
 import { SeededRandom } from '@tskeeper/core'
 import { openHistory, PastTree } from '@tskeeper/server/history'
 import { NodeDisk } from '@tskeeper/server/tools'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { readLive } from '../../packages/cli/src/revert/live-subtree.ts'
 import { carryOut, type RevertOutcome } from '../../packages/cli/src/revert/revert-changes.ts'
 import { pastNodes, planRevert, type RevertPlan } from '../../packages/cli/src/revert/revert-plan.ts'
@@ -144,6 +144,39 @@ test('a node that was closed for its past data gets its ACL back if another clie
   expect(await carryOut(client, plan, {})).toMatchObject({ doneCount: 0, changed: ['/app'] })
   expect((await client.getAcl('/app')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 31 }])
   await client.close()
+})
+
+test('a node that replaces one with past secrets keeps its own ACL', async () => {
+  await using server = await ServerFixture.start()
+  await using client = await connect(server)
+  await client.addAuth('digest', 'ops:pw')
+  const acl = [{ scheme: 'auth', id: '', perms: 31 }]
+  await client.create('/app', 'secret', { acl })
+  const then = client.lastZxid
+  await client.delete('/app')
+  await client.create('/app')
+  await client.set('/app', 'public')
+  const plan = await planTo(server, client, then)
+  await client.delete('/app')
+  await client.create('/app', 'new secret', { acl })
+  expect(await carryOut(client, plan, {})).toMatchObject({ doneCount: 0, changed: ['/app'] })
+  expect((await client.getAcl('/app')).acl).toMatchObject([{ scheme: 'digest' }])
+})
+
+test('an ACL is not reverted if another client has written the node after the revert did', async () => {
+  await using server = await ServerFixture.start()
+  await using client = await connect(server)
+  await client.addAuth('digest', 'ops:pw')
+  await client.create('/app', 'public')
+  const then = client.lastZxid
+  await client.setAcl('/app', [{ scheme: 'auth', id: '', perms: 31 }])
+  await client.set('/app', 'secret')
+  const plan = await planTo(server, client, then)
+  const multi = client.multi.bind(client)
+  vi.spyOn(client, 'multi').mockImplementation((...args) => multi(...args).finally(() => client.set('/app', 'new secret')))
+  const { changed } = await carryOut(client, plan, {})
+  expect((await client.getAcl('/app')).acl).toMatchObject([{ scheme: 'digest' }])
+  expect(changed).toEqual(['/app'])
 })
 
 test('under load no write is lost without being reported', async () => {

@@ -102,6 +102,8 @@ class Revert {
   private readonly created = new Set<string>()
   private readonly deletions = new Set<string>()
   private readonly done = new Set<string>()
+  /** The zxid at which the revert wrote each existing node. */
+  private readonly writtenZxids = new Map<string, bigint>()
   private readonly openNodes = new OpenNodes()
   /** The nodes that are closed while their data are written, each with the version of that ACL. */
   private readonly closed = new Map<AclStep, number>()
@@ -252,19 +254,28 @@ class Revert {
   }
 
   private compare(path: string, { czxid, mzxid }: { readonly czxid: bigint; readonly mzxid: bigint }): void {
+    this.writtenZxids.set(path, mzxid)
     const shown = this.shown.get(path)
     if (shown !== undefined && shown.stat.czxid !== czxid) this.overwritten.push({ path, zxid: mzxid })
   }
 
   /** Sets the ACLs one by one, because a multi cannot contain setACL. */
   private async setLists(steps: readonly AclStep[]): Promise<void> {
-    for (const { path, past, now } of steps) {
-      // The ACL's version does not show that another client has written or replaced the node, whose new data may be secret.
-      if (!this.done.has(path) && (await this.client.exists(path, this.operation))?.mzxid !== now.stat.mzxid)
-        this.changed.add(path)
-      if (this.changed.has(path)) continue
+    for (const step of steps) {
+      const { path, past, now } = step
+      if (await this.isChanged(step)) continue
       if ((await this.setList(path, past.acl, { ...this.operation, version: now.stat.aversion })) !== null) this.done.add(path)
     }
+  }
+
+  /** The ACL's version does not show that another client has written or replaced the node, whose new data may be secret. */
+  private async isChanged({ path, now }: AclStep): Promise<boolean> {
+    const stat = await this.client.exists(path, this.operation).catch((error: unknown) => {
+      if (isZooKeeperError(error, 'NO_AUTH')) return null
+      throw error
+    })
+    if (stat?.mzxid !== (this.writtenZxids.get(path) ?? now.stat.mzxid)) this.changed.add(path)
+    return this.changed.has(path)
   }
 
   /**
@@ -274,6 +285,7 @@ class Revert {
   private async close(steps: Iterable<AclStep>, ownEntry: Acl): Promise<void> {
     await forEachWide(steps, async (step) => {
       const { path, past, now } = step
+      if (await this.isChanged(step)) return
       const acl = [...past.acl.filter((entry) => letsRead(now.acl, entry)), ownEntry]
       const version = await this.setList(path, acl, { ...this.operation, version: now.stat.aversion })
       if (version !== null) this.closed.set(step, version)
