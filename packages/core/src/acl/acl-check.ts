@@ -1,5 +1,5 @@
 import type { AclSchemes } from './acl-scheme.ts'
-import { type AclList, SCANNED_ENTRIES_MAX } from './acl-table.ts'
+import type { AclList } from './acl-table.ts'
 import { hasScheme, type Identity } from './auth-id.ts'
 
 /**
@@ -34,6 +34,8 @@ function isHeld(schemeName: string, aclId: string, identities: readonly Identity
   return false
 }
 
+/** A check scans a list of up to this many entries. A longer list gets an index. */
+const SCANNED_ENTRIES_MAX = 32
 const indexes = new WeakMap<AclList, AclIndex>()
 
 function indexOf(list: AclList, schemes: AclSchemes): AclIndex {

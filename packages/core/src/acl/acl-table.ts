@@ -21,9 +21,6 @@ const ID_MAX = 0x7ffffffe
 /** Snapshots pass the highest id on, so it would grow for ever. A restored table with a higher id than this gets new ids. */
 const KEPT_ID_MAX = 2 ** 30
 
-/** A check scans a list of up to this many entries. A longer list gets an index. */
-export const SCANNED_ENTRIES_MAX = 32
-
 /** At most this many `digest` users are indexed, because a `Map` throws at 2^24 keys. */
 const DIGEST_USERS_MAX = 2 ** 23
 
@@ -220,9 +217,9 @@ export class AclTable {
   }
 }
 
-/** An upper estimate of a list's heap size in the table: its objects, its index, and its strings in the entries and in the key. */
+/** An estimate of a list's heap size in the table: its objects, and its strings in the entries and in the key. */
 export function aclHeapBytes(list: AclList): number {
-  let bytes = 256 + (list.length > SCANNED_ENTRIES_MAX ? 96 * list.length : 0)
+  let bytes = 256
   for (const { scheme, id } of list) bytes += 128 + 4 * (scheme.length + id.length)
   return bytes
 }
