@@ -120,12 +120,14 @@ export class ProtectedCreate {
     })
   }
 
-  /** Whether the Stat of the nearest existing ancestor proves that the missing node was never created. */
+  /** Whether the Stats of the ancestors prove that the missing node was never created. */
   #wasNeverThere(sinceZxid: bigint, cause: ZooKeeperError): Promise<boolean> {
     return this.#untilKnown(cause, async () => {
       for (let path = this.#parent; ; path = parentPath(path)) {
         const stat = await this.#session.request(exists, this.#plan.path, path, undefined)
-        if (stat !== null) return stat.pzxid <= sinceZxid || hasLostNoChild(path, stat)
+        if (stat !== null && stat.pzxid > sinceZxid && !hasLostNoChild(path, stat)) return false
+        // A newer ancestor may have replaced one that had the node, so its own parent must not have lost a child either.
+        if (stat !== null && stat.czxid <= sinceZxid) return true
         if (path === '/') return false
       }
     })

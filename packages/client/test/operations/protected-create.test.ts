@@ -69,6 +69,8 @@ test('a protected create has a unique name, and finds its node when the answer w
 
 /** The Stat of a parent from which two of five children were deleted. */
 const parentAt = (pzxid: bigint): StatFields => ({ cversion: 7, numChildren: 3, pzxid })
+/** The Stat of a parent that is newer than all that the client had seen. */
+const NEW_PARENT: StatFields = { czxid: SEEN + 4n, pzxid: SEEN + 4n }
 
 const NEVER_THERE: readonly [string, readonly (StatFields | null)[]][] = [
   ['the parent is unchanged', [parentAt(SEEN)]],
@@ -96,6 +98,7 @@ for (const [reason, stats] of NEVER_THERE) {
 const UNKNOWN: readonly [string, readonly (StatFields | null)[]][] = [
   ['another client may have deleted it', [parentAt(SEEN + 1n)]],
   ['another client may have deleted it with its parent', [null, parentAt(SEEN + 1n)]],
+  ['another client may have deleted it and created its parent again', [NEW_PARENT, parentAt(SEEN + 4n)]],
   // The root's built-in child is not counted in cversion, so these numbers mean that one child was deleted.
   ['the counters of the root hide a deletion', [null, { cversion: 5, numChildren: 5, pzxid: SEEN + 1n }]],
 ]
