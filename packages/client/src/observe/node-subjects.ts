@@ -17,6 +17,8 @@ interface Aspect<T extends { readonly stat: Stat }> {
   readonly changeEvent: 'changed' | 'children'
   /** The number of changes since the node was created. */
   changeCount(stat: Stat): number
+  /** The zxid of the last change. After a restore, a node can reach the same count again with another value. */
+  readonly zxid: 'mzxid' | 'pzxid'
   /** Absent if the consumer gets only the latest value after a lost connection. */
   readonly fromMissed?: (missed: MissedValue, path: string) => T
 }
@@ -40,7 +42,12 @@ const BACKLOG_BYTES_MAX = 4 * 1024 * 1024
 /** Approximate memory of a step, excluding its data. */
 const STEP_BYTES = 500
 
-const DATA: Aspect<ReadableValue> = { operation: getData, changeEvent: 'changed', changeCount: (stat) => stat.version }
+const DATA: Aspect<ReadableValue> = {
+  operation: getData,
+  changeEvent: 'changed',
+  changeCount: (stat) => stat.version,
+  zxid: 'mzxid',
+}
 
 const RESUMED_DATA: Aspect<ReadableValue> = { ...DATA, fromMissed: ({ data, stat }, path) => new ReadValue(data, stat, path) }
 
@@ -48,6 +55,7 @@ const CHILDREN: Aspect<ChildrenValue> = {
   operation: getChildren2,
   changeEvent: 'children',
   changeCount: (stat) => stat.cversion,
+  zxid: 'pzxid',
 }
 
 /** Creates the subject that observes a node's data. */
@@ -153,7 +161,10 @@ class NodeSubject<T extends { readonly stat: Stat }> implements Subject<Observat
 
   #isSame(last: T | null, value: T | null): boolean {
     if (last === null || value === null) return last === value
-    return last.stat.czxid === value.stat.czxid && this.#count(last) === this.#count(value)
+    const { zxid } = this.#aspect
+    return (
+      last.stat.czxid === value.stat.czxid && last.stat[zxid] === value.stat[zxid] && this.#count(last) === this.#count(value)
+    )
   }
 
   #isGap(last: T | null, value: T | null, { lives, changes, gaps }: EventCounts): boolean {

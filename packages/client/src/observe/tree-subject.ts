@@ -135,8 +135,9 @@ export class TreeSubject implements Subject<TreeObservation> {
   }
 }
 
+/** The version is not enough: after a restore, a node can reach it again with other data. */
 function isSame(last: ReadableValue, value: ReadableValue): boolean {
-  return last.stat.czxid === value.stat.czxid && last.stat.version === value.stat.version
+  return last.stat.czxid === value.stat.czxid && last.stat.mzxid === value.stat.mzxid && last.stat.version === value.stat.version
 }
 
 /** Whether `value` directly follows `last`: it is a new, unmodified node, or the next version of the same node. */
