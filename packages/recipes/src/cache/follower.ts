@@ -9,7 +9,7 @@ import { Latest } from '../state/latest.ts'
 import type { Source } from './sources.ts'
 
 /** Keeps the newest state of a source in memory, for readers at any time. */
-export class Follower<O extends { readonly gap: boolean }, T = O> {
+export class Follower<O extends { readonly gap: boolean }, T extends { readonly gap: boolean } = O> {
   readonly zk: ZooKeeper
   readonly #path: string
   readonly #source: Source<O>
@@ -17,7 +17,7 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
   readonly #ending = new AbortController()
   readonly #loop: Promise<void>
   /** A failure ends this series, and a recovery begins a new one. */
-  #latest = new Latest<{ readonly observation: O; readonly state: T } | null>(null)
+  #latest = new Latest<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
   #failure: unknown = null
 
   /** Starts following immediately. */
@@ -48,9 +48,15 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
     throw new ZooKeeperError('CLOSED', `the cache of ${this.#path} has been closed`)
   }
 
-  /** Yields the newest state and each later one. A slow reader may skip states, but always gets the last. */
+  /** Yields the newest state and each later one. A slow reader may skip states, which sets `gap`, but always gets the last. */
   async *states(signal?: AbortSignal): AsyncGenerator<T, void, undefined> {
-    for await (const latest of this.#latest.values(signal)) if (latest !== null) yield latest.state
+    let seen: number | null = null
+    for await (const latest of this.#latest.values(signal)) {
+      if (latest === null) continue
+      const hasSkipped = seen !== null && latest.number > seen + 1
+      seen = latest.number
+      yield hasSkipped ? { ...latest.state, gap: true } : latest.state
+    }
   }
 
   /** Stops following. */
@@ -126,7 +132,7 @@ export class Follower<O extends { readonly gap: boolean }, T = O> {
 
   #publish(observation: O): void {
     this.#source.published?.(observation)
-    this.#latest.set({ observation, state: this.#stateOf(observation) })
+    this.#latest.set({ observation, state: this.#stateOf(observation), number: (this.#latest.value?.number ?? 0) + 1 })
   }
 
   /** Resolves when the node's Stat shows that an ACL may have hidden events. Rejects if the client may not read the node. */

@@ -61,8 +61,8 @@ export class TreeCache implements AsyncDisposable {
   }
 
   /**
-   * Yields the tree after each change. A slow reader may skip steps: `changed` then covers only the last step, but `nodes` is
-   * complete.
+   * Yields the tree after each change. A slow reader may skip steps: `gap` is then set and `changed` covers only the last
+   * step, but `nodes` is complete.
    */
   changes(signal?: AbortSignal): AsyncIterable<TreeObservation> {
     return this.#follower.states(signal)

@@ -136,3 +136,21 @@ test('a tree cache catches up after the program has removed its watch', async ()
   await Promise.all([zk.removeWatches('/tree', 'any'), zk.set('/tree/a', 'new')])
   await until(() => cache.get('/tree/a')?.stat.version === 1)
 })
+
+test('a slow reader is told when it has skipped a state, and only then', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await zk.create('/tree')
+  await using cache = new TreeCache(zk, '/tree')
+  const reader = cache.changes()[Symbol.asyncIterator]()
+  const add = async (path: string): Promise<void> => {
+    await zk.create(path)
+    await until(() => cache.get(path) !== null)
+  }
+  expect((await reader.next()).value).toMatchObject({ gap: false })
+  await add('/tree/a')
+  await add('/tree/b')
+  expect((await reader.next()).value).toMatchObject({ changed: ['/tree/b'], gap: true })
+  await add('/tree/c')
+  expect((await reader.next()).value).toMatchObject({ changed: ['/tree/c'], gap: false })
+})
