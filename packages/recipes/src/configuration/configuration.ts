@@ -4,6 +4,7 @@ import {
   type NodeValue,
   type Observation,
   type OperationOptions,
+  retries,
   type Stat,
   type ZooKeeper,
   ZooKeeperError,
@@ -77,7 +78,7 @@ const NO_LISTENER = rules.rule(
  *
  * **Failure modes.** While disconnected, subscribers keep the last good value. Values published in quick succession may be
  * skipped, but never the last one. Without a version, `publish` retries a write whose reply was lost, and so may overwrite
- * another client's later value. With a version it never does, but rejects with `BAD_VERSION` and `mayHaveBeenApplied` if the
+ * another object's later value. With a version it never does, but rejects with `BAD_VERSION` and `mayHaveBeenApplied` if the
  * write succeeded and its reply was lost. Read the value to find out. A cancelled call may still write if its error says
  * `mayHaveBeenApplied`. With the client's option `retryWrites`, a lost reply has these effects only if the server cannot repeat it.
  *
@@ -105,6 +106,13 @@ export class Configuration<T> {
   readonly #pinner: ContainerPinner
   /** The czxid of the node at the last write, to detect that the node was replaced. */
   #czxid: bigint | null = null
+  #callCount = 0
+  /** The latest call without a version that has succeeded. */
+  #newest = { call: 0, version: 0 }
+  /** The unanswered writes without a version, and their calls. */
+  readonly #unanswered = new Map<Promise<unknown>, number>()
+  /** The latest call that has sent such a write. */
+  #sentCall = 0
 
   static {
     checks.checkMethods(
@@ -128,27 +136,33 @@ export class Configuration<T> {
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
   }
 
-  /** Writes a value and returns the new version. Without `version`, creates the node if it is missing. */
+  /**
+   * Writes a value and returns the new version. Without `version`, creates the node if it is missing. If a later such call of this
+   * object has overtaken a retry, the value is skipped, and the result is that call's.
+   */
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
     const data = encodeFor(this.#zk, this.path, this.#codec, value)
     using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, options)
     const { signal } = cancellation
+    const call = ++this.#callCount
     return await Changes.reported(this.path, async (changes) => {
       for (;;) {
         try {
-          return await this.#replace(data, version, changes, signal)
+          return await this.#replace(call, data, version, changes, signal)
         } catch (error) {
           if (version !== -1 || !isZooKeeperError(error, 'NO_NODE')) throw error
         }
         // If another client has just created the node, loop and overwrite its value.
-        if (await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl, changes }, signal)) return 0
+        if (!(await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl, changes }, signal))) continue
+        if (call > this.#newest.call) this.#newest = { call, version: 0 }
+        return 0
       }
     })
   }
 
   /** Writes to an existing node, and pins it if it is a container. Returns the new version. */
-  async #replace(data: Uint8Array, version: number, changes: Changes, signal: AbortSignal): Promise<number> {
+  async #replace(call: number, data: Uint8Array, version: number, changes: Changes, signal: AbortSignal): Promise<number> {
     const zk = this.#zk
     const pinner = this.#pinner
     // Pin first, so that a crash cannot leave the value unpinned. A versioned write pins afterwards, because a wrong version must
@@ -158,9 +172,10 @@ export class Configuration<T> {
     const czxid = seen?.version === version ? seen.czxid : undefined
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
     const write = (options?: OperationOptions): Promise<Stat> => changes.track(zk.set(this.path, data, { ...options, version }))
+    const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
     // Versions restart with each node, so a repeated write could match a successor by chance.
     const writing =
-      version === -1 ? persevereAcrossSessions(zk, signal, write) : writeToCurrent(zk, this.path, signal, write, czxid)
+      version === -1 ? persevereAcrossSessions(zk, signal, overwrite) : writeToCurrent(zk, this.path, signal, write, czxid)
     const pinning = Promise.allSettled([writing]).then(async () => {
       const before = await reading
       if (changes.count === 0) return
@@ -178,7 +193,28 @@ export class Configuration<T> {
     })
     // A failed call may still have written. The pinning then continues in the background.
     const [stat] = await unlessAborted(signal, Promise.all([writing, pinning]))
-    return stat.version
+    return (stat ?? this.#newest).version
+  }
+
+  /** Returns null without writing if a later call has written. A retry would otherwise leave the older value in the node. */
+  async #unlessOvertaken(call: number, signal: AbortSignal, write: () => Promise<Stat>): Promise<Stat | null> {
+    while (call < this.#sentCall) {
+      const [later] = [...this.#unanswered].find(([, other]) => other > call) ?? []
+      if (later === undefined) break
+      await Promise.allSettled([later])
+    }
+    if (call < this.#newest.call) return null
+    signal.throwIfAborted()
+    const writing = write()
+    this.#sentCall = Math.max(this.#sentCall, call)
+    this.#unanswered.set(writing, call)
+    try {
+      const stat = await writing
+      this.#newest = { call, version: stat.version }
+      return stat
+    } finally {
+      this.#unanswered.delete(writing)
+    }
   }
 
   /**

@@ -1,3 +1,4 @@
+import { retries } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Configuration, jsonCodec, textCodec } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -132,4 +133,36 @@ test.each([false, true])('the read before a publish identifies its node (retryWr
   await zk.transaction().delete('/read').create('/read').commit()
   void world.proxy.loseRequest(Opcode.setData)
   expect(await configuration.publish('mine', { version: 0 })).toBe(1)
+})
+
+test.each([retries.none, retries.bounded({ repeatsAmbiguousWrites: true })])(
+  'a repeated publish does not overwrite a later one of the same object (policy %#)',
+  async (retry) => {
+    await using world = await World.start()
+    const zk = await world.proxied({ retry })
+    const configuration = new Configuration(zk, PATH, textCodec)
+    await configuration.publish('first')
+    const later = new Promise((resolve) => {
+      const stop = zk.on('state', () => {
+        stop()
+        resolve(configuration.publish('third'))
+      })
+    })
+    void world.proxy.loseRequest(Opcode.setData)
+    await Promise.all([configuration.publish('second'), later])
+    expect((await configuration.read())?.value).toBe('third')
+  },
+)
+
+test('a publish is repeated if the later one was refused', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  const configuration = new Configuration(zk, PATH, textCodec)
+  await configuration.publish('first')
+  const lost = world.proxy.loseRequest(Opcode.setData)
+  const publishing = configuration.publish('second')
+  await lost
+  await expect(configuration.publish('x'.repeat(2 ** 21))).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
+  await publishing
+  expect((await configuration.read())?.value).toBe('second')
 })
