@@ -98,12 +98,19 @@ export class ServiceProvider<P> implements AsyncDisposable {
   }
 
   /** Chooses an instance, waiting until there is one. */
-  async instance(options?: WaitOptions): Promise<ServiceInstance<P>> {
+  instance(options?: WaitOptions): Promise<ServiceInstance<P>> {
+    return this.#untilChosen(0, options)
+  }
+
+  /** Adds `load` right at the choice, so that calls that start together see each other. */
+  async #untilChosen(load: number, options: WaitOptions | undefined): Promise<ServiceInstance<P>> {
     using cancellation = new Cancellation(this.#zk, `waiting for an instance at ${this.path}`, options)
     const { signal } = cancellation
     for await (const _ of this.#cache.changes(signal)) {
       const chosen = this.choose()
-      if (chosen !== null) return chosen
+      if (chosen === null) continue
+      this.#count(chosen.id, load)
+      return chosen
     }
     signal.throwIfAborted()
     throw new ZooKeeperError('CLOSED', `the provider of ${this.path} was closed`, { path: this.path })
@@ -111,8 +118,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
 
   /** Chooses an instance and passes it to `call`. Until `call` settles, it counts toward the instance's load. */
   async use<R>(call: (instance: ServiceInstance<P>) => Promise<R> | R, options?: WaitOptions): Promise<R> {
-    const instance = await this.instance(options)
-    this.#count(instance.id, 1)
+    const instance = await this.#untilChosen(1, options)
     try {
       return await call(instance)
     } finally {

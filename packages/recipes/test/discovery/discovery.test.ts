@@ -148,3 +148,17 @@ test('an instance marked as down is skipped for a while, unless all are marked',
   expect(chosen()).toBe('a')
   expect(() => provider.markDown(a, { durationMs: -1 })).toThrow(/durationMs is -1/)
 })
+
+test('calls that start together are spread by their load', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await registerAll(zk, ['a', 'b'])
+  await using provider = new ServiceRegistry(zk, '/services').provider('billing', {
+    ...noPayload,
+    balancer: balancers.leastLoaded(),
+  })
+  await until(() => provider.instances.length === 2)
+  const burst = () => Promise.all(Array.from({ length: 21 }, () => provider.use(({ id }) => zk.sync('/').then(() => id))))
+  const ids = await provider.use(async ({ id }) => [id, ...(await burst())])
+  expect(ids.filter((id) => id === 'a')).toHaveLength(11)
+})
