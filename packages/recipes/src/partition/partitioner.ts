@@ -102,7 +102,7 @@ export class Partitioner {
         .finally(() => running.delete(task))
       running.add(task)
     }
-    await using _ = await this.#group.join(this.id, '', { signal })
+    await using member = await this.#group.join(this.id, '', { signal })
     try {
       for await (const { members } of this.#group.changes({ signal })) {
         const share = shareOf(this.id, members.keys(), this.shards)
@@ -115,7 +115,8 @@ export class Partitioner {
       }
     } finally {
       for (const ending of owned.values()) ending.abort()
-      await Promise.all(running)
+      // The others ask for these shards only once the member has left. The locks keep them out until each work has settled.
+      await Promise.all([member.close(), ...running])
     }
   }
 

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Partitioner, type ShardWork } from '../../src/index.ts'
-import { until, World } from '../support/test-world.ts'
+import { latch, until, World } from '../support/test-world.ts'
 
 const SHARDS = ['a', 'b', 'c', 'd']
 
@@ -78,4 +78,25 @@ test('shard names must be valid node names and unique', async () => {
   const zk = await world.client()
   expect(() => new Partitioner(zk, '/mails', ['a/b'])).toThrow(/"a\/b" is no name for a shard of \/mails/)
   expect(() => new Partitioner(zk, '/mails', ['a', 'a'])).toThrow(/named twice: a, a/)
+})
+
+test('at a shutdown, one slow shard does not delay the handover of the others', async () => {
+  await using world = await World.start()
+  const board = new Board()
+  const [work, slow] = [board.work('first'), latch()]
+  let slowShard: string | undefined
+  const first = start(await world.client(), 'first', async (shard, signal, lease) => {
+    await work(shard, signal, lease)
+    if (shard === slowShard) await slow.opened
+  })
+  const second = start(await world.client(), 'second', board.work('second'))
+  await until(() => board.countOf('first') === 2 && board.countOf('second') === 2)
+  slowShard = SHARDS.find((shard) => board.owners.get(shard) === 'first')
+  const stopping = first.stop()
+  await until(() => board.countOf('second') === 3)
+  slow.open()
+  await stopping
+  await until(() => board.countOf('second') === 4)
+  await second.stop()
+  expect(board.violations).toEqual([])
 })
