@@ -1,4 +1,4 @@
-import { type Acl, type DataInput, isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { persevere } from '../session/persevere.ts'
 import { inDirectory, parentOf } from './directory.ts'
 
@@ -15,10 +15,12 @@ export interface EphemeralCreate {
  */
 export async function createEphemeral(zk: ZooKeeper, create: EphemeralCreate, signal: AbortSignal | null): Promise<Stat | null> {
   const { path, data, acl } = create
+  // A retry by the client's policy would ignore the signal, and could create the node after the caller has cleaned up.
+  const options = { mode: 'ephemeral', acl, retry: retries.none } as const
   for (;;) {
     try {
       const created = await inDirectory(zk, parentOf(path), acl, signal, () =>
-        persevere(zk, signal, () => zk.createWithStat(path, data, { mode: 'ephemeral', acl })),
+        persevere(zk, signal, () => zk.createWithStat(path, data, options)),
       )
       return created.stat
     } catch (error) {

@@ -1,4 +1,4 @@
-import { decodeText } from '@tskeeper/client'
+import { decodeText, retries } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Group, type GroupView, MaintainedNode } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -131,4 +131,17 @@ test('a maintained node survives lost answers', async () => {
   await node.update('b')
   await lostSet
   expect(decodeText((await zk.get('/node')).data)).toBe('b')
+})
+
+test("the client's retry policy does not create a member that has given up", async () => {
+  await using world = await World.start()
+  const zk = await world.proxied({ retry: retries.bounded({ delayMs: 600, repeatsAmbiguousWrites: true }) })
+  await zk.create(PATH)
+  const lost = world.proxy.loseRequest(Opcode.create2)
+  const node = new MaintainedNode(zk, `${PATH}/a`)
+  await lost
+  await until(async () => (await zk.exists(PATH, { retry: retries.none }).catch(() => null)) !== null)
+  await node.close()
+  await new Promise((resolve) => setTimeout(resolve, 600))
+  expect(await zk.children(PATH)).toEqual([])
 })
