@@ -14,6 +14,8 @@ const ENDED_PER_TURN = 50
 export class SessionExpiry {
   /** Returns the monotonic time before which no session may expire. */
   expiresFromMs: () => number = () => 0
+  /** Calls `done` when the tracker knows of all activity so far. */
+  afterReports: (done: () => void) => void = (done) => done()
   /** True between `start` and `stop`. */
   isRunning = false
   private readonly tracker: SessionTracker<ClientConnection>
@@ -71,12 +73,14 @@ export class SessionExpiry {
       this.journal?.noteDelay(clock.monotonicMs() - setForMs)
       this.timer = null
       this.timerDueMs = Number.POSITIVE_INFINITY
+      const firedMs = clock.monotonicMs()
       // The task starts after the event loop has read the sockets, so pings that have already arrived still count.
-      Scheduler.of({ clock, timers }).run(this.expire(), Priority.HIGH)
+      this.afterReports(() => Scheduler.of({ clock, timers }).run(this.expire(firedMs), Priority.HIGH))
     })
   }
 
-  private *expire(): Steps {
+  /** Expires the sessions that were due at `firedMs`. Activity since then may be unreported, if the process has paused again. */
+  private *expire(firedMs: number): Steps {
     if (!this.isRunning) return
     const nowMs = this.clock.monotonicMs()
     const fromMs = this.expiresFromMs()
@@ -84,7 +88,7 @@ export class SessionExpiry {
       this.schedule(fromMs)
       return
     }
-    const sessions = this.tracker.expired(nowMs)
+    const sessions = this.tracker.expired(firedMs)
     this.reschedule()
     for (const [index, session] of sessions.entries()) {
       if (index > 0 && index % ENDED_PER_TURN === 0) yield OTHERS_FIRST

@@ -115,6 +115,11 @@ export class SessionService {
     this.expiry.expiresFromMs = expiresFromMs
   }
 
+  /** Makes each expiry wait for the I/O threads. After a pause of the process, they may not have reported their last answers yet. */
+  set afterReports(afterReports: (done: () => void) => void) {
+    this.expiry.afterReports = afterReports
+  }
+
   /** Starts expiring sessions. */
   start(): void {
     this.expiry.start()

@@ -88,6 +88,7 @@ export class IoThread {
     else if (message.kind === 'tree') this.reads.replaceTree(message.seed)
     else if (message.kind === 'no-tree') this.dropTree()
     else if (message.kind === 'sampling') this.setSampling(message.isOn)
+    else if (message.kind === 'report') this.reportOnRequest()
     else if (message.kind === 'tls') this.listeners.encrypt(message.options)
     else if (message.kind === 'listen') this.listeners.listen(message.order)
     else this.listeners.close(message.listener)
@@ -96,11 +97,17 @@ export class IoThread {
   private setSampling(isOn: boolean): void {
     // A message for each sample would be expensive, so samples wait for the next report.
     const sink = (path: string, reads: number): void => this.records.add(reads, ToMain.SAMPLE, utf8Bytes(path))
+    this.reportOnRequest(() => {
+      this.reads.pathSampler = isOn ? new PathSampler(sink) : null
+    })
+  }
+
+  private reportOnRequest(prepare?: () => void): void {
     // `catchUp` may be running inside a read, whose connection must not be reported until the read is counted.
     this.parts.timers.soon(() => {
-      this.reads.pathSampler = isOn ? new PathSampler(sink) : null
+      prepare?.()
       this.report()
-      this.tell(0, ToMain.SAMPLING)
+      this.tell(0, ToMain.REPORTED)
     })
   }
 

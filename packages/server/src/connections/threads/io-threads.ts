@@ -63,8 +63,8 @@ interface ThreadState {
   structure: StructureChange[]
   /** The timer that terminates the thread; set when the server stops. */
   stopTimer: TimerHandle | null
-  /** Called when the thread acknowledges the message `sampling`. */
-  onSampling: () => void
+  /** One callback for each `REPORTED` that the thread owes, oldest first. */
+  readonly onReported: (() => void)[]
 }
 
 export class IoThreads implements Network {
@@ -106,7 +106,7 @@ export class IoThreads implements Network {
         records: new RecordWriter(),
         structure: [],
         stopTimer: null,
-        onSampling: () => {},
+        onReported: [],
       }
       return thread
     })
@@ -160,13 +160,22 @@ export class IoThreads implements Network {
    */
   async samplePaths(sink: SampleSink | null): Promise<void> {
     this.sampleSink = sink ?? this.sampleSink
-    this.tellAll({ kind: 'sampling', isOn: sink !== null })
-    const acknowledgement = (thread: ThreadState): Promise<void> =>
-      new Promise((resolve) => {
-        thread.onSampling = resolve
-      })
-    await Promise.all(this.threads.map(acknowledgement))
+    await new Promise<void>((resolve) => this.askForReports({ kind: 'sampling', isOn: sink !== null }, resolve))
     this.sampleSink = sink
+  }
+
+  /** Calls `done` when the threads have reported all reads that they have answered so far. */
+  afterReports(done: () => void): void {
+    this.askForReports({ kind: 'report' }, done)
+  }
+
+  private askForReports(message: MainMessage, done: () => void): void {
+    let missingCount = this.threads.length
+    const reported = (): void => {
+      if (--missingCount === 0) done()
+    }
+    for (const { onReported } of this.threads) onReported.push(reported)
+    this.tellAll(message)
   }
 
   // --- connections -----------------------------------------------------------------------------
@@ -221,7 +230,7 @@ export class IoThreads implements Network {
       else if (kind === ToMain.HANDSHAKE) this.handshakeEnded(records, start)
       else if (kind === ToMain.TOTALS) this.onTotals(records, start)
       else if (kind === ToMain.SAMPLE) this.sampleSink?.(utf8Read(records, start, end), id, 0)
-      else if (kind === ToMain.SAMPLING) from.onSampling()
+      else if (kind === ToMain.REPORTED) from.onReported.shift()?.()
       else if (kind === ToMain.OPENED) this.open(from, id, records, start)
       else if (kind === ToMain.ASK_GRANT) this.grant(from.connections.get(id), batch.view, start, end)
       else from.connections.get(id)?.take(kind, batch, start, end)

@@ -56,8 +56,8 @@ export const ToMain = {
   HOLDS: 11,
   /** A sample for `top`. The number of reads that it stands for replaces the connection id. Payload: the path. */
   SAMPLE: 12,
-  /** Acknowledges the message `sampling`. All earlier reads and samples have been reported. */
-  SAMPLING: 13,
+  /** Acknowledges a message `report` or `sampling`. All earlier reads and samples have been reported. */
+  REPORTED: 13,
 } as const
 
 export interface ListenOrder extends ListenOptions {
@@ -80,6 +80,8 @@ export type MainMessage =
   | { readonly kind: 'tls'; readonly options: TlsOptions }
   /** Starts or ends the sampling of paths for `top`. */
   | { readonly kind: 'sampling'; readonly isOn: boolean }
+  /** The thread reports its reads, and answers `REPORTED`. */
+  | { readonly kind: 'report' }
   /** The tree is not served any more. */
   | { readonly kind: 'no-tree' }
   /** A new tree is served. Its memory layout follows in a batch. */

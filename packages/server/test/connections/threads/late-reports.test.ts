@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ClientConnection } from '../../../src/connections/listener/client-connection.ts'
+import { IoThreads } from '../../../src/connections/threads/io-threads.ts'
 import { existsRequest, VirtualServer } from '../../requests/virtual-server.ts'
 
 test('a read renews the session even if the server closes the connection before the thread has reported it', async () => {
@@ -23,4 +24,39 @@ test('a read renews the session even if the server closes the connection before 
   expect(server.metric('global_sessions')).toBe(1)
   server.advance(1100)
   expect(server.metric('global_sessions')).toBe(0)
+})
+
+test('a read renews the session even if the main thread wakes from a pause before the thread that has answered it', async () => {
+  const server = await VirtualServer.start({ ioThreads: 1, tickTime: 500 })
+  onTestFinished(() => server.stop())
+  const client = server.connect(9000)
+  server.advance(2500)
+  // The thread's timer for its report does not fire.
+  const after = vi.spyOn(server.time, 'after').mockImplementationOnce(() => ({ cancel: () => {} }))
+  client.send(existsRequest(1, '/'))
+  expect(client.takeReplies().map(({ xid }) => xid)).toEqual([1])
+  expect(after).toHaveBeenCalledOnce()
+  server.advance(8900)
+  expect(server.metric('global_sessions')).toBe(1)
+  server.advance(10_000)
+  expect(server.metric('global_sessions')).toBe(0)
+})
+
+test('each request for reports is answered in order, after the reads that preceded it', async () => {
+  const served = vi.spyOn(IoThreads.prototype, 'serve')
+  const server = await VirtualServer.start({ ioThreads: 1 })
+  onTestFinished(async () => {
+    served.mockRestore()
+    await server.stop()
+  })
+  const threads = served.mock.contexts[0] as IoThreads
+  const client = server.connect()
+  const reported = vi.spyOn(threads, 'onTotals')
+  client.send(existsRequest(1, '/'))
+  const sampling = threads.samplePaths(() => {})
+  const counts: number[] = []
+  threads.afterReports(() => counts.push(reported.mock.calls.length))
+  server.settle()
+  await sampling
+  expect(counts).toEqual([2])
 })
