@@ -256,6 +256,7 @@ export function writeEvent(out: ByteWriter, type: number, path: string, zxid: bi
 export interface StatFields {
   readonly czxid?: bigint
   readonly mzxid?: bigint
+  readonly ctime?: bigint
   readonly version?: number
   readonly cversion?: number
   readonly numChildren?: number
@@ -267,7 +268,7 @@ export function writeStatOf(out: ByteWriter, fields: StatFields = {}): void {
   const { czxid = 1n, mzxid = 1n, version = 0, cversion = 0, numChildren = 0, pzxid = 1n, ephemeralOwner = 0n } = fields
   out.writeLong(czxid)
   out.writeLong(mzxid)
-  out.writeLong(1n)
+  out.writeLong(fields.ctime ?? 1n)
   out.writeLong(2n)
   for (const value of [version, cversion, 0]) out.writeInt(value)
   out.writeLong(ephemeralOwner)

@@ -58,6 +58,11 @@ const CHILDREN: Aspect<ChildrenValue> = {
   zxid: 'pzxid',
 }
 
+/** Servers whose data were deleted use the same zxids again, so the time of the creation must match, too. */
+export function isSameNode(one: { readonly stat: Stat }, other: { readonly stat: Stat }): boolean {
+  return one.stat.czxid === other.stat.czxid && one.stat.ctime === other.stat.ctime
+}
+
 /** Creates the subject that observes a node's data. */
 export function dataSubject(
   session: Session,
@@ -74,7 +79,7 @@ export function childrenSubject(session: Session, path: string, chroot: Chroot):
 }
 
 /**
- * Observes a node's data or children, and detects skipped values. If two values have the same czxid, the version (or cversion)
+ * Observes a node's data or children, and detects skipped values. If two values are of the same node, the version (or cversion)
  * tells exactly how many were skipped. If the node was created or deleted in between, a gap is reported unless that creation or
  * deletion was the only event.
  */
@@ -162,14 +167,11 @@ class NodeSubject<T extends { readonly stat: Stat }> implements Subject<Observat
   #isSame(last: T | null, value: T | null): boolean {
     if (last === null || value === null) return last === value
     const { zxid } = this.#aspect
-    return (
-      last.stat.czxid === value.stat.czxid && last.stat[zxid] === value.stat[zxid] && this.#count(last) === this.#count(value)
-    )
+    return isSameNode(last, value) && last.stat[zxid] === value.stat[zxid] && this.#count(last) === this.#count(value)
   }
 
   #isGap(last: T | null, value: T | null, { lives, changes, gaps }: EventCounts): boolean {
-    if (last !== null && value !== null && last.stat.czxid === value.stat.czxid)
-      return this.#count(value) !== this.#count(last) + 1
+    if (last !== null && value !== null && isSameNode(last, value)) return this.#count(value) !== this.#count(last) + 1
     if (last !== null && value !== null) return true
     return gaps > 0 || lives !== 1 || (value === null ? changes : this.#count(value)) !== 0
   }

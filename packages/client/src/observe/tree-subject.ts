@@ -7,6 +7,7 @@ import type { ReadableValue, TreeObservation } from '../results.ts'
 import type { Operation } from '../session/request.ts'
 import type { Session } from '../session/session.ts'
 import type { WatchEvent, WatchFn } from '../watch/watch-event.ts'
+import { isSameNode } from './node-subjects.ts'
 import type { Subject } from './observer.ts'
 
 /** The most reads in flight. */
@@ -137,13 +138,13 @@ export class TreeSubject implements Subject<TreeObservation> {
 
 /** The version is not enough: after a restore, a node can reach it again with other data. */
 function isSame(last: ReadableValue, value: ReadableValue): boolean {
-  return last.stat.czxid === value.stat.czxid && last.stat.mzxid === value.stat.mzxid && last.stat.version === value.stat.version
+  return isSameNode(last, value) && last.stat.mzxid === value.stat.mzxid && last.stat.version === value.stat.version
 }
 
 /** Whether `value` directly follows `last`: it is a new, unmodified node, or the next version of the same node. */
 function isNext(last: ReadableValue | undefined, value: ReadableValue): boolean {
   if (last === undefined) return value.stat.version === 0
-  return last.stat.czxid === value.stat.czxid && value.stat.version === last.stat.version + 1
+  return isSameNode(last, value) && value.stat.version === last.stat.version + 1
 }
 
 /** Treats deleted and unreadable nodes as absent from the tree. */
