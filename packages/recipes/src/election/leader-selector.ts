@@ -7,7 +7,7 @@ import { blockedByPredecessor, type LineOptions } from '../line/place.ts'
 import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { Cancellation } from '../session/cancellation.ts'
+import { Cancellation, untilAborted } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
 import { recover } from '../session/persevere.ts'
 import { CANDIDATE_OPTIONS } from './leadership.ts'
@@ -94,7 +94,7 @@ export class LeaderSelector {
 
   /**
    * Leads until the signal is aborted, lining up again after each term that is lost. The signal passed to `lead` is aborted both
-   * when the term is lost and when the caller stops. Pass it to everything that `lead` does, and return soon after it is aborted.
+   * when the term ends and when the caller stops. Pass it to everything that `lead` does, and return soon after it is aborted.
    * If `lead` returns while the signal is not aborted, this call resolves. An error in `lead` ends the call, as with `run`.
    *
    * ```ts
@@ -111,7 +111,9 @@ export class LeaderSelector {
     using outer = eitherSignal(options.signal, stopping.signal)
     await this.run(
       async (term) => {
-        using ending = eitherSignal(term.signal, options.signal)
+        const ending = eitherSignal(term.signal, options.signal)
+        // Tasks that `lead` leaves behind must hear of the release, which comes after this function.
+        void untilAborted(term.signal).then(ending[Symbol.dispose])
         try {
           await lead(ending.signal, term)
           if (!ending.signal.aborted) stopping.abort()

@@ -133,8 +133,9 @@ export class Partitioner {
   }
 
   async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal): Promise<void> {
-    await using _ = lease
+    // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
     using ending = eitherSignal(lease.signal, signal)
+    await using _ = lease
     try {
       await work(shard, ending.signal, lease)
       await untilAborted(ending.signal)

@@ -207,6 +207,21 @@ test('leadUntilStopped ends when lead returns or throws', async () => {
   await expect(selector.leadUntilStopped(mistake, { signal })).rejects.toThrow('mistake')
 })
 
+test.each(['returns', 'throws'])('leadUntilStopped stops the tasks that lead leaves behind when it %s', async (how) => {
+  await using world = await World.start()
+  const zk = await world.client()
+  let isStopped = false
+  const lead = (signal: AbortSignal): void => {
+    // Reading `aborted` would fire the event by itself.
+    signal.addEventListener('abort', () => (isStopped = true))
+    if (how === 'throws') throw new RangeError('mistake')
+  }
+  const [{ status }] = await Promise.allSettled([
+    new LeaderSelector(zk, PATH).leadUntilStopped(lead, { signal: new AbortController().signal }),
+  ])
+  expect([status, isStopped]).toEqual([how === 'throws' ? 'rejected' : 'fulfilled', true])
+})
+
 test('an error thrown by lead after its term was lost is logged', async () => {
   await using world = await World.start()
   const told: unknown[] = []

@@ -100,3 +100,16 @@ test('at a shutdown, one slow shard does not delay the handover of the others', 
   await second.stop()
   expect(board.violations).toEqual([])
 })
+
+test('work that throws has its other tasks stopped, because the shard moves on', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  let isStopped = false
+  const run = new Partitioner(zk, '/mails', ['a']).run((_, signal) => {
+    // Reading `aborted` would fire the event by itself.
+    signal.addEventListener('abort', () => (isStopped = true))
+    throw new RangeError('mistake')
+  })
+  await expect(run).rejects.toThrow('mistake')
+  expect(isStopped).toBe(true)
+})
