@@ -2,7 +2,7 @@
 // others. Replaying the log over the snapshot corrects both.
 //
 // An ACL that is newer than the snapshot's ACL table is written as a placeholder, which the replayed setACL replaces. Apache's
-// server does not replace an ACL when it replays a create, so a new node with such an ACL is omitted.
+// server does not replace an ACL when it replays a create, so a node that was created with such an ACL is omitted.
 
 import type { ByteWriter } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID } from '../acl/acl-table.ts'
@@ -23,7 +23,6 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import type { TreeCursor } from '../tree/tree-access.ts'
 import { TreeWalk } from '../tree/tree-walk.ts'
 
 /** The fixed part of an encoded node: the lengths of path and data, the ACL id and StatPersisted. */
@@ -39,18 +38,12 @@ export interface SnapshotStart {
   readonly placeholderId: number
 }
 
-export class SnapshotCursor implements TreeCursor {
+export class SnapshotCursor {
   private readonly tree: DataTree
   private readonly start: SnapshotStart
   private readonly dataBytesMax: number
   private readonly onLongData: (path: string, dataBytes: number) => void
   private readonly walk: TreeWalk
-  /**
-   * The zxids of the first and the last create since the start. A czxid after the start does not prove that a node is new, because
-   * the nodes of a restored backup may be from a later epoch than the restore.
-   */
-  private firstCreateZxid = Number.POSITIVE_INFINITY
-  private lastCreateZxid = 0
 
   /** See `beginSnapshot`. */
   constructor(tree: DataTree, start: SnapshotStart, dataBytesMax: number, onLongData: (path: string, dataBytes: number) => void) {
@@ -59,7 +52,6 @@ export class SnapshotCursor implements TreeCursor {
     this.dataBytesMax = dataBytesMax
     this.onLongData = onLongData
     this.walk = new TreeWalk(tree, tree.root)
-    tree.addCursor(this)
   }
 
   /** Appends nodes until `out` has grown by about `byteCount`; true when there are no more. */
@@ -83,19 +75,14 @@ export class SnapshotCursor implements TreeCursor {
 
   close(): void {
     this.walk.close()
-    this.tree.removeCursor(this)
-  }
-
-  nodeAdded(node: number): void {
-    this.lastCreateZxid = this.tree.nodes.getNumber(node, CZXID)
-    if (this.lastCreateZxid > this.start.zxid) this.firstCreateZxid = Math.min(this.firstCreateZxid, this.lastCreateZxid)
   }
 
   private isLeftToLog(node: number): boolean {
     const { nodes } = this.tree
     if (nodes.getInt(node, ACL_ID) < this.start.placeholderId) return false
-    const czxid = nodes.getNumber(node, CZXID)
-    return czxid >= this.firstCreateZxid && czxid <= this.lastCreateZxid
+    // The czxid alone does not prove that a node is new, because a restored backup may have any. An older node has got this ACL
+    // from a setACL, which raises the version.
+    return nodes.getInt(node, AVERSION) === 0 && nodes.getNumber(node, CZXID) > this.start.zxid
   }
 
   private write(node: number, out: ByteWriter): void {

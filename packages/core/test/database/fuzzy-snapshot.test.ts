@@ -7,7 +7,7 @@ import { expect, test } from 'vitest'
 import { MISSING_ACL_ID, OPEN_ACL_ID } from '../../src/acl/acl-table.ts'
 import type { Database } from '../../src/database/database.ts'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
-import { ACL_ID } from '../../src/nodes/node-fields.ts'
+import { ACL_ID, CZXID } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { aclIdsIn, pathsIn, restore, SnapshotInProgress, type WholeSnapshot } from '../tree/snapshot-bytes.ts'
 import { describeDatabase, expectSound } from '../tree/tree-description.ts'
@@ -311,6 +311,18 @@ test('ACLs set after the ACL table was copied are restored from the log', () => 
   expect(loaded.find('/secret')).toBe(0)
   expect(loaded.acls.list(MISSING_ACL_ID)).toEqual([{ perms: 0, scheme: 'world', id: 'anyone' }])
   expectSame(whole, recorded)
+})
+
+test('a restored node that gets a new ACL stays in the snapshot, even if a new node repeats its czxid', () => {
+  const recorded = siblings()
+  const { bench, database } = recorded
+  const node = database.find('/c')
+  database.tree.nodes.setNumber(node, CZXID, database.lastZxid + 1)
+  database.tree.refreshDigest(node)
+  const snapshot = new SnapshotInProgress(database)
+  recorded.record(bench.create('/new'), bench.setAcl('/c', [{ perms: 3, scheme: 'world', id: 'anyone' }]))
+  const loaded = replayed(snapshot.finish(), recorded.log)
+  expect(describeDatabase(loaded)).toEqual(describeDatabase(database))
 })
 
 test('changes to an ephemeral node do not stay on its successor, if the end of its session lists no paths', () => {
