@@ -69,6 +69,15 @@ test('mv changes nothing while clients use the subtree, or if the target exists'
   expect(await stage.ask('ls -R /a')).toBe('/a\n/a/b\n')
 })
 
+test('mv refuses to move a node onto itself under another name', async () => {
+  await using server = await ServerFixture.start()
+  await using stage = await shellOf(server, ['create /leaf precious'])
+  await using inside = await ShellStage.connect(`${serversOf(server)}/leaf`, {})
+  const source = `zk://${serversOf(server)}/leaf`
+  expect(await inside.enter(`mv ${source} /`)).toEqual({ out: '', err: `${source} and / are the same node\n`, exitCode: 1 })
+  expect(await stage.ask('get /leaf')).toBe('precious\n')
+})
+
 test('cp -c compares both sides afterwards', async () => {
   await using here = await ServerFixture.start()
   await using there = await ServerFixture.start()
@@ -266,6 +275,22 @@ test('importing / overwrites the root of a new server, but not that of a used on
     exitCode: 0,
   })
   expect(await other.ask('get /')).toBe('own\n')
+})
+
+test.each([
+  ['data', 'create /app own', 'get /app'],
+  ['ACL', 'create /app "" auth::cdrwa', 'getAcl /app'],
+])('without -f, the root of a chroot keeps the %s that it was created with', async (_, create, read) => {
+  await using server = await ServerFixture.start()
+  await using stage = await shellOf(server, [OWNER, create])
+  const before = await stage.ask(read)
+  await using inside = await ShellStage.connect(`${serversOf(server)}/app`, { workingDirectory: folder })
+  await inside.enter(OWNER)
+  writeLines('top.jsonl', [{ path: '/', data: 'new', acl: ['world:anyone:cdrwa'] }, { path: '/child' }])
+  const { err } = await inside.enter('import top.jsonl /')
+  expect(await stage.ask(read)).toBe(before)
+  expect(err).toBe('/ keeps its own data and access control list: -f replaces them\n')
+  expect(await stage.ask('ls /app')).toBe('[child]\n')
 })
 
 test('import ignores other shell output around the export', async () => {

@@ -33,6 +33,7 @@ async function move(call: CommandCall, context: CommandContext): Promise<Answer>
   if (source.path === '/')
     throw new ShellError(`${from} cannot be deleted: copy it with cp -r -a -c`, { code: 'BAD_ARGUMENTS', path: '/' })
   refuseInside(source, target, 'moved')
+  await refuseSameNode(source, target, context)
   const { operation } = context
   const warn = (line: string): void => context.warn(line)
   const counters = counterPolicy('-counters', call.value('counters'))
@@ -55,6 +56,14 @@ async function move(call: CommandCall, context: CommandContext): Promise<Answer>
   })
   await deleteSource(source, copied, context)
   return { out: [`Moved ${copied.size} nodes`], json: { source: from, target: to, moved: copied.size } }
+}
+
+/** The target `/` is no collision although it exists. Under a chroot it can be the source, whose deletion would leave no copy. */
+async function refuseSameNode(source: Place, target: Place, { operation }: CommandContext): Promise<void> {
+  if (target.path !== '/' || target.client.chroot !== source.client.chroot + source.path) return
+  const [one, other] = await Promise.all([source, target].map(({ client, path }) => client.exists(path, operation)))
+  if (one != null && one.czxid === other?.czxid && one.ctime === other.ctime)
+    throw new ShellError(`${source.text} and ${target.text} are the same node`, { code: 'BAD_ARGUMENTS', path: source.path })
 }
 
 /** Throws if the subtree has an ephemeral node, because that means that a client is still using the subtree. */

@@ -78,10 +78,9 @@ export async function planWrite(target: SubtreeTarget, records: Iterable<NodeRec
     const child = paths.find((path) => parentPath(path) === parent)
     throw new ShellError(`Node does not exist: ${parent}, the parent of ${child}`, { code: 'NO_NODE', path: parent })
   }
-  // `/` always exists. If it has never been modified, it gets the data and ACL of the subtree's root.
+  // `/` always exists. If it has nothing to lose, it gets the data and ACL of the subtree's root.
   const top = wanted.get('/')
-  const topStat = present.get('/')
-  const isTopUntouched = topStat?.version === 0 && topStat.aversion === 0
+  const isTopUntouched = top !== undefined && !target.mayOverwrite && (await isReplaceable(target, present.get('/'), top))
   const steps: WriteStep[] = []
   for (const path of paths) {
     const record = wanted.get(path)
@@ -118,6 +117,13 @@ export async function planWrite(target: SubtreeTarget, records: Iterable<NodeRec
   if (parent !== undefined && !present.has(target.root) && wanted.has(target.root))
     counters.push(await parentCounter(target, counterOf(parent), source))
   return { steps, existing: paths.filter((path) => path !== '/' && present.has(path)), isTopKept, counters }
+}
+
+/** A chroot may be created with data or an ACL, and `tskeeper init` closes the root, so versions of 0 are not enough. */
+async function isReplaceable({ client, operation }: SubtreeTarget, stat: Stat | undefined, top: NodeRecord): Promise<boolean> {
+  if (stat?.version !== 0 || stat.aversion !== 0 || stat.dataLength > 0) return false
+  if (top.acl === null || !hasContent(top) || (client.chroot === '' && !isOpen(top.acl))) return true
+  return isOpen((await client.getAcl('/', operation)).acl)
 }
 
 /** The subtree's root may be a sequential node, so its new parent must not issue that name again. */
@@ -180,9 +186,11 @@ export async function writeSubtree(target: SubtreeTarget, plan: WritePlan): Prom
 
 /** Whether the record has data or a restrictive ACL, unlike `/` on a new server. */
 function hasContent(record: NodeRecord | undefined): boolean {
-  const isOpen =
-    record?.acl?.every(({ scheme, id, perms }) => scheme === 'world' && id === 'anyone' && perms === Perm.all) ?? true
-  return (record?.data?.length ?? 0) > 0 || !isOpen
+  return (record?.data?.length ?? 0) > 0 || !isOpen(record?.acl ?? [])
+}
+
+function isOpen(acl: readonly Acl[]): boolean {
+  return acl.every(({ scheme, id, perms }) => scheme === 'world' && id === 'anyone' && perms === Perm.all)
 }
 
 async function findPresent(target: SubtreeTarget, paths: readonly string[]): Promise<Map<string, Stat>> {
