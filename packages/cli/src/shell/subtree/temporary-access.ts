@@ -5,6 +5,7 @@
 import { isZooKeeperError, type OperationOptions, type ZooKeeper } from '@tskeeper/client'
 import { hasNewReaders, letsRead } from '@tskeeper/history/acl-readers'
 import { type Acl, Perm, TEMPORARY_ENTRY } from '@tskeeper/protocol'
+import { UNUSED_VERSION } from '../transaction-batches.ts'
 import { forEachWide } from '../tree-walk.ts'
 
 const NEEDED = Perm.create | Perm.delete | Perm.write | Perm.admin
@@ -109,10 +110,19 @@ async function ownEntry(client: ZooKeeper, operation: OperationOptions): Promise
     })
     return []
   })
-  if (identities.some(({ scheme }) => scheme !== 'ip')) return { perms: NEEDED, scheme: 'auth', id: '' }
-  // Apache's servers do not accept IPv6 addresses in ACLs.
-  const address = identities.find(({ id }) => /^[\d.]+$/.test(id))
-  return address === undefined
-    ? { perms: NEEDED, scheme: 'world', id: 'anyone' }
-    : { perms: NEEDED, scheme: 'ip', id: address.id }
+  const logins = { perms: NEEDED, scheme: 'auth', id: '' }
+  if (identities.some(({ scheme }) => scheme !== 'ip')) return logins
+  const [address] = identities
+  const entry = address === undefined ? logins : { perms: NEEDED, scheme: 'ip', id: address.id }
+  if (/^[\d.]+$/.test(entry.id)) return entry
+  // Without whoAmI the session may have no login, and most of Apache's releases accept no IPv6 address in an ACL. Servers check
+  // the ACL first, so a request that must fail tells.
+  const isValid = await client.setAcl('/', [entry], { ...operation, version: UNUSED_VERSION }).then(
+    () => true,
+    (error: unknown) => {
+      if (!isZooKeeperError(error) || error.category !== 'server') throw error
+      return error.code !== 'INVALID_ACL'
+    },
+  )
+  return isValid ? entry : { perms: NEEDED, scheme: 'world', id: 'anyone' }
 }

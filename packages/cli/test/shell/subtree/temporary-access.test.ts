@@ -1,4 +1,4 @@
-import { type OperationOptions, ZooKeeperError } from '@tskeeper/client'
+import { ZooKeeperError } from '@tskeeper/client'
 import { parseAcl, TEMPORARY_ENTRY } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { TemporaryAccess } from '../../../src/shell/subtree/temporary-access.ts'
@@ -6,8 +6,8 @@ import { TemporaryAccess } from '../../../src/shell/subtree/temporary-access.ts'
 const acl = (...entries: string[]) => entries.map((entry) => parseAcl(entry)).filter((entry) => entry !== null)
 const WANTED = acl('world:anyone:r')
 
-/** A fake server that reports these identities for the session, and records the ACLs that it receives. */
-function serverOf(identities: { scheme: string; id: string }[] | null) {
+/** A fake server that reports these identities for the session, and records the ACLs that it accepts. */
+function serverOf(identities: { scheme: string; id: string }[] | null, invalidScheme = '') {
   const lists = new Map<string, unknown>()
   const client = {
     whoAmI: async () => {
@@ -15,7 +15,11 @@ function serverOf(identities: { scheme: string; id: string }[] | null) {
       return identities
     },
     getAcl: async () => ({ acl: acl('world:anyone:cdrwa') }),
-    setAcl: async (path: string, list: unknown, _options?: OperationOptions) => void lists.set(path, list),
+    setAcl: async (path: string, list: { scheme: string }[], options?: { version?: number }) => {
+      if (list.some(({ scheme }) => scheme === invalidScheme)) throw new ZooKeeperError('INVALID_ACL', 'invalid')
+      if (options?.version !== undefined) throw new ZooKeeperError('BAD_VERSION', 'another version')
+      lists.set(path, list)
+    },
   }
   return { lists, access: TemporaryAccess.prepare(client as never, {}) }
 }
@@ -26,13 +30,16 @@ test.each([
       { scheme: 'digest', id: 'bob' },
       { scheme: 'ip', id: '10.0.0.1' },
     ],
+    '',
     'auth::cdwa',
   ],
-  [[{ scheme: 'ip', id: '10.0.0.1' }], 'ip:10.0.0.1:cdwa'],
-  [[{ scheme: 'ip', id: '0:0:0:0:0:0:0:1' }], 'world:anyone:cdwa'],
-  [null, 'world:anyone:cdwa'],
-])('a session with the identities %j gets the temporary entry %s', async (identities, entry) => {
-  const access = await serverOf(identities).access
+  [[{ scheme: 'ip', id: '10.0.0.1' }], '', 'ip:10.0.0.1:cdwa'],
+  [[{ scheme: 'ip', id: '0:0:0:0:0:0:0:1' }], '', 'ip:0:0:0:0:0:0:0:1:cdwa'],
+  [[{ scheme: 'ip', id: '0:0:0:0:0:0:0:1' }], 'ip', 'world:anyone:cdwa'],
+  [null, '', 'auth::cdwa'],
+  [null, 'auth', 'world:anyone:cdwa'],
+])('with the identities %j and the invalid scheme %j, the temporary entry is %s', async (identities, invalidScheme, entry) => {
+  const access = await serverOf(identities, invalidScheme).access
   const marked = acl(entry).map((each) => ({ ...each, perms: each.perms | TEMPORARY_ENTRY }))
   expect(access.listForNew('/a', WANTED)).toEqual([...WANTED, ...marked])
   expect(access.listForNew('/b', acl('world:anyone:cdrwa'))).toEqual(acl('world:anyone:cdrwa'))
