@@ -158,23 +158,31 @@ test('if the members also have plain ports, the change still uses TLS', { timeou
   const golden = (name: string) =>
     fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url)).replaceAll('\\', '/')
   const trust = `ssl.trustStore.location=${golden('authority.pem')}`
-  const ports = await Promise.all(Array.from({ length: 3 }, freePort))
-  const { json, path, start } = await setUp(3, (text) => {
+  const ports = await Promise.all(Array.from({ length: 4 }, freePort))
+  const { json, path, start } = await setUp(4, (text) => {
     const listed = text.replace(/^server\.(\d)=.*/gm, (line, id) => `${line};127.0.0.1:${ports[id - 1]}`)
     return `${listed}ssl.keyStore.location=${golden('server.pem')}\n${trust}\nssl.clientAuth=none\n`
   })
   await start()
-  const write = vi.spyOn(Socket.prototype, 'write')
+  // The client reuses its buffers, so each write is examined at once.
+  const logins: boolean[] = []
+  const original = Socket.prototype.write
+  const write = vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, ...args) {
+    if (Buffer.from(args[0]).includes('super:')) logins.push(this instanceof TLSSocket)
+    return original.apply(this, args)
+  })
   onTestFinished(() => write.mockRestore())
 
   const flags = `-Dzookeeper.${trust}`
+  const alias = await json(`member remove 4 --server localhost:${ports[1]}`, { CLIENT_JVMFLAGS: flags })
+  expect(alias).toMatchObject({ outcome: 'done' })
   const named = await json(`member remove 3 --server 127.0.0.1:${ports[1]}`, { CLIENT_JVMFLAGS: flags })
   expect(named).toMatchObject({ outcome: 'done' })
   const own = { TSKEEPER_SERVER: undefined, ZOOCFGDIR: path('server-1') }
   const found = await json('member remove 2', { ...own, CLIENT_JVMFLAGS: `${flags} -Dzookeeper.client.secure=true` })
   expect(found).toMatchObject({ outcome: 'done' })
-  const logins = write.mock.contexts.filter((_, index) => Buffer.from(write.mock.calls[index]?.[0] ?? '').includes('super:'))
-  expect(new Set(logins.map((socket) => socket instanceof TLSSocket))).toEqual(new Set([true]))
+  expect(logins.length).toBeGreaterThanOrEqual(3)
+  expect(logins).not.toContain(false)
 })
 
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {

@@ -10,7 +10,7 @@ import { whyNoAdmin } from '../find-ensemble.ts'
 import { askEnsemble, type Start } from '../members/ask-ensemble.ts'
 import { askMember } from '../members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from '../members/facts.ts'
-import { type Place, placeOfMember } from '../members/member-places.ts'
+import { type HostPort, type Place, placeOfMember } from '../members/member-places.ts'
 import { isReliable, type MemberStanding, type Standing, standingOf } from '../members/standing.ts'
 import { lineOf, type Newcomer } from './new-member.ts'
 
@@ -104,10 +104,11 @@ export async function reconfigure(change: Change, { standing, membership }: View
     .toSorted((one, other) => Number(one.facts.id === id) - Number(other.facts.id === id))
     .map(({ facts }) => facts.place)
   // The other members are found at their plain ports, so the session must not go there if the user has named a TLS port.
-  const speaksTls = ({ client }: Place): boolean => client !== null && connector.speaksTls(addressText(client))
-  const isTlsNamed = standing.members.some(({ facts }) => speaksTls(facts.place))
+  const tlsPorts = ({ client, secure }: Place): HostPort[] =>
+    [client ?? [], secure ?? []].flat().filter((each) => connector.speaksTls(addressText(each)))
+  const isTlsNamed = standing.members.some(({ facts }) => tlsPorts(facts.place).length > 0)
   const options = await clientOptions({ ...values, ...(isTlsNamed && { 'require-tls': true }) }, environment)
-  const secure = [...places.filter(speaksTls).map(({ client }) => client), ...places.map((place) => place.secure)]
+  const secure = [...places.flatMap(tlsPorts), ...places.map((place) => place.secure)]
   const [address] = [...(options.tls === undefined ? [] : secure), ...places.map(({ client }) => client)].flatMap((each) =>
     each == null ? [] : addressText(each),
   )

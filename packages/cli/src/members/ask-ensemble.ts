@@ -82,8 +82,11 @@ async function search(start: Start, connector: Connector): Promise<Ensemble> {
     const alias = aliases.find((each) => idOf(each) === idOf(answer))
     const isNamed = answer.instance !== undefined && aliases.some(({ instance }) => instance === answer.instance)
     if (alias !== undefined && !isBetter(answer, alias, isValid)) return memberFacts(alias, memberAt(alias, membership), true)
+    // A named TLS port must not be forgotten, or a session would take the plain port.
+    const client = alias?.place.client ?? null
+    const tls = client !== null && connector.speaksTls(addressText(client)) && { secure: client }
     return memberFacts(
-      { ...answer, isAdminVerified: answer.isAdminVerified && isValid },
+      { ...answer, place: { ...answer.place, ...tls }, isAdminVerified: answer.isAdminVerified && isValid },
       memberAt(answer, membership),
       isNamed || alias !== undefined,
     )
