@@ -53,6 +53,8 @@ export class InnerClient implements NetworkConnection {
   onEvent: (event: WatcherEvent) => void = () => {}
   /** Called when the connection closes. */
   onLost: () => void = () => {}
+  /** The session timeout that the server has granted. */
+  timeoutMs = 0
   private readonly timers: Timers
   private isClosed = false
   private isPaused = false
@@ -122,7 +124,8 @@ export class InnerClient implements NetworkConnection {
         readOnly: false,
       }),
     )
-    if (readConnectResponse(reply).timeoutMs === 0) throw new InnerConnectionLost()
+    this.timeoutMs = readConnectResponse(reply).timeoutMs
+    if (this.timeoutMs === 0) throw new InnerConnectionLost()
   }
 
   /** Sends a request. Only one may be outstanding. Rejects with `InnerConnectionLost`. */

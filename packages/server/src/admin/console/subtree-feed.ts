@@ -16,8 +16,8 @@ export interface SubtreeFeedParts {
   readonly timers: Timers
 }
 
-/** The interval of the pings that keep the session alive. */
-const PING_INTERVAL_MS = 10_000
+/** The feed pings also while changes arrive, because only requests keep a session alive. */
+const PINGS_PER_TIMEOUT = 3
 /** The changes queued for a slow page. Further changes are only counted. */
 const WAITING_MAX = 500
 
@@ -62,23 +62,30 @@ async function* follow(path: string, who: InnerClientOwner, ended: AbortSignal, 
     const write = (out: Parameters<typeof writeAddWatchRequest>[0]): void =>
       writeAddWatchRequest(out, { path, mode: AddWatchMode.persistentRecursive })
     if ((await client.request(Op.addWatch, write)).code !== ErrorCode.OK) return
+    const pingIntervalMs = client.timeoutMs / PINGS_PER_TIMEOUT
+    let pingDueMs = clock.monotonicMs() + pingIntervalMs
     yield eventText({ changes: [], missedCount: 0 })
     while (!ended.aborted && !client.isLost) {
+      const untilPingMs = pingDueMs - clock.monotonicMs()
+      if (untilPingMs <= 0) {
+        if (!access.maySee(path)) return
+        await client.request(Op.ping, () => {})
+        pingDueMs = clock.monotonicMs() + pingIntervalMs
+        continue
+      }
       if (waiting.length > 0) {
         const event = visibleEvent(waiting.splice(0), missedCount, path, parts)
         missedCount = 0
         if (event.changes.length + event.missedCount > 0) yield eventText(event)
         continue
       }
-      const isQuiet = await new Promise<boolean>((resolve) => {
-        const ping = timers.after(PING_INTERVAL_MS, () => resolve(true))
+      await new Promise<void>((resolve) => {
+        const ping = timers.after(Math.ceil(untilPingMs), resolve)
         wake = () => {
           ping.cancel()
-          resolve(false)
+          resolve()
         }
       })
-      if (isQuiet && !access.maySee(path)) return
-      if (isQuiet) await client.request(Op.ping, () => {})
     }
   } finally {
     ended.removeEventListener('abort', leave)
