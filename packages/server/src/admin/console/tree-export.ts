@@ -7,6 +7,8 @@ import type { SearchParts } from './tree-search.ts'
 
 /** The number of characters sent at a time. */
 const CHUNK_LENGTH = 64 * 1024
+/** A skipped node counts as its path plus this many characters, so that a long run of them also pauses. */
+const SKIPPED_LENGTH = 32
 
 /**
  * Skips nodes that the operator may not read, and applies backpressure. Throws if read access is revoked during the export, so
@@ -17,6 +19,7 @@ export async function* exportTree(top: string, { tree, reader, pause, ended }: S
   const prefixLength = top === '/' ? 0 : top.length
   try {
     let text = ''
+    let skippedLength = 0
     // An ancestor's ACL may have changed during a pause.
     let hasPaused = true
     while (walk.next !== 0 && !ended.aborted) {
@@ -24,20 +27,22 @@ export async function* exportTree(top: string, { tree, reader, pause, ended }: S
       const path = tree.path(node)
       if (hasPaused && !reader.access.maySee(path === top ? top : parentPath(path), top))
         throw new Refused('not allowed', 'The right to read these nodes was withdrawn during the export.')
-      if (!reader.mayRead(node) || path === ReservedPath.zookeeper) {
-        walk.leaveOut()
-        continue
-      }
       hasPaused = false
-      const kind = tree.nodes.kind(node) === NodeField.KIND_EPHEMERAL ? { kind: 'ephemeral' } : {}
-      const counter = tree.nodes.getInt(node, NodeField.PERSISTED_CVERSION)
-      const isImplied = counter <= tree.nodes.getInt(node, NodeField.CHILD_COUNT)
-      const fields = { ...dataFields(tree.data(node)), ...kind, ...(isImplied ? {} : { counter }) }
-      text += `${JSON.stringify({ path: path.slice(prefixLength) || '/', ...fields })}\n`
-      walk.advance()
-      if (text.length < CHUNK_LENGTH) continue
-      yield text
+      if (reader.mayRead(node) && path !== ReservedPath.zookeeper) {
+        const kind = tree.nodes.kind(node) === NodeField.KIND_EPHEMERAL ? { kind: 'ephemeral' } : {}
+        const counter = tree.nodes.getInt(node, NodeField.PERSISTED_CVERSION)
+        const isImplied = counter <= tree.nodes.getInt(node, NodeField.CHILD_COUNT)
+        const fields = { ...dataFields(tree.data(node)), ...kind, ...(isImplied ? {} : { counter }) }
+        text += `${JSON.stringify({ path: path.slice(prefixLength) || '/', ...fields })}\n`
+        walk.advance()
+      } else {
+        skippedLength += SKIPPED_LENGTH + path.length
+        walk.leaveOut()
+      }
+      if (text.length + skippedLength < CHUNK_LENGTH) continue
+      if (text !== '') yield text
       text = ''
+      skippedLength = 0
       await pause()
       hasPaused = true
     }

@@ -42,3 +42,15 @@ test('an export fails if the tree is replaced, instead of applying the ACLs of o
   expect((await pieces.next()).value).toContain('"/2"')
   await expect(pieces.next()).rejects.toThrow('replaced its data')
 })
+
+test('an export pauses while it skips unreadable nodes', async () => {
+  const sample = new SampleTree().add('/a').add('/a/open')
+  for (let index = 0; index < 5000; index++) sample.add(`/a/${index}`, { acl: CLOSED })
+  let pauseCount = 0
+  const pause = async (): Promise<void> => void pauseCount++
+  const parts = { tree: sample.database.tree, reader: sample.readBy(), pause, ended: new AbortController().signal }
+  let text = ''
+  for await (const piece of exportTree('/a', parts)) text += piece
+  expect(text.match(/"path":"[^"]*"/g)).toEqual(['"path":"/"', '"path":"/open"'])
+  expect(pauseCount).toBeGreaterThanOrEqual(2)
+})
