@@ -74,7 +74,7 @@ export interface RoleParts extends MemberParts {
   /** Tells the other voters that this server has lost its leader. */
   readonly reportLeaderMissed: () => void
   /** Called when the role stops serving clients. `onEnded` follows. See `FastLeaderElection.beginLooking` for the time. */
-  readonly onEnding: (stalledUntilMs?: number) => void
+  readonly onEnding: (stalledUntilMs: number) => void
   /** Called when the role has ended and all its pending work is complete. */
   readonly onEnded: () => void
 }

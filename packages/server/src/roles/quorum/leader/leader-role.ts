@@ -229,7 +229,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     for (const link of this.links.all) link.hold()
     this.stopPipeline(serving, () => {
       act()
-      this.parts.onEnding()
+      this.parts.onEnding(this.heartbeats.lastDelayMs())
       this.links.closeAll()
       this.parts.onEnded()
     })
@@ -243,7 +243,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   private closeAll(): void {
     this.stopServing()
-    this.parts.onEnding()
+    this.parts.onEnding(this.heartbeats.lastDelayMs())
     this.links.closeAll()
   }
 
