@@ -1,15 +1,16 @@
 // Elections with new and copied disks: no leader begins an epoch without an acknowledged write.
 //
 // Zab is a correct log here. A history is an epoch and a number of transactions, a write reaches a quorum in one step, and an
-// election with its promises and its synchronisation is one step. Any voter may be absent from any step. A minority of the
-// voters may get an empty disk, or a copy of another voter's disk. Uncommitted writes, old copies of a server's own disk,
-// other histories, `initialize` files, weights and reconfigurations are not modelled.
+// election with its promises and its synchronisation is one step, unless the leader fails before it has synchronised anybody.
+// Any voter may be absent from any step. A minority of the voters may get an empty disk or a copy of another voter's disk, or
+// lose their logs and notice that. Uncommitted writes, old copies of a server's own disk, other histories, `initialize`
+// files, weights and reconfigurations are not modelled.
 //
 // START is what every voter has at first: 2 a transaction, 1 only an epoch, 0 nothing. The rules assume that every voter has
 // joined once. -DN=3 -DSTART=0 shows why: a voter that has never joined and one that has lost its disk start a new ensemble.
 //
 // With APACHE_LEADS the leader counts every promise, as Apache's does, so only the new disk's own rules protect the writes. They do
-// not cover copies, so no disk is copied then.
+// not cover copies or lost logs, so there are none then.
 //
 // check: -DN=3 -DSTART=2 -DELECTIONS=3 -DWRITES=3
 // check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3
@@ -19,6 +20,7 @@
 // rule: new-disk-supports-best -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: promises-cover-quorums -DN=3 -DSTART=2
 // rule: copied-disk-is-new -DN=3 -DSTART=2
+// rule: lost-logs-forget-epoch -DN=3 -DSTART=2 -DELECTIONS=2
 
 #ifndef ELECTIONS
 #define ELECTIONS 1
@@ -37,13 +39,13 @@
 #define RANK(s) (16 * epoch[s] + txns[s])
 
 byte epoch[N], txns[N];
-byte copied;    // disks with another server's `memberId`
+byte copied;    // disks whose `memberId` names another server, or none
 byte replaced;  // voters that have ever lost a disk
 byte serving;   // the last leader and its followers
 byte lastEpoch, acknowledged, elections, writes;
 // Variables of one step. They are reset after it, so they add no states.
 byte i, one, other, present, heard, withHistory, best, promised, newcomers;
-bool counts;
+bool counts, leaderFails;
 
 inline chooseVoter(s) {
   if
@@ -126,6 +128,10 @@ inline elect() {
   :: heard = present
   :: heard = ALL
   fi;
+  if
+  :: leaderFails = true
+  :: true
+  fi;
   d_step {
     collectPromises();
     if
@@ -137,7 +143,7 @@ inline elect() {
       serving = 0;
       for (i : 0 .. N - 1) {
         if
-        :: HAS(promised, i) -> adopt(i, one)
+        :: HAS(promised, i) && !leaderFails -> adopt(i, one)
         :: else
         fi
       }
@@ -181,6 +187,12 @@ inline replaceDisk() {
     // A copy of a copy may be the server's own old disk, which it cannot detect.
     :: other != one && !HAS(copied, other) && RANK(other) > 0 ->
       epoch[one] = epoch[other]; txns[one] = txns[other]; copied = copied | ONLY(one)
+    // disownDisk, with only the first snapshot left.
+    :: RANK(one) > 0 ->
+#ifndef WITHOUT_LOST_LOGS_FORGET_EPOCH
+      epoch[one] = 1;
+#endif
+      txns[one] = 0; copied = copied | ONLY(one)
 #endif
     :: epoch[one] = 0; txns[one] = 0; copied = copied & ~ONLY(one)
     fi
@@ -204,7 +216,8 @@ active proctype ensemble() {
       :: IS_QUORUM(serving) -> join()
       :: replaceDisk()
       fi;
-      i = 0; one = 0; other = 0; present = 0; heard = 0; withHistory = 0; best = 0; promised = 0; newcomers = 0; counts = false
+      i = 0; one = 0; other = 0; present = 0; heard = 0; withHistory = 0; best = 0; promised = 0; newcomers = 0;
+      counts = false; leaderFails = false
     }
   od
 }

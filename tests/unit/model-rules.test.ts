@@ -25,7 +25,7 @@ function missingIn(lines: readonly string[], rules: readonly string[]): string[]
 }
 
 const manual = [read('docs/internals/zab.md')]
-const code = linesIn('packages/core/src', 'packages/server/src')
+const code = linesIn('packages/core/src', 'packages/storage/src', 'packages/server/src')
 const tests = linesIn('packages/core/test', 'packages/server/test', 'packages/simulator/test', 'tests/integration')
 
 test.each(MODELS)('zab.md and the code name each rule that %s can switch off', (model) => {

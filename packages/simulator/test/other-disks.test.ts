@@ -6,6 +6,7 @@ import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
+const DATA = '/data/version-2'
 const LOGS = '/logs/version-2'
 
 function allServe(trio: Trio, ...ids: number[]): Promise<void> {
@@ -19,10 +20,18 @@ async function write(trio: Trio, path: string, serverId = 2): Promise<void> {
   expect(old.replies[0]?.err).toBe(ErrorCode.OK)
 }
 
+function currentEpochOf(trio: Trio, id: number): string {
+  return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/currentEpoch`)).toString()
+}
+
 async function expectToWaitForServer3(trio: Trio): Promise<void> {
   await trio.pass(5000)
   expect(trio.node(2).server?.mode).toBeNull()
   trio.node(3).start()
+  await expectTheWrite(trio)
+}
+
+async function expectTheWrite(trio: Trio): Promise<void> {
   await allServe(trio, 1, 2, 3)
   const reader = trio.connect(2, 0n, exists(1, '/acknowledged'))
   await trio.until(() => reader.replies.length === 1)
@@ -97,11 +106,10 @@ test('a copied disk does not give a quorum to a leader that was replaced before 
   await write(trio, '/electing', 1)
   trio.node(3).killProcess()
   await trio.pass(100)
-  const epochOf1 = () => Buffer.from(trio.node(1).disk.disk.readFile('/data/version-2/currentEpoch')).toString()
-  const before = epochOf1()
+  const before = currentEpochOf(trio, 1)
   Object.assign(trio.node(2).disk.pace, { syncMinMs: 50, syncMaxMs: 50 })
   trio.node(2).start()
-  await trio.until(() => epochOf1() !== before)
+  await trio.until(() => currentEpochOf(trio, 1) !== before)
   trio.node(1).machine.pause()
   for (const id of [2, 3]) trio.network.cut(serverAddress(id), serverAddress(1))
   trio.node(2).crash()
@@ -119,19 +127,57 @@ test('a copied disk does not give a quorum to a leader that was replaced before 
   await expectToWaitForServer3(trio)
 })
 
-test('a member whose logs were deleted counts as new', async () => {
+function deleteFiles(trio: Trio, id: number, pattern: RegExp): void {
+  trio.world.active = null
+  const { disk } = trio.node(id).disk
+  for (const directory of [DATA, LOGS])
+    for (const name of disk.list(directory)) if (pattern.test(name)) disk.remove(`${directory}/${name}`)
+}
+
+const DELETIONS = [
+  ['logs', /^log\./],
+  ['logs and snapshots', /^(log|snapshot)\./],
+] as const
+
+test.each(DELETIONS)('a member whose %s were deleted counts as new', async (_, pattern) => {
   const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
   trio.node(1).killProcess()
   await write(trio, '/acknowledged')
   await trio.pass(2000)
   for (const id of [2, 3]) trio.node(id).killProcess()
-  trio.world.active = null
-  const { disk } = trio.node(2).disk
-  for (const name of disk.list(LOGS)) if (name.startsWith('log.')) disk.remove(`${LOGS}/${name}`)
+  deleteFiles(trio, 2, pattern)
 
   for (const id of [1, 2]) trio.node(id).start()
 
   await expectToWaitForServer3(trio)
+})
+
+test.each(DELETIONS)('a member whose %s were deleted does not win (rule lost-logs-forget-epoch)', async (_, pattern) => {
+  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  await write(trio, '/acknowledged')
+  await trio.pass(2000)
+  const before = currentEpochOf(trio, 2)
+  trio.node(3).killProcess()
+  await trio.until(() => currentEpochOf(trio, 2) !== before)
+  for (const id of [1, 2]) trio.node(id).killProcess()
+  expect(currentEpochOf(trio, 1)).toBe(before)
+  deleteFiles(trio, 2, pattern)
+
+  for (const id of [1, 2, 3]) trio.node(id).start()
+
+  await expectTheWrite(trio)
+})
+
+test('members whose logs and snapshots were all deleted start an empty ensemble', async () => {
+  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  await write(trio, '/early')
+  for (const id of [1, 2, 3]) trio.node(id).killProcess()
+  for (const id of [1, 2, 3]) deleteFiles(trio, id, /^(log|snapshot)\./)
+
+  for (const id of [1, 2, 3]) trio.node(id).start()
+
+  await allServe(trio, 1, 2, 3)
+  await write(trio, '/early')
 })
 
 test('a follower that was paused does not take a voter with a later epoch for one of another installation', async () => {
@@ -155,4 +201,24 @@ test('a follower that was paused does not take a voter with a later epoch for on
   trio.node(1).machine.resume()
 
   await allServe(trio, 1, 2)
+})
+
+test('a leader that was paused does not take a voter with a later epoch for one of another installation', async () => {
+  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  await write(trio, '/early')
+  for (const id of [1, 2]) trio.network.cut(serverAddress(id), serverAddress(3))
+  for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
+  for (const id of [1, 2]) trio.node(id).crash()
+  for (const id of [1, 2]) trio.node(id).start()
+  await allServe(trio, 1, 2)
+  for (const id of [1, 2]) trio.node(id).crash()
+  trio.network.mendAll()
+  trio.node(2).start()
+  await trio.pass(500)
+  expect(trio.node(3).server?.mode).toBe('leader')
+  trio.node(3).machine.pause()
+  await trio.pass(30_000)
+  trio.node(3).machine.resume()
+
+  await trio.until(() => trio.node(3).server?.mode === 'follower')
 })

@@ -7,7 +7,7 @@
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
-import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
+import { CURRENT_EPOCH_FILE, readEpochFile, writeEpochFile } from './epoch-files.ts'
 
 const ALONE_FILE = 'served-alone'
 const ALONE_NOTE = 'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
@@ -42,9 +42,17 @@ export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: numbe
   recordOwner(disk, snapshotDirectory, serverId)
 }
 
-/** Makes the directory count as one from elsewhere, until a member claims it. */
+/** Makes a directory that has lost transactions count as one from elsewhere, until a member claims it. */
 export function disownDisk(disk: Disk, snapshotDirectory: string): void {
   recordOwner(disk, snapshotDirectory, NO_MEMBER)
+  // Rule lost-logs-forget-epoch. The current epoch claims the whole history of its leader, and could win an election against
+  // complete disks. `loadEpochs` raises it to that of the remaining data. Epoch 0 would let such disks start a new ensemble.
+  if (hasAdoptedEpoch(disk, snapshotDirectory)) writeEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE, 1)
+}
+
+/** Whether a leader has ever synchronised this directory, or its server has led. */
+export function hasAdoptedEpoch(disk: Disk, snapshotDirectory: string): boolean {
+  return (readEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? 0) > 0
 }
 
 function recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): void {

@@ -10,9 +10,9 @@ import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
-import { disownDisk } from './disk-owner.ts'
+import { disownDisk, hasAdoptedEpoch } from './disk-owner.ts'
 import { readHeartbeat } from './heartbeat.ts'
-import { finishLineageChange, type HistoryStore, setHistoryAside } from './lineage-change.ts'
+import { finishLineageChange, type HistoryStore, nameOfOpenFolder, setHistoryAside } from './lineage-change.ts'
 
 /** The note in the snapshot directory that points to the logs. */
 export const LOGS_NOTE = 'tskeeper.logs'
@@ -50,6 +50,7 @@ export function checkLogPlace(options: LogPlaceOptions): void {
     if (data !== null && logs.directory === logDirectory) distrustLogs(options)
   }
   if (options.isWithoutLog !== true) checkDeletedLogs(options)
+  if (options.isDistributed) checkDeletedData(options)
   // Each log directory gets its own id, so that a former one is recognised if it is mounted again.
   const keptId = isOtherPlace ? undefined : data?.id
   if (isApart) writeNotes(options, keptId ?? newId(options.random), { logs, data })
@@ -124,6 +125,17 @@ function checkDeletedLogs({ disk, directories, isDistributed, logger }: LogPlace
   logger.warn(
     `This server had committed ${hexText(committedZxid)}, but has only ${snapshot.path}: the logs were deleted from ${logDirectory}. ` +
       (isDistributed ? 'This disk counts as new until a leader has synchronised it' : 'Clients will find old data'),
+  )
+}
+
+/** A member has a snapshot before it adopts an epoch. If only the epoch files are left, the disk would not look new. */
+function checkDeletedData({ disk, directories, logger }: LogPlaceOptions): void {
+  const { snapshotDirectory, logDirectory } = directories
+  if (newestSnapshot(disk, snapshotDirectory) !== null || newestLog(disk, logDirectory) !== null) return
+  if (!hasAdoptedEpoch(disk, snapshotDirectory) || nameOfOpenFolder(disk, directories) !== null) return
+  disownDisk(disk, snapshotDirectory)
+  logger.warn(
+    `${snapshotDirectory} has an epoch, but no snapshot and no log. This disk counts as new until a leader has synchronised it`,
   )
 }
 
