@@ -98,3 +98,37 @@ test.each([{ isBehindMaster: false }, { isBehindMaster: true }])(
     expect(ensemble.world.nowMs - resumedMs).toBeGreaterThan(5 * TIMEOUT_MS)
   },
 )
+
+/** Reads until the server stops answering. Returns how long the session has lived after the last answered read was sent. */
+async function lifeAfterLastAnswer(ensemble: Trio, client: RawClient, sessionId: bigint) {
+  let answeredMs = Number.NaN
+  while (!isExpired(ensemble, sessionId)) {
+    const sentMs = ensemble.world.nowMs
+    const count = client.replies.length
+    if (!client.isClosed) client.send(exists(count + 1, '/'))
+    await ensemble.pass(20)
+    if (client.replies.length > count) answeredMs = sentMs
+  }
+  return ensemble.world.nowMs - answeredMs
+}
+
+test('a session outlasts the answers of a cut-off server, although an abandoned connection has moved it', async () => {
+  const ensemble = await Trio.start()
+  const [cutId, otherId] = ensemble.followerIds
+  const { old, sessionId } = await ensemble.openSession(cutId)
+  ensemble.network.cut(serverAddress(cutId), serverAddress(ensemble.leaderId))
+  ensemble.network.cut(serverAddress(ensemble.leaderId), serverAddress(cutId))
+  // An earlier attempt of the client, which this server reads only now.
+  ensemble.connect(otherId, sessionId)
+  expect(await lifeAfterLastAnswer(ensemble, old, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})
+
+test('a session outlasts the answers of an observer whose reports wait behind writes on a slow link', async () => {
+  const ensemble = await Trio.start({}, 1)
+  await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
+  const writer = await ensemble.openSession(4)
+  const { old, sessionId } = await ensemble.openSession(4)
+  ensemble.network.narrow(serverAddress(4), serverAddress(ensemble.leaderId), 10)
+  writer.old.send(...Array.from({ length: 400 }, (_, i) => ({ ...create(i + 1, `/n${i}`), data: new Uint8Array(100) })))
+  expect(await lifeAfterLastAnswer(ensemble, old, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})

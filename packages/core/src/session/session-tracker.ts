@@ -37,11 +37,11 @@ const NONE: readonly never[] = []
 export class SessionTracker<Attachment extends object = object> {
   readonly tickMs: number
   /**
-   * Whether the session's client may be connected to an unreachable server. Such a session expires a third of its timeout later
-   * than usual. The reason: the unreachable server keeps answering for that long after it last reported the session, and each
+   * Whether the reports of this owner fail to arrive; null stands for an unknown owner. Its sessions expire a third of their timeout
+   * later than usual. The reason: the unreachable server keeps answering for that long after it last reported a session, and each
    * answer restarts the client's own timeout. This is the rule `extra-third`.
    */
-  isOwnerUnheard: (session: Session<Attachment>) => boolean = () => false
+  isOwnerUnheard: (owner: SessionOwner | null) => boolean = () => false
   private readonly byId = new SessionMap<Attachment>()
   private readonly buckets = new Map<number, ExpiryBucket<Attachment>>()
   /** The buckets up to this tick have been processed. No new bucket is created at or before it. */
@@ -99,6 +99,11 @@ export class SessionTracker<Attachment extends object = object> {
   /** Resumes a session on a new connection, with that connection's timeout. Returns false if the session is closing. */
   resume(session: Session<Attachment>, timeoutMs: number, owner: SessionOwner, nowMs: number): boolean {
     if (session.isClosing) return false
+    if (session.owner !== owner) {
+      if (session.left === null || session.left.untilMs <= nowMs) session.left = { owners: new Set(), untilMs: nowMs }
+      session.left.owners.add(session.owner)
+      session.left.untilMs = Math.max(session.left.untilMs, nowMs + session.timeoutMs / 3)
+    }
     session.timeoutMs = timeoutMs
     session.owner = owner
     return this.touch(session, nowMs)
@@ -214,10 +219,16 @@ export class SessionTracker<Attachment extends object = object> {
     if (bucket.first === null) this.buckets.delete(bucket.tick)
   }
 
+  /** A resumption may come from an attempt that the client has abandoned. The client is then still with an earlier owner. */
+  private mayHaveUnreportedAnswers({ owner, left }: Session<Attachment>): boolean {
+    return this.isOwnerUnheard(owner) || (left !== null && [...left.owners].some(this.isOwnerUnheard))
+  }
+
   private emptyBucket(bucket: ExpiryBucket<Attachment>, nowTick: number, expired: Session<Attachment>[]): void {
     for (let session = bucket.first; session !== null; session = bucket.first) {
       this.leaveBucket(session)
-      if (session.expiryTick <= nowTick && !session.isExpiryExtended && this.isOwnerUnheard(session)) {
+      if (session.left !== null && this.expiryMs(session) >= session.left.untilMs + session.timeoutMs) session.left = null
+      if (session.expiryTick <= nowTick && !session.isExpiryExtended && this.mayHaveUnreportedAnswers(session)) {
         session.isExpiryExtended = true
         session.expiryTick += Math.ceil(session.timeoutMs / 3 / this.tickMs)
       }

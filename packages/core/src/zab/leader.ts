@@ -162,6 +162,12 @@ export class Leader<Link extends object> {
     return this.learners.get(link)?.isHeard === true
   }
 
+  /** Like `isHeard`, but only PINGs count. On a slow link, writes keep arriving while the reports of sessions wait behind them. */
+  isReporting(link: Link): boolean {
+    const learner = this.learners.get(link)
+    return learner !== undefined && learner.unreportedBeats < 2
+  }
+
   /** This server and its active learners. */
   syncedSids(): Set<number> {
     return this.voters.syncedSids()
@@ -639,6 +645,7 @@ export class Leader<Link extends object> {
   }
 
   private pingAnswered(learner: LearnerState, round: number): void {
+    learner.unreportedBeats = 0
     learner.answeredRound = Math.max(learner.answeredRound, round)
     if (!learner.isObserver && learner.sid !== null) this.broadcast?.roundAnswered(learner.sid, round)
   }

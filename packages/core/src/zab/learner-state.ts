@@ -23,6 +23,8 @@ export class LearnerState {
   isObserver = false
   /** Heartbeats since the last packet from the learner, or since the last progress of its synchronisation. */
   silentBeats = 0
+  /** Heartbeats since the learner's last PING, which reports its active sessions. */
+  unreportedBeats = 0
   /** Until this tick the learner counts as active for the leader's own quorum. */
   deadlineTick: number
   /** The latest confirmation round for which the learner has answered a PING. */
@@ -83,6 +85,7 @@ export class LearnerState {
   /** One heartbeat passes. */
   beat(): void {
     this.silentBeats++
+    this.unreportedBeats++
     this.watchedBeats++
     this.nextBeats++
   }

@@ -222,3 +222,20 @@ test('the tracker agrees with a naive table of expiry times for any schedule', (
     { numRuns: 80 },
   )
 })
+
+test.each([
+  { isLeftUnheard: true, activeMs: 0, expiryMs: 9000 },
+  { isLeftUnheard: false, activeMs: 0, expiryMs: 7000 },
+  { isLeftUnheard: true, activeMs: 2000, expiryMs: 9000 },
+])('a session gets an extra third only if it fell silent soon after it left an unheard owner: %o', (kind) => {
+  const [first, second, third] = [{}, {}, {}]
+  const tracker = new SessionTracker(TICK_MS)
+  tracker.isOwnerUnheard = (owner) => kind.isLeftUnheard && owner === first
+  const session = tracker.add(1n, 6000, 0)
+  session.owner = first
+  tracker.resume(session, 6000, second, 0)
+  tracker.resume(session, 6000, third, 0)
+  tracker.touch(session, kind.activeMs)
+  expect(tracker.expired(kind.expiryMs - 1)).toEqual([])
+  expect(tracker.expired(kind.expiryMs)).toEqual([session])
+})

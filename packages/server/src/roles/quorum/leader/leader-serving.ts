@@ -219,7 +219,7 @@ export class LeaderServing {
     stack.sessions.expiresFromMs = expiresFromMs
     // A session has no owner until a member shows in this epoch that it has the client. Until then, a member from the previous epoch may
     // still be serving it.
-    stack.tracker.isOwnerUnheard = ({ owner }) => (owner instanceof QuorumLink ? !this.leader.isHeard(owner) : owner === null)
+    stack.tracker.isOwnerUnheard = (owner) => (owner instanceof QuorumLink ? !this.leader.isReporting(owner) : owner === null)
     stack.sessions.start()
     this.reaper.start()
     this.diskCheck.start()
