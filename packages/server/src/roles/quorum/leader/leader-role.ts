@@ -363,7 +363,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { config, replica, clients, runtime, logger, lineage } = this.parts
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
     clients.applyUnapplied()
-    // This step, `adoptId` and `synchronised` can each fail, which ends the role.
+    store(this.parts, () => {
+      // An operator may have let a server lead that was waiting for a leader's data. A restart refuses logs without a snapshot.
+      if (!replica.hasSnapshot()) replica.snapshots.writeFirst()
+    })
+    // These steps, `adoptId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)
