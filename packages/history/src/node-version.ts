@@ -1,12 +1,12 @@
 // Reads one complete version of a node, to compare or restore it.
 
 import { type Acl, baseName, counterAfterName, parentPath } from '@tskeeper/protocol/server'
-import type { Change, CreatedKind } from './change.ts'
+import type { CreatedKind } from './change.ts'
 import { type ChangePlace, changeBeforeLogs, changesFrom } from './change-page.ts'
+import { gapsWithin } from './gaps.ts'
 import type { HistorySource } from './history-source.ts'
 import { NodeHistory } from './node-history.ts'
-import { PastTree } from './past-tree.ts'
-import { ReadableChanges, type Reader } from './readable-changes.ts'
+import { earliestTree, ReadableChanges, type Reader } from './readable-changes.ts'
 
 export interface VersionRequest extends ChangePlace {
   readonly path: string
@@ -34,8 +34,8 @@ export async function findVersion(
   request: VersionRequest,
   reader: Reader | null,
 ): Promise<NodeVersion | null> {
-  const { path, zxid, needsShape } = request
-  const [logged] = changesUpTo(source, request)
+  const { path, zxid, part, needsShape } = request
+  const [logged] = changesFrom(new NodeHistory({ source, path, isRecursive: false, until: { zxid } }), { zxid, part })
   const readable = new ReadableChanges(source, path, false, reader)
   try {
     const change = await (logged === undefined ? changeBeforeLogs(source, path, reader) : readable.shown(logged[0]))
@@ -48,14 +48,29 @@ export async function findVersion(
   }
 }
 
-async function findShape(source: HistorySource, request: VersionRequest): Promise<NodeShape | null> {
+/** Null if the files no longer show the ACL at that change. An ACL from another time could expose the restored data. */
+async function findShape(source: HistorySource, { path, zxid, part }: VersionRequest): Promise<NodeShape | null> {
+  const history = new NodeHistory({ source, path, isRecursive: false, until: { zxid } })
   let acl: readonly Acl[] | null = null
-  for (const [{ deed }] of changesUpTo(source, request)) {
+  for (const [change] of changesFrom(history, { zxid, part })) {
+    const { deed } = change
+    if (gapsWithin(history.gaps, change.zxid, zxid).length > 0) break
     if ('acl' in deed) acl ??= deed.acl
     if (deed.type === 'created') return { kind: deed.kind, acl: acl ?? deed.acl }
   }
-  const node = (await PastTree.earliest(source))?.node(request.path) ?? null
-  return node === null || node.stat.czxid > request.zxid ? null : { kind: node.kind, acl: acl ?? node.acl }
+  const tree = await earliestTree(source, history.gaps.find(({ afterZxid }) => afterZxid < zxid)?.afterZxid ?? -1)
+  const node = tree?.node(path) ?? null
+  if (tree === null || node === null || node.stat.czxid > zxid) return null
+  if (acl === null && mayChangeAcl(source, path, zxid, tree.isExact ? tree.zxid : Number.POSITIVE_INFINITY)) return null
+  return { kind: node.kind, acl: acl ?? node.acl }
+}
+
+/** Whether the logs have a new ACL for the path, or a gap, from the one zxid to the other. */
+function mayChangeAcl(source: HistorySource, path: string, fromZxid: number, toZxid: number): boolean {
+  if (toZxid < fromZxid) return false
+  const history = new NodeHistory({ source, path, isRecursive: false, since: { zxid: fromZxid }, until: { zxid: toZxid } })
+  for (const { deed } of history.changes()) if ('acl' in deed) return true
+  return gapsWithin(history.gaps, fromZxid, toZxid).length > 0
 }
 
 function findCounter(source: HistorySource, path: string): number {
@@ -64,9 +79,4 @@ function findCounter(source: HistorySource, path: string): number {
   for (const change of history.changes())
     if (parentPath(change.path) === path) counter = Math.max(counter, counterAfterName(baseName(change.path)))
   return counter
-}
-
-function changesUpTo(source: HistorySource, { path, zxid, part }: VersionRequest): Generator<readonly [Change, number]> {
-  const history = new NodeHistory({ source, path, isRecursive: false, until: { zxid } })
-  return changesFrom(history, { zxid, part })
 }

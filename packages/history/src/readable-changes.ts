@@ -190,7 +190,8 @@ export class ReadableChanges {
   }
 }
 
-async function earliestTree(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
+/** The oldest tree after the gap that follows `afterZxid`, or of the whole history for -1. */
+export async function earliestTree(source: HistorySource, afterZxid: number): Promise<PastTree | null> {
   if (afterZxid < 0 && historyParts(source).length === 1) return PastTree.earliest(source)
   const zxid = firstTreeAfter(source, afterZxid)
   try {

@@ -24,3 +24,10 @@ test('a change that another member shows no longer counts as hidden', () => {
   const question = { ask: 'page', path: '/a', isRecursive: false, start: { zxid: 50 }, countMax: 9, dataBytesMax: 9 } as const
   expect(combineAnswers(question, answers)).toMatchObject([{ page: { changes: { length: 2 }, hiddenCount: 1, gaps: [] } }])
 })
+
+test('another member supplies the ACL of a version that the first no longer knows', () => {
+  const shape = { kind: 'persistent', acl: [] }
+  const answers = [null, shape].map((each) => answerOf({ item: 'version', version: { data: null, shape: each } }))
+  const question = { ask: 'version', path: '/a', zxid: 5, part: 0, needsShape: true } as const
+  expect(combineAnswers(question, answers)).toMatchObject([{ version: { shape } }])
+})

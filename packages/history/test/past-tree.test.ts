@@ -117,6 +117,39 @@ test('after a purge, when the logs begin before the oldest snapshot, readers sti
   })
 })
 
+const CLOSED = [{ perms: 31, scheme: 'sasl', id: 'app' }]
+const setAcl = (zxid: number, acl: typeof OPEN, version = 1): Transaction =>
+  transaction(zxid, 1n, { type: Op.setACL, txn: { path: '/n1', acl, version } })
+const setData = (zxid: number): Transaction =>
+  transaction(zxid, 1n, { type: Op.setData, txn: { path: '/n1', data: Buffer.from('secret'), version: 1 } })
+const shapeAt = async (source: HistorySource, zxid: number): Promise<unknown> =>
+  (await findVersion(source, { path: '/n1', zxid, part: 0, needsShape: true }, null))?.shape
+
+test('a version does not get the ACL or the kind from before a gap', async () => {
+  const txn = { path: '/n1', data: null, acl: OPEN, ephemeral: true, parentCVersion: 3 }
+  const deleted = transaction(3, 1n, { type: Op.delete, txn: { path: '/n1' } })
+  const cases = [
+    [[setAcl(3, CLOSED), ...LOG.slice(3, 4)], { kind: 'persistent', acl: CLOSED }],
+    [[deleted, transaction(4, 1n, { type: Op.create, txn })], { kind: 'ephemeral', acl: OPEN }],
+  ] as const
+  for (const [missed, shape] of cases) {
+    const { disk, source } = directoryWith(LOG.slice(0, 2))
+    putSnapshot(disk, 0, 0, true)
+    putSnapshot(disk, 4, 4, true, [...LOG.slice(0, 2), ...missed])
+    putLog(disk, 5, logBytes([setData(5)]))
+    expect(await shapeAt(source, 5)).toEqual(shape)
+    expect(await shapeAt(source, 1)).toEqual({ kind: 'persistent', acl: OPEN })
+  }
+})
+
+test('a version from before the oldest snapshot does not get an ACL that was set later', async () => {
+  const log = [...LOG.slice(0, 1), setAcl(2, CLOSED), setData(3), setData(4), setAcl(5, OPEN, 2), setData(6)]
+  const { disk, source } = directoryWith(log.slice(2))
+  putSnapshot(disk, 5, 5, true, log)
+  expect(await shapeAt(source, 3)).toBeNull()
+  expect(await shapeAt(source, 6)).toEqual({ kind: 'persistent', acl: OPEN })
+})
+
 test('a node is unreadable if the oldest snapshot lacks its ACL', async () => {
   const { disk, source } = directoryWith(LOG.slice(9))
   const acl = [{ perms: 31, scheme: 'digest', id: 'app:hash' }]
