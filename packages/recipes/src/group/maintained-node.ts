@@ -223,10 +223,13 @@ export class MaintainedNode implements AsyncDisposable {
     try {
       await this.#maintain(signal)
     } catch (error) {
-      if (this.#wasPresent && isRefusal(error)) {
+      const isRootMissing = isZooKeeperError(error, 'NO_NODE') && error.path === '/'
+      if (isRootMissing || (this.#wasPresent && isRefusal(error))) {
         signal.throwIfAborted()
-        if (this.#failures === 0) loggerOf(this.#zk).error(`${this.path} could not be restored; the client retries`, { error })
-        this.#state.set({ type: 'absent', cause: error })
+        const message = `${this.path} could not be ${this.#wasPresent ? 'restored' : 'created'}; the client retries`
+        if (this.#failures === 0) loggerOf(this.#zk).error(message, { error })
+        // Callers keep waiting for a missing chroot, because another program may be about to create it.
+        this.#state.set(isRootMissing ? { type: 'absent' } : { type: 'absent', cause: error })
         return await this.#backOff()
       }
       if (!isSessionOver(error) && !isZooKeeperError(error, 'NO_NODE')) throw error

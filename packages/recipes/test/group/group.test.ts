@@ -1,5 +1,5 @@
-import { decodeText, retries } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { decodeText, retries, silentLogger } from '@tskeeper/client'
+import { expect, test, vi } from 'vitest'
 import { Group, type GroupView, MaintainedNode } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
@@ -144,4 +144,17 @@ test("the client's retry policy does not create a member that has given up", asy
   await node.close()
   await new Promise((resolve) => setTimeout(resolve, 600))
   expect(await zk.children(PATH)).toEqual([])
+})
+
+test('a member below a missing chroot logs that, and pauses between its attempts until the chroot exists', async () => {
+  await using world = await World.start()
+  const error = vi.fn()
+  const zk = await world.client({ logger: { ...silentLogger, error } }, '/late')
+  const create = vi.spyOn(zk, 'createWithStat')
+  const joining = new Group(zk, PATH).join('a')
+  await until(() => create.mock.calls.length >= 3)
+  const cause = expect.objectContaining({ message: expect.stringContaining('late does not exist') })
+  expect(error.mock.calls).toEqual([[expect.stringContaining('the client retries'), expect.objectContaining({ error: cause })]])
+  await zk.create('/')
+  await joining
 })
