@@ -11,7 +11,7 @@ import {
 } from '@tskeeper/client'
 import { ACCESS_TABLE, checkRecipe, checks, count, rules, WAITS } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
+import { checkDirectory, childPath, listDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { isPlaceLost, PlaceLostError } from '../line/place.ts'
 import { deleteSurely, deleteWithSession } from '../line/protected-create.ts'
@@ -22,6 +22,9 @@ import { watchExistence, watchNode } from '../session/shared-watch.ts'
 const READY = 'ready'
 /** How long a cancelled `enter` waits for its node to be deleted. The limit covers a hung server. */
 const WITHDRAWAL_MS_MAX = 1_000
+
+/** The unfinished deletions of members' nodes, by client, each with its barrier's path on the server. */
+const deletionsOfClient = new WeakMap<ZooKeeper, Map<Promise<unknown>, string>>()
 
 /** Options of a double barrier. */
 export interface DoubleBarrierOptions extends AccessOptions {
@@ -104,6 +107,7 @@ export class DoubleBarrier {
     using cancellation = new Cancellation(this.#zk, `waiting to enter ${this.path}`, options)
     const { signal } = cancellation
     for (;;) {
+      await unlessAborted(signal, this.#untilWithdrawn())
       await untilConnected(this.#zk, signal)
       const path = childPath(this.path, makeUuid(this.#zk.runtime.random))
       try {
@@ -123,6 +127,12 @@ export class DoubleBarrier {
     using timeout = new Cancellation(this.#zk, `deleting ${path}`, { deadlineMs: WITHDRAWAL_MS_MAX })
     // Ignore failures, so that the caller sees the original error. The deletion continues, or the node expires with its session.
     await unlessAborted(timeout.signal, this.#deleteMember(path)).catch(() => undefined)
+  }
+
+  /** A new node must not overtake the deletion of an earlier call's node, or the participant would count twice. */
+  #untilWithdrawn(): Promise<unknown> {
+    const deletions = [...(deletionsOfClient.get(rootOf(this.#zk)) ?? [])]
+    return Promise.all(deletions.filter(([, path]) => path === this.#zk.chroot + this.path).map(([deletion]) => deletion))
   }
 
   async #join(path: string, signal: AbortSignal): Promise<Member> {
@@ -255,6 +265,11 @@ export class DoubleBarrier {
 
   /** The node's create may still be under way, in any session. After a refusal, `deleteWithSession` keeps trying. */
   #deleteMember(path: string): Promise<void> {
-    return deleteSurely(this.#zk, path).catch(() => deleteWithSession(this.#zk, path, this.#zk.sessionId))
+    const zk = this.#zk
+    const deleting = deleteSurely(zk, path).catch(() => deleteWithSession(zk, path, zk.sessionId))
+    const deletions = deletionsOfClient.get(rootOf(zk)) ?? new Map<Promise<unknown>, string>()
+    const settled: Promise<unknown> = Promise.allSettled([deleting]).then(() => deletions.delete(settled))
+    deletionsOfClient.set(rootOf(zk), deletions.set(settled, zk.chroot + this.path))
+    return deleting
   }
 }

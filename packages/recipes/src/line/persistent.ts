@@ -4,7 +4,7 @@
 // written to a container: a configuration at `/a` after a lock at `/a/lock`. The type of a node cannot be changed, so such a node gets a
 // persistent child, the pin (see `directory.ts`). Where the server cannot tell the type, each recipe guesses it from the node's Stat.
 
-import { type Acl, type DataInput, isZooKeeperError, type Stat, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, retries, type Stat, type ZooKeeper } from '@tskeeper/client'
 import { unlessAborted } from '../session/cancellation.ts'
 import type { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
@@ -26,7 +26,8 @@ export interface PersistentCreate {
 export async function createPersistent(zk: ZooKeeper, create: PersistentCreate, signal: AbortSignal | null): Promise<boolean> {
   const { path, data, acl, changes } = create
   const attempt = (): Promise<string> => {
-    const creating = zk.create(path, data, { acl })
+    // A retry by the client's policy would ignore the signal, and could create the node after the caller has deleted it.
+    const creating = zk.create(path, data, { acl, retry: retries.none })
     return changes?.track(creating) ?? creating
   }
   try {

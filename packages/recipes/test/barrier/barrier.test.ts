@@ -1,9 +1,10 @@
-import type { ZooKeeper } from '@tskeeper/client'
+import { retries, type ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { Barrier, type BarrierRound, DoubleBarrier } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/barriers/one'
+const SLOW_RETRIES = { retry: retries.bounded({ delayMs: 600, repeatsAmbiguousWrites: true }) }
 
 async function members(zk: ZooKeeper): Promise<string[]> {
   return (await zk.exists(PATH)) === null ? [] : zk.children(PATH)
@@ -163,4 +164,36 @@ test('the last participant to leave a round is not counted for the next one', as
   world.proxy.unblock()
   await leaving
   expect(await members(next)).toEqual([])
+})
+
+test('a participant that enters again does not count the node of its cancelled call', async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.proxied(SLOW_RETRIES), await world.client()]
+  const barrierOf = (client: ZooKeeper): DoubleBarrier => new DoubleBarrier(client, PATH, { participants: 2 })
+  const stop = new AbortController()
+  const cancelled = barrierOf(zk).enter({ signal: stop.signal })
+  await until(async () => (await members(other)).length === 1)
+  const [first = ''] = await members(other)
+  world.proxy.stall()
+  stop.abort()
+  await expect(cancelled).rejects.toMatchObject({ code: 'ABORTED' })
+  const entering = barrierOf(zk).enter()
+  await world.cutAndReconnect(zk)
+  await until(async () => (await members(other)).some((name) => name !== first) && !(await members(other)).includes(first))
+  expect(await members(other)).not.toContain('ready')
+  await Promise.all([entering, barrierOf(other).enter()])
+})
+
+test("the client's retry policy does not shut a gate after the call was cancelled and the gate opened", async () => {
+  await using world = await World.start()
+  const zk = await world.proxied(SLOW_RETRIES)
+  const [barrier, stop] = [new Barrier(zk, '/gate'), new AbortController()]
+  const lost = world.proxy.loseRequest(Opcode.create2)
+  const shutting = barrier.shut('', { signal: stop.signal })
+  await lost
+  stop.abort()
+  await expect(shutting).rejects.toMatchObject({ code: 'ABORTED' })
+  await barrier.open()
+  await new Promise((resolve) => setTimeout(resolve, 600))
+  expect(await zk.exists('/gate')).toBeNull()
 })
