@@ -319,14 +319,17 @@ export class ZooKeeper implements AsyncDisposable {
       )
     }
     const { mode, ttlMs, acl, withParents, protected: _, ...limits } = options
+    let value = data
     // Other clients may create and delete the node meanwhile.
     for (let isThere = true, isInDoubt = false; ; isThere = !isThere) {
       try {
-        return isThere ? await this.set(path, data, limits) : (await this.#create(path, data, options)).stat
+        return isThere ? await this.set(path, value, limits) : (await this.#create(path, value, options)).stat
       } catch (error) {
         if (!isZooKeeperError(error, isThere ? 'NO_NODE' : 'NODE_EXISTS'))
           throw isInDoubt ? afterChange(error, EARLIER_ATTEMPT) : error
         isInDoubt ||= error.mayHaveBeenApplied
+        // The caller may have reused its array by now.
+        value = plan.body.data
       }
     }
   }

@@ -51,8 +51,10 @@ export function deadlineOf(deadlineMs: number | null | undefined): number | null
   throw badArguments(null, `deadlineMs is ${String(deadlineMs)}; it must be a number of milliseconds`)
 }
 
+/** Returns a copy, because a call may send its data in a later request, after the caller has reused the array. */
 export function dataBytes(data: DataInput): Uint8Array | null {
-  return typeof data === 'string' ? encodeText(data) : data
+  if (data === null) return null
+  return typeof data === 'string' ? encodeText(data) : new Uint8Array(data)
 }
 
 /** Returns the ACL, or `OPEN_ACL` by default. Throws if the ACL is empty. */

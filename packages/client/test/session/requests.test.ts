@@ -1,4 +1,4 @@
-import { Op } from '@tskeeper/protocol'
+import { ErrorCode, Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import { decodeText, retries, type ZooKeeper } from '../../src/portable.ts'
 import { type FakeConnection, nodeBody, writeReply, writeStatOf } from '../fake-server.ts'
@@ -373,4 +373,23 @@ test('getEphemerals leaves out nodes beside the chroot whose names begin like it
   })
   await world.settle()
   expect(paths.value).toEqual(['/lock'])
+})
+
+type Write = (client: ZooKeeper, data: Uint8Array) => Promise<unknown>
+const retry = retries.bounded()
+
+test.each<[string, number, Write]>([
+  ['put', ErrorCode.NO_NODE, (client, data) => client.put('/a', data)],
+  ['a create with parents', ErrorCode.NO_NODE, (client, data) => client.create('/a', data, { withParents: true })],
+  ['a retried set', ErrorCode.THROTTLED_OP, (client, data) => client.set('/a', data, { retry })],
+  ['a retried transaction', ErrorCode.THROTTLED_OP, (client, data) => client.transaction().set('/a', data).commit({ retry })],
+])('the second request of %s has the original data, even if the caller has reused the buffer', async (_, code, write) => {
+  const { world, client, connection } = await connected()
+  const data = Buffer.from('original')
+  void outcomeOf(write(client, data))
+  data.fill('x')
+  await world.settle()
+  for (const request of connection.received) connection.refuse(request, code)
+  await world.run(200)
+  expect(connection.received.map(({ body }) => decodeText(body.bytes).includes('original'))).toEqual([true, true])
 })
