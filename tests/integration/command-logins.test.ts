@@ -372,3 +372,10 @@ test('doctor --config reports the warnings that a start would log', async () => 
   const { out } = await run(null, { ZOOCFGDIR: directory, JMXPORT: '9999' }, 'doctor', '--json')
   expect([JSON.parse(out).members.length, out.includes('"next start"')]).toEqual([1, false])
 })
+
+test('move-leader sends no login to an unnamed port that does not answer as a member', async () => {
+  await using server = await standIn((port) => ({ client_port: port }))
+  expect(await run(server.clientPort, LOGIN, 'move-leader')).toMatchObject({ code: 1 })
+  expect(server.requests).toContain('GET /commands/leader ip')
+  expect(server.requests.join()).not.toContain('a-secret')
+})

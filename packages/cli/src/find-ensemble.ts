@@ -103,11 +103,16 @@ export function ownStart(own: OwnFile): Start {
   return { places: [place], membership: facts.membership, known: knownFrom(own), areAdminsNamed: false }
 }
 
-/** The client address of the server in this machine's zoo.cfg, or the default one. */
-export function ownClientAddress(environment: Environment): string {
+/** Begins with the server in this machine's zoo.cfg. Null if there is no such file, or if this user cannot load it. */
+export function usualStart(environment: Environment): Start | null {
   const path = usualConfigPath(environment)
   const own = path === null ? null : readOwnFile(path, environment)
-  const client = own?.config == null ? null : ownStart(own).places[0]?.client
+  return own?.config == null ? null : ownStart(own)
+}
+
+/** The client address of the server in this machine's zoo.cfg, or the default one. */
+export function ownClientAddress(environment: Environment): string {
+  const client = usualStart(environment)?.places[0]?.client
   return client == null ? DEFAULT_CLIENT_ADDRESS : addressText(client)
 }
 
@@ -171,11 +176,20 @@ export function whyNoAdmin(member: MemberFacts): string {
 /**
  * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
  * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
+ * If no server is named, `unnamedStart` takes precedence over the default admin port.
  */
-export async function adminTarget(target: Target, environment: Environment, option = '--admin'): Promise<AdminTarget> {
+export async function adminTarget(
+  target: Target,
+  environment: Environment,
+  option = '--admin',
+  unnamedStart?: typeof usualStart,
+): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
-  const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
+  const start =
+    server.length === 0 && admin !== undefined
+      ? null
+      : ((await namedStart(target, environment)) ?? unnamedStart?.(environment) ?? null)
   if (start === null) {
     const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))

@@ -5,7 +5,7 @@ import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
-import { type AdminTarget, adminTarget } from './find-ensemble.ts'
+import { type AdminTarget, adminTarget, usualStart } from './find-ensemble.ts'
 
 /** A member that needs longer to say whether it leads is left out. */
 const PROBE_MS = 5000
@@ -17,7 +17,8 @@ const SYNTAX = {
   operands: '[ID] [HOST:PORT]',
   description:
     'Makes another voter the leader of an ensemble, while the clients stay connected.\n' +
-    'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.',
+    'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.\n' +
+    "This machine's server is the one in its zoo.cfg, or else the one with the admin port localhost:8080.",
   options: { ...SERVER_OPTIONS, json: { help: 'print the result as JSON' } },
 } as const
 
@@ -28,7 +29,7 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = await adminTarget(targetOf(given.values, addresses), environment)
+  const target = await adminTarget(targetOf(given.values, addresses), environment, '--admin', usualStart)
   const server = await chooseServer(target, environment)
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
   const answer = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
@@ -56,7 +57,9 @@ async function chooseServer({ servers, connector }: AdminTarget, environment: En
   const found: (AdminAnswer & { readonly server: URL })[] = []
   for (const server of servers) {
     try {
-      const answer = await askAdmin(server, 'leader', connector, null, AbortSignal.timeout(PROBE_MS))
+      const answer = await askAdmin(server, 'leader', connector.anonymous, null, AbortSignal.timeout(PROBE_MS))
+      // Other programs often have the default port, and must not get the login.
+      if (answer.fields['command'] !== 'leader') connector.trust(server, false)
       found.push({ ...answer, server })
       if (answer.fields['is_leader'] === true) break
     } catch (error) {
