@@ -1,8 +1,10 @@
 // `tskeeper member` on real processes, whose files come from `tskeeper init`.
 
+import { once } from 'node:events'
 import { appendFileSync, cpSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { Socket } from 'node:net'
+import { connect, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
+import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
@@ -54,6 +56,9 @@ async function setUp(count: number, edit = (text: string) => text) {
   }
   return { run, json, address, path, read, launch, start, kill, servers, variables }
 }
+
+const golden = (name: string) =>
+  fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url)).replaceAll('\\', '/')
 
 const refusal = (text: string) => expect.objectContaining({ code: 1, text: expect.stringContaining(text) })
 
@@ -155,8 +160,6 @@ test('a server whose name is loopback only on its own machine gets no vote', { t
 })
 
 test('if the members also have plain ports, the change still uses TLS', { timeout: 60_000 }, async () => {
-  const golden = (name: string) =>
-    fileURLToPath(new URL(`../../packages/server/test/security/tls/golden/${name}`, import.meta.url)).replaceAll('\\', '/')
   const trust = `ssl.trustStore.location=${golden('authority.pem')}`
   const ports = await Promise.all(Array.from({ length: 4 }, freePort))
   const { json, path, start } = await setUp(4, (text) => {
@@ -183,6 +186,46 @@ test('if the members also have plain ports, the change still uses TLS', { timeou
   expect(found).toMatchObject({ outcome: 'done' })
   expect(logins.length).toBeGreaterThanOrEqual(3)
   expect(logins).not.toContain(false)
+})
+
+test('a forwarded admin port does not lead the change to another ensemble', { timeout: 60_000 }, async () => {
+  const meant = await setUp(2)
+  const digest = /.*superDigest.*/
+  const other = await setUp(2, (text) => text.replace(digest, digest.exec(meant.read('first.cfg'))?.[0] ?? ''))
+  await Promise.all([meant.start(), other.start()])
+  // On 127.0.0.2, the admin port leads to the intended server, and the number of its client port to another one.
+  const [, client, , , admin] = meant.address(1).split(':').map(Number)
+  for (const [from, to = 0] of [
+    [admin, admin],
+    [client, Number(other.address(1).split(':')[1])],
+  ]) {
+    const tunnel = createServer((socket) => pipeline(socket, connect(to, '127.0.0.1'), socket, () => undefined))
+    onTestFinished(() => void tunnel.close())
+    await once(tunnel.listen(from, '127.0.0.2'), 'listening')
+  }
+  const result = await meant.run(`member remove 2 --admin 127.0.0.2:${admin} --timeout 2`)
+  expect(await other.json('status')).toMatchObject({ voters: { count: 2 } })
+  expect(result).toMatchObject({ code: 0, text: expect.stringContaining('has 1 voter') })
+})
+
+test('a change warns if its login leaves HTTPS for a plain session', { timeout: 60_000 }, async () => {
+  const { run, address, start } = await setUp(
+    2,
+    (text) => `${text}admin.portUnification=true\nssl.quorum.keyStore.location=${golden('server.pem')}\n`,
+  )
+  await start()
+  const flags = { CLIENT_JVMFLAGS: `-Dzookeeper.ssl.trustStore.location=${golden('authority.pem')}` }
+  expect(await run(`member remove 2 --admin https://127.0.0.1:${address(1).split(':')[4]}`, flags)).toMatchObject({
+    code: 0,
+    text: expect.stringMatching(/Warning: your login goes to .* in plain text.*--require-tls/),
+  })
+})
+
+test('move-leader finds its admin port in the zoo.cfg of this machine', { timeout: 60_000 }, async () => {
+  const { json, path, start } = await setUp(2)
+  await start()
+  const own = { TSKEEPER_SERVER: undefined, ZOOCFGDIR: path('server-1') }
+  expect(await json('move-leader 1', own)).toMatchObject({ leaderId: 1 })
 })
 
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {

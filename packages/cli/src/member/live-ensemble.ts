@@ -5,6 +5,7 @@ import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
 import { clientOptions, openSession } from '../client-session.ts'
 import { CommandError } from '../command-error.ts'
+import { listItems } from '../command-line.ts'
 import type { Connector } from '../connector.ts'
 import { whyNoAdmin } from '../find-ensemble.ts'
 import { askEnsemble, type Start } from '../members/ask-ensemble.ts'
@@ -114,8 +115,14 @@ export async function reconfigure(change: Change, { standing, membership }: View
   )
   if (address === undefined)
     throw new CommandError(
-      `Name a running member with --server. ${standing.members.map(({ facts }) => whyNoAdmin(facts)).join('\n')}`,
+      [
+        'No client port has proved to belong to a member. Name a running member with --server.',
+        ...standing.members.flatMap(({ facts }) => (facts.isAdminVerified ? [] : whyNoAdmin(facts))),
+      ].join('\n'),
     )
+  const isHttpsNamed = listItems(target.admin ?? []).some((text) => /^https:/i.test(text))
+  if (isHttpsNamed && options.tls === undefined && (options.auth?.length ?? 0) > 0)
+    connector.warn(`your login goes to the client port ${address} in plain text. For TLS, add --require-tls`)
   await using client = await openSession(address, options)
   try {
     // The version makes the leader refuse the change if another operator has changed the list since it was judged.

@@ -55,6 +55,11 @@ async function askByAdminPort(place: Place, connector: Connector): Promise<Membe
   const answer = client === null ? { kind: 'unasked' as const } : await askClientPort(client, connector)
   // Without an id, the address can only come from the user.
   const isAdminVerified = id === null || isConfigured(place, examined)
+  // If the admin port is forwarded, the number of the client port may lead to another server, which must get no session.
+  const instance = examined.diagnosis?.instance
+  const isCheckable = client !== null && instance !== undefined && answer.kind !== 'silent'
+  if (isCheckable && (await announcementAt(client, connector))?.instance !== instance)
+    return { ...examined, place: { ...place, client: null }, client: { kind: 'unasked' }, isAdminVerified }
   return { ...examined, place: { ...place, client }, client: answer, isAdminVerified }
 }
 
