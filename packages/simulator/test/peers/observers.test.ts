@@ -70,6 +70,31 @@ test('an observer without a log that learns in an election that it is a voter le
   expect(second.received.find(isOf(QuorumPacketType.ackEpoch))?.zxid).toBe(SNAPSHOT_REQUEST_ZXID)
 })
 
+test('an observer without a log that becomes a voter does not outvote a complete disk with the epoch that it has observed', async () => {
+  const peers = new FakePeers({ reconfigEnabled: 'true', syncEnabled: 'false' }, ':observer')
+  const zxid = 2 * EPOCH + 1
+  const members = [1, 2, 3].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant`)
+  const config = [...members, 'version=200000001'].join('\n')
+  const link = await tellEpoch(peers, 3)
+  await peers.until(() => link.has(QuorumPacketType.ackEpoch))
+  link.send(
+    [QuorumPacketType.diff, zxid],
+    [QuorumPacketType.inform, zxid, transaction(zxid, Op.error, (out) => out.writeInt(-101))],
+    [QuorumPacketType.newLeader, 3 * EPOCH, utf8Bytes(config)],
+  )
+  await peers.until(() => link.has(QuorumPacketType.ack))
+  // Server 1 has the transaction, but has not joined epoch 3. It supports the server if that has the better vote.
+  peers.answer = (peerId, heard) => {
+    if (peerId === 2) return null
+    return heard.peerEpoch > 2 ? heard : { ...heard, state: 0, leader: 1, zxid, peerEpoch: 2 }
+  }
+
+  link.send([QuorumPacketType.upToDate, -1])
+  await peers.until(() => peers.says('LEADING') || peers.says('FOLLOWING: connecting to server 1'))
+
+  expect(peers.says('LEADING')).toBe(false)
+})
+
 test("an observer's local sessions end with its role, and are not reported afterwards", async () => {
   const peers = new FakePeers({ localSessionsEnabled: 'true' }, ':observer')
   const link = await observe(peers)

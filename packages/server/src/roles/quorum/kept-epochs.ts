@@ -1,4 +1,5 @@
 import { assert } from '@tskeeper/core'
+import { epochOf } from '@tskeeper/protocol/basics'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import {
   ACCEPTED_EPOCH_FILE,
@@ -34,6 +35,12 @@ export class KeptEpochs {
     const { acceptedEpoch, currentEpoch } = loadEpochs(this.disk, this.directory, 0)
     this.accepted = acceptedEpoch
     this.current = currentEpoch
+  }
+
+  /** Rule lost-logs-forget-epoch, for a running server whose disk ends at `lastZxid`, before its tree did: see `disownDisk`. */
+  fallBackTo(lastZxid: number): void {
+    const epoch = Math.max(epochOf(lastZxid), 1)
+    if (epoch < this.current) this.adopt(epoch)
   }
 
   accept(epoch: number): void {

@@ -183,13 +183,16 @@ class QuorumPeer implements RunningServer, PeerHost {
    * would claim transactions that exist only in memory, and its log would have a gap. Returns true if `goOn` follows a reload.
    */
   private reloadsToVote(goOn: () => void): boolean {
-    const { membership, serverId } = this.parts
+    const { membership, serverId, epochs } = this.parts
     if (!this.isAheadOfDisk || membership.committed.observers.has(serverId)) return false
     this.isAheadOfDisk = false
     this.isLooking = false
     this.endReadOnly()
+    const observedZxid = this.replica.lastTransactionZxid
     this.replica.reload().then(
       () => {
+        const { lastZxid } = this.replica
+        if (lastZxid < observedZxid) store({ onFailure: (error) => this.fail(error) }, () => epochs.fallBackTo(lastZxid))
         this.replica.dropOrphanedEphemerals()
         if (!this.isStopping) goOn()
       },
