@@ -9,10 +9,13 @@ import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { StartupError } from '../disk/startup-error.ts'
+import { CorruptLogError } from '../log/corrupt-log-error.ts'
+import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { EXIT_DATA_DIRECTORY } from './data-directories.ts'
 import { disownDisk, hasAdoptedEpoch } from './disk-owner.ts'
 import { readHeartbeat } from './heartbeat.ts'
 import { finishLineageChange, type HistoryStore, nameOfOpenFolder, setHistoryAside } from './lineage-change.ts'
+import { lastLoggedZxid } from './txn-log-truncate.ts'
 
 /** The note in the snapshot directory that points to the logs. */
 export const LOGS_NOTE = 'tskeeper.logs'
@@ -48,6 +51,9 @@ export function checkLogPlace(options: LogPlaceOptions): void {
   if (isOtherPlace) {
     checkMove(options, logs)
     if (data !== null && logs.directory === logDirectory) distrustLogs(options)
+  } else if (logs !== null && data?.directory === snapshotDirectory && isLogDirectoryOf(disk, logs)) {
+    // A copy of the whole log directory has the same id. If `dataDir` was copied too, it need not follow the original.
+    refuseOlderLogs(options, logs)
   }
   if (options.isWithoutLog !== true) checkDeletedLogs(options)
   if (options.isDistributed) checkDeletedData(options)
@@ -70,25 +76,32 @@ function warnOfMissingLogs({ disk, directories, logger }: LogPlaceOptions): void
   )
 }
 
+/** Whether the directory in the note still exists, and belongs to the same snapshots. */
+function isLogDirectoryOf(disk: Disk, { directory, id }: Note): boolean {
+  return readNote(disk, `${directory}/${DATA_NOTE}`)?.id === id
+}
+
+/** Throws if the log directory of the last start has transactions that the configured one lacks. */
+function refuseOlderLogs({ disk, directories }: LogPlaceOptions, former: Note): void {
+  const { snapshotDirectory, logDirectory, dataLogDir } = directories
+  if (former.directory === logDirectory || isAsNew(disk, logDirectory, former.directory)) return
+  const formerDataLogDir = former.directory.replace(/\/version-2$/, '')
+  throw new StartupError(
+    `the transaction logs of ${snapshotDirectory} are in ${former.directory}, and this configuration looks for them in ${logDirectory}: ` +
+      `clients would find old data. Set dataLogDir=${formerDataLogDir}. Or, to have them in ${dataLogDir} from now on, move all files log.* from ${former.directory} to ${logDirectory}`,
+    EXIT_DATA_DIRECTORY,
+  )
+}
+
 /** The note points to another log directory: checks that the logs were moved along. */
 function checkMove(options: LogPlaceOptions, former: Note): void {
   const { disk, directories, isDistributed } = options
-  const { snapshotDirectory, logDirectory, dataLogDir } = directories
+  const { snapshotDirectory, logDirectory } = directories
   const note = `${snapshotDirectory}/${LOGS_NOTE}`
-  const there = newestLog(disk, former.directory)
-  const here = newestLog(disk, logDirectory)
-  if (there !== null && former.directory !== logDirectory) {
-    if (here !== null && isAsNew(disk, here, there)) return
-    const formerDataLogDir = former.directory.replace(/\/version-2$/, '')
-    throw new StartupError(
-      `the transaction logs of ${snapshotDirectory} are in ${former.directory}, and this configuration looks for them in ${logDirectory}: ` +
-        `clients would find old data. Set dataLogDir=${formerDataLogDir}. Or, to have them in ${dataLogDir} from now on, move all files log.* from ${former.directory} to ${logDirectory}`,
-      EXIT_DATA_DIRECTORY,
-    )
-  }
-  if (here !== null || newestSnapshot(disk, snapshotDirectory) === null) return
+  refuseOlderLogs(options, former)
+  if (newestLog(disk, logDirectory) !== null || newestSnapshot(disk, snapshotDirectory) === null) return
   // The former log directory still has its note, so it was not lost. It just never contained a log.
-  if (readNote(disk, `${former.directory}/${DATA_NOTE}`)?.id === former.id) return
+  if (isLogDirectoryOf(disk, former)) return
   const loss = `the transaction logs of ${snapshotDirectory} were in ${former.directory}, where there are none now`
   if (isDistributed) {
     // The lost transactions may have counted towards a quorum, so the member must not vote with its older snapshot.
@@ -186,9 +199,21 @@ function readNote(disk: Disk, path: string): Note | null {
   }
 }
 
-/** Whether the log `here` reaches at least as far as the log `there`. */
-function isAsNew(disk: Disk, here: StoredFile, there: StoredFile): boolean {
-  return here.zxid > there.zxid || (here.zxid === there.zxid && disk.size(here.path) >= disk.size(there.path))
+/** Whether the logs in `directory` reach at least as far as those in `former`. */
+function isAsNew(disk: Disk, directory: string, former: string): boolean {
+  const here = newestLog(disk, directory)
+  const there = newestLog(disk, former)
+  if (here === null || there === null) return there === null
+  if (here.zxid !== there.zxid) return here.zxid > there.zxid
+  if (disk.size(here.path) < disk.size(there.path)) return false
+  try {
+    // Logs are preallocated, so their sizes do not show where they end.
+    return lastLoggedZxid(disk, directory, ANY_ENTRY_LENGTH) >= lastLoggedZxid(disk, former, ANY_ENTRY_LENGTH)
+  } catch (error) {
+    // Recovery reports damage in `directory`, and does not need the other file.
+    if (error instanceof CorruptLogError || error instanceof DiskError) return true
+    throw error
+  }
 }
 
 function newestLog(disk: Disk, directory: string): StoredFile | null {

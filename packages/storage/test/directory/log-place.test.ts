@@ -10,6 +10,7 @@ import { isAwaitingLeader } from '../../src/directory/lineage-change.ts'
 import { checkLogPlace } from '../../src/directory/log-place.ts'
 import { MemoryDisk } from '../../src/disk/memory-disk.ts'
 import { StartupError } from '../../src/disk/startup-error.ts'
+import { sampleLogFile } from '../log/sample-log.ts'
 
 let ids = 0
 const random: Random = { next: () => 0, below: () => ++ids }
@@ -98,6 +99,53 @@ test('logs may be copied to a new directory if the copy is complete', () => {
   expect(refusal(disk, { dataDir: '/data', dataLogDir: '/copy' })).toMatch(FORGOTTEN)
   put(disk, '/copy/version-2/log.5')
   expect(start(disk, { dataDir: '/data', dataLogDir: '/copy' })).toBe('')
+})
+
+/** Copies a directory with its note, as `cp -a` does. */
+function copyAll(disk: MemoryDisk, from: string, to: string): void {
+  disk.makeDirectory(`${to}/version-2`)
+  for (const name of disk.list(`${from}/version-2`))
+    disk.writeFile(`${to}/version-2/${name}`, disk.readFile(`${from}/version-2/${name}`))
+}
+
+test('after a move by copying the whole directory, the former dataLogDir stops the start', () => {
+  const disk = served()
+  copyAll(disk, '/logs', '/copy')
+  expect(start(disk, { dataDir: '/data', dataLogDir: '/copy' })).toBe('')
+  put(disk, '/copy/version-2/log.9')
+  expect(refusal(disk, { dataDir: '/data', dataLogDir: '/logs' })).toMatch(/Set dataLogDir=\/copy\./)
+})
+
+test.each(['with', 'without'])('a copy %s its note stops the start if it lacks the end of a preallocated log', (note) => {
+  const disk = served()
+  const writeLog = (directory: string, zxids: readonly number[]): void => {
+    const bytes = new Uint8Array(4096)
+    bytes.set(sampleLogFile(zxids))
+    disk.writeFile(`${directory}/version-2/log.5`, bytes)
+  }
+  writeLog('/logs', [5])
+  copyAll(disk, '/logs', '/copy')
+  if (note === 'without') disk.remove('/copy/version-2/tskeeper.data')
+  writeLog('/logs', [5, 6])
+  expect(refusal(disk, { dataDir: '/data', dataLogDir: '/copy' })).toMatch(FORGOTTEN)
+  writeLog('/copy', [5, 6])
+  expect(start(disk, { dataDir: '/data', dataLogDir: '/copy' })).toBe('')
+})
+
+test('a copy of both directories starts although the original has gone on', () => {
+  const disk = served()
+  copyAll(disk, '/data', '/look')
+  copyAll(disk, '/logs', '/look-logs')
+  put(disk, '/logs/version-2/log.9')
+  expect(start(disk, { dataDir: '/look', dataLogDir: '/look-logs' })).toBe('')
+})
+
+test('moved logs may leave their former path to another server', () => {
+  const disk = served()
+  move(disk, '/logs/version-2', '/new/version-2', disk.list('/logs/version-2'))
+  start(disk, { dataDir: '/other', dataLogDir: '/logs' })
+  put(disk, '/logs/version-2/log.9')
+  expect(start(disk, { dataDir: '/data', dataLogDir: '/new' })).toBe('')
 })
 
 test('after losing its logs, a standalone server refuses to start and a member waits for data from its leader', () => {
