@@ -6,6 +6,7 @@ import { assert } from '@tskeeper/protocol/basics'
 import { type ByteWriter, utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { type AclTable, OPEN_ACL_ID } from '../acl/acl-table.ts'
 import { type ByteArea, byteAreaOf, newByteArea } from '../lib/byte-area.ts'
+import { NodeSet } from '../lib/node-set.ts'
 import type { StructureListener } from '../lib/page-memory.ts'
 import { PageMemory } from '../lib/page-memory.ts'
 import { hashEnd, hashStep } from '../lib/path-hash.ts'
@@ -74,8 +75,8 @@ export class DataTree implements TreeAccess {
   private readonly memory: PageMemory
   private readonly seed: number
   readonly ephemerals: EphemeralTable = new EphemeralTable()
-  readonly containers: Set<number> = new Set()
-  readonly ttlNodes: Set<number> = new Set()
+  readonly containers: NodeSet = new NodeSet()
+  readonly ttlNodes: NodeSet = new NodeSet()
   /** Called for each TTL node that is inserted or removed. */
   onTtlNode: ((isCreated: boolean) => void) | null = null
   /** Called with the change in nodes and bytes of data: after a node is inserted or changed, and before it is removed. */

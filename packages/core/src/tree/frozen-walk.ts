@@ -1,6 +1,7 @@
 // A resumable walk that visits exactly the nodes that existed when it began, however the tree changes. It keeps one "done" bit
 // for each node. A new node is marked as done at once, and a node that is deleted early is visited just before its deletion.
 
+import { NodeSet } from '../lib/node-set.ts'
 import { FIRST_CHILD, OWNER, PARENT } from '../nodes/node-fields.ts'
 import { nextInPreorder, nextOutside } from '../nodes/node-links.ts'
 import type { TreeAccess, TreeCursor } from './tree-access.ts'
@@ -20,7 +21,7 @@ export class FrozenWalk implements TreeCursor {
   private readonly tree: TreeAccess
   private readonly range: NodeRange
   private readonly meet: (node: number) => void
-  private readonly done = new NodeBits()
+  private readonly done = new NodeSet()
 
   /** `meet` is called once for each node, and must not change the tree. A walk that is abandoned must be closed. */
   constructor(tree: TreeAccess, range: NodeRange, meet: (node: number) => void) {
@@ -115,31 +116,5 @@ export function nodesOwnedBy({ nodes, ephemerals }: TreeAccess, owner: bigint): 
     has: (node) => nodes.getLong(node, OWNER) === owner,
     replace(): void {},
     rewind(): void {},
-  }
-}
-
-const PAGE_SHIFT = 15
-const PAGE_BYTES = 1 << (PAGE_SHIFT - 3)
-
-class NodeBits {
-  private readonly pages: Map<number, Uint8Array> = new Map()
-
-  has(node: number): boolean {
-    const byte = this.pages.get(node >>> PAGE_SHIFT)?.[(node >>> 3) & (PAGE_BYTES - 1)] ?? 0
-    return (byte & (1 << (node & 7))) !== 0
-  }
-
-  /** Sets the node's bit and returns its previous value. */
-  swap(node: number, isOn: boolean): boolean {
-    let page = this.pages.get(node >>> PAGE_SHIFT)
-    if (page === undefined) {
-      page = new Uint8Array(PAGE_BYTES)
-      this.pages.set(node >>> PAGE_SHIFT, page)
-    }
-    const at = (node >>> 3) & (PAGE_BYTES - 1)
-    const bit = 1 << (node & 7)
-    const before = page[at] as number
-    page[at] = isOn ? before | bit : before & ~bit
-    return (before & bit) !== 0
   }
 }
