@@ -2,6 +2,7 @@
 // child increments it, up to 2147483647; after that, all sequential children get the same number.
 
 import { SEQUENCE_MAX } from '@tskeeper/protocol/server'
+import { NodeSet } from '../lib/node-set.ts'
 import { PERSISTED_CVERSION } from './node-fields.ts'
 import type { NodeTable } from './node-table.ts'
 
@@ -11,6 +12,7 @@ export { SEQUENCE_MAX }
 const SEQUENCE_HALF = 0x40000000
 /** A tracked counter is reported again after each sixteenth of the range. */
 const REPORT_SHIFT = 27
+const LISTED_MAX = 20
 
 export interface SequenceCounter {
   readonly path: string
@@ -22,7 +24,7 @@ export class SequenceCounters {
   onHigh: ((counter: SequenceCounter) => void) | null = null
   private readonly nodes: NodeTable
   private readonly pathOf: (node: number) => string
-  private readonly tracked: Set<number> = new Set()
+  private readonly tracked: NodeSet = new NodeSet()
 
   constructor(nodes: NodeTable, pathOf: (node: number) => string) {
     this.nodes = nodes
@@ -40,12 +42,15 @@ export class SequenceCounters {
     if (this.tracked.size > 0) this.tracked.delete(node)
   }
 
-  /** The tracked counters, highest first. */
+  /** The highest tracked counters, highest first. Clients can raise any number of counters, so only these get their paths. */
   high(): SequenceCounter[] {
-    const describe = (node: number): SequenceCounter => ({
-      path: this.pathOf(node),
-      counter: this.nodes.getInt(node, PERSISTED_CVERSION),
-    })
-    return Array.from(this.tracked, describe).sort((left, right) => right.counter - left.counter)
+    const top: { readonly node: number; readonly counter: number }[] = []
+    for (const node of this.tracked) {
+      const counter = this.nodes.getInt(node, PERSISTED_CVERSION)
+      if (counter <= (top[LISTED_MAX - 1]?.counter ?? 0)) continue
+      top.splice(top.findLastIndex((each) => each.counter >= counter) + 1, 0, { node, counter })
+      if (top.length > LISTED_MAX) top.pop()
+    }
+    return top.map(({ node, counter }) => ({ path: this.pathOf(node), counter }))
   }
 }

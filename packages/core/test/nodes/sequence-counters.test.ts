@@ -53,3 +53,15 @@ test('high counters are restored from a snapshot, and a deleted node is no longe
   applyEntry(restored, bench.delete('/end').entry)
   expect(restored.tree.sequences.high()).toEqual([half])
 })
+
+test('of very many high counters, only the highest are listed', () => {
+  const bench = new Workbench()
+  const { tree } = bench.database
+  for (let index = 0; index < 500; index++) {
+    const counter = HALF + ((index * 7) % 500)
+    bench.run(bench.create(`/n${index}`))
+    setCounter(bench.database, `/n${index}`, counter)
+    tree.sequences.raised(bench.database.find(`/n${index}`), 0, counter)
+  }
+  expect(tree.sequences.high().map(({ counter }) => counter - HALF)).toEqual(Array.from({ length: 20 }, (_, rank) => 499 - rank))
+})
