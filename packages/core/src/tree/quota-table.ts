@@ -69,6 +69,8 @@ export class QuotaTable {
   private countedZxid = 0
   /** A count has begun since the last call of `afterCounts`. */
   hasNewCount = false
+  /** The estimated heap size of all quotas: see `quotaHeapBytes`. */
+  heapBytes = 0
 
   constructor(tree: TreeAccess) {
     this.tree = tree
@@ -102,30 +104,31 @@ export class QuotaTable {
   nodeCreated(node: number): void {
     const path = this.tree.path(node)
     if (!path.startsWith(`${QUOTA_PATH}/`)) return
-    if (path.endsWith(LIMITS_NAME)) {
-      const prefix = path.slice(QUOTA_PATH.length, -LIMITS_NAME.length)
-      if (prefix !== '') this.add(prefix)
-    } else if (path.endsWith(STATS_NAME)) this.beginCount(path.slice(QUOTA_PATH.length, -STATS_NAME.length), node)
+    const prefix = limitedPathOf(path)
+    if (prefix !== '') this.add(prefix)
+    else if (path.endsWith(STATS_NAME)) this.beginCount(path.slice(QUOTA_PATH.length, -STATS_NAME.length), node)
   }
 
   /** A node below /zookeeper/ is about to be deleted. */
   nodeDeleted(node: number): void {
     this.longTexts.delete(node)
-    const path = this.tree.path(node)
-    if (path.startsWith(`${QUOTA_PATH}/`) && path.endsWith(LIMITS_NAME)) {
-      const prefix = path.slice(QUOTA_PATH.length, -LIMITS_NAME.length)
-      if (this.prefixes.delete(prefix)) removePlace(this.top, prefix)
-    }
+    const prefix = limitedPathOf(this.tree.path(node))
+    if (!this.prefixes.delete(prefix)) return
+    this.heapBytes -= quotaHeapBytes(prefix)
+    removePlace(this.top, prefix)
   }
 
   private add(prefix: string): void {
     this.prefixes.add(prefix)
+    this.heapBytes += quotaHeapBytes(prefix)
     let place = this.top
     for (const name of prefix.slice(1).split('/')) {
       let next = place.below.get(name)
       if (next === undefined) {
         next = new QuotaPlace()
-        place.below.set(name, next)
+        // A copy, because a slice would keep the whole path in memory after its quota is gone.
+        const bytes = utf8Bytes(name)
+        place.below.set(utf8Read(bytes, 0, bytes.length), next)
       }
       place = next
     }
@@ -187,13 +190,12 @@ export class QuotaTable {
   /** Finds all quotas and recounts their usage. Call it after loading a snapshot. */
   rebuild(): void {
     this.prefixes.clear()
+    this.heapBytes = 0
     this.top.below.clear()
     const top = this.tree.findPath(QUOTA_PATH)
     if (top === 0) return
     for (let node = nextInPreorder(this.tree.nodes, top, top); node !== 0; node = nextInPreorder(this.tree.nodes, node, top)) {
-      const path = this.tree.path(node)
-      if (!path.endsWith(LIMITS_NAME)) continue
-      const prefix = path.slice(QUOTA_PATH.length, -LIMITS_NAME.length)
+      const prefix = limitedPathOf(this.tree.path(node))
       if (prefix === '') continue
       this.add(prefix)
       this.recount(prefix)
@@ -298,6 +300,16 @@ export class QuotaTable {
     const data = this.tree.data(node)
     return data === null ? '' : utf8Read(data, 0, data.length)
   }
+}
+
+/** The path that the limits node at `path` applies to. Empty if `path` is not that of a limits node. */
+export function limitedPathOf(path: string): string {
+  return path.startsWith(`${QUOTA_PATH}/`) && path.endsWith(LIMITS_NAME) ? path.slice(QUOTA_PATH.length, -LIMITS_NAME.length) : ''
+}
+
+/** An estimate of the heap size of a path's quota: the path, its names and places in the trie, and its parsed texts. */
+export function quotaHeapBytes(path: string): number {
+  return 256 + 4 * path.length + 256 * path.split('/').length
 }
 
 /** A node in the trie of paths that have quotas. */

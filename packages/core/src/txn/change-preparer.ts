@@ -61,7 +61,7 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import { PATH_BYTES_MAX } from '../nodes/node-table.ts'
-import { isValidQuotaWrite, type QuotaExcess } from '../tree/quota-table.ts'
+import { isValidQuotaWrite, limitedPathOf, type QuotaExcess, quotaHeapBytes } from '../tree/quota-table.ts'
 import { isBelowReserved, isReserved } from '../tree/reserved-paths.ts'
 import { PendingView } from './pending-view.ts'
 
@@ -92,7 +92,7 @@ export interface MemoryRoom {
   take(bytes: number): boolean
   /** Whether a small allowance has `bytes` left, after `take` has refused them. */
   takeAllowance?(bytes: number): boolean
-  /** Like `take`, for a new ACL. ACLs are on the JavaScript heap, where the existing ones use `heldBytes`. */
+  /** Like `take`, for a new ACL or quota. Both are on the JavaScript heap, where the existing ones use `heldBytes`. */
   takeAcl(bytes: number, heldBytes: number): boolean
 }
 
@@ -234,6 +234,7 @@ export class ChangePreparer {
     )
       return NO_MEMORY
     if (acl !== null && !this.hasMemoryForAcl(acl)) return NO_MEMORY
+    if (!this.hasMemoryForQuota(path.bytes, start, length)) return NO_MEMORY
     if (this.inheriting?.covers(path.bytes, start, length)) acl = this.aclBelow(parent, acl)
 
     const parentCversion = asked > 0 && asked > counter ? asked : (counter + 1) | 0
@@ -532,9 +533,18 @@ export class ChangePreparer {
   }
 
   private hasMemoryForAcl(acl: AclList): boolean {
-    const { memory } = this.options
-    const { acls } = this.database
-    return memory === undefined || memory.takeAcl(aclHeapBytes(acl), acls.heapBytes) || acls.has(acl)
+    return this.hasHeap(aclHeapBytes(acl)) || this.database.acls.has(acl)
+  }
+
+  private hasMemoryForQuota(path: Uint8Array, start: number, length: number): boolean {
+    if (!isBelowReserved(path, start, length)) return true
+    const limited = limitedPathOf(utf8Read(path, start, start + length))
+    return limited === '' || this.hasHeap(quotaHeapBytes(limited))
+  }
+
+  private hasHeap(bytes: number): boolean {
+    const { acls, tree } = this.database
+    return this.options.memory?.takeAcl(bytes, acls.heapBytes + tree.quotas.heapBytes) ?? true
   }
 
   private isWithinQuota(path: Uint8Array, start: number, length: number, addedBytes: number, addedNodes: number): boolean {

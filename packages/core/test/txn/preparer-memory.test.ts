@@ -78,3 +78,13 @@ test.each([
   const codes = Array.from({ length: 100 }, (_, i) => create(`/new${100 + i}`, newFlags))
   expect(codes.filter((code) => code === 0).length).toBeLessThan(10)
 })
+
+test('quotas share the part of the heap that ACLs may use, and a deleted quota makes room', () => {
+  const bench = new Workbench({}, { memory: { take: () => true, takeAcl: (bytes, held) => bytes + held <= 600_000 } })
+  const limitsOf = (letter: string) => `/zookeeper/quota/${letter.repeat(60_000)}/zookeeper_limits`
+  const setQuota = (letter: string) => bench.run(bench.create(limitsOf(letter), 'count=1'))
+  for (const letter of 'abc') expect(bench.run(bench.create(`/zookeeper/quota/${letter.repeat(60_000)}`))).toBe(0)
+  expect([...'abc'].map(setQuota)).toEqual([0, 0, SYSTEM_ERROR])
+  bench.run(bench.delete(limitsOf('a')))
+  expect(setQuota('c')).toBe(0)
+})

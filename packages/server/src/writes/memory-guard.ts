@@ -35,7 +35,7 @@ const MARGIN_BYTES = 4 * CREDIT_MAX
  * grow by this amount.
  */
 const WATCH_BYTES_MIN = MIB
-/** The fraction of the JavaScript heap that ACLs may use. */
+/** The fraction of the JavaScript heap that ACLs and quotas may use. */
 const ACL_HEAP_SHARE_MAX = 1 / 3
 /** The fraction of the limit that the window of recent transactions may use, and the smaller one that even a full server gives it. */
 const WINDOW_SHARE_MAX = 0.1
@@ -117,7 +117,7 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     metrics.outOfMemory++
     if (!this.isAclHeapFull)
       logger.error(
-        `The server refuses new ACLs, since ACLs have reached their limit of ${Math.round(this.aclBytesMax / MIB)} MiB of its JavaScript heap. Delete znodes with ACLs of their own, or raise ZK_SERVER_HEAP`,
+        `The server refuses new ACLs, since ACLs have reached their limit of ${Math.round(this.aclBytesMax / MIB)} MiB of its JavaScript heap. Quotas share this limit, and are refused too. Delete quotas or znodes with ACLs of their own, or raise ZK_SERVER_HEAP`,
       )
     this.isAclHeapFull = true
     return false

@@ -48,7 +48,7 @@ export class CounterSet {
 }
 
 /** The sanitised key, or `OVERFLOW_KEY` if the key is too long or the set is full. */
-function admittedName(known: ReadonlyMap<string, unknown>, key: string): string {
+export function admittedName(known: ReadonlyMap<string, unknown>, key: string): string {
   if (key.length > KEY_LENGTH_MAX) return OVERFLOW_KEY
   const name = metricKey(key)
   if (known.has(name)) return name
