@@ -62,6 +62,8 @@ export function addServedTotals(records: Uint8Array, start: number, { connection
     requests.operations.countMany(op, count)
     total += count
   }
+  // An empty report has no sizes or latencies, and must not change the minimums.
+  if (total === 0) return
   connections.packetsSent += total
   requests.latency.recordMany(0, total)
   requests.readLatencyMs.recordMany(0, total)

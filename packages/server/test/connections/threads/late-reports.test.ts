@@ -60,3 +60,14 @@ test('each request for reports is answered in order, after the reads that preced
   await sampling
   expect(counts).toEqual([2])
 })
+
+test('a report without reads leaves the sizes of replies alone', async () => {
+  const server = await VirtualServer.start({ ioThreads: 2, tickTime: 500 })
+  onTestFinished(() => server.stop())
+  server.connect(1000).send(existsRequest(1, '/'))
+  // The expiry of the session asks both threads for a report.
+  server.advance(2000)
+  expect(server.metric('global_sessions')).toBe(0)
+  expect(server.metric('min_client_response_size')).toBe(84)
+  expect(server.metric('last_client_response_size')).toBe(84)
+})
