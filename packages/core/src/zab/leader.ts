@@ -162,10 +162,13 @@ export class Leader<Link extends object> {
     return this.learners.get(link)?.isHeard === true
   }
 
-  /** Like `isHeard`, but only PINGs count. On a slow link, writes keep arriving while the reports of sessions wait behind them. */
+  /**
+   * Like `isHeard`, but only PINGs count. On a slow link, writes keep arriving while the reports of sessions wait behind them. After a
+   * gap the PINGs must have arrived for a whole tick, because the first ones after a pause lack the last answers of I/O threads.
+   */
   isReporting(link: Link): boolean {
     const learner = this.learners.get(link)
-    return learner !== undefined && learner.unreportedBeats < 2
+    return learner !== undefined && learner.beatsSinceGap > 2
   }
 
   /** This server and its active learners. */

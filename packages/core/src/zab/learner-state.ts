@@ -25,6 +25,8 @@ export class LearnerState {
   silentBeats = 0
   /** Heartbeats since the learner's last PING, which reports its active sessions. */
   unreportedBeats = 0
+  /** Heartbeats since the PINGs last failed to arrive. */
+  beatsSinceGap: number = Number.POSITIVE_INFINITY
   /** Until this tick the learner counts as active for the leader's own quorum. */
   deadlineTick: number
   /** The latest confirmation round for which the learner has answered a PING. */
@@ -86,6 +88,7 @@ export class LearnerState {
   beat(): void {
     this.silentBeats++
     this.unreportedBeats++
+    this.beatsSinceGap = this.unreportedBeats < 2 ? this.beatsSinceGap + 1 : 0
     this.watchedBeats++
     this.nextBeats++
   }

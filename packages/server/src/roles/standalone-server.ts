@@ -128,8 +128,6 @@ class StandaloneServer implements RunningServer {
           onFailure: (error) => this.fail(error),
         }),
     })
-    const { threads } = endpoints
-    if (threads !== null) stack.sessions.afterReports = (done) => threads.afterReports(done)
     const reaper = new ContainerReaper({ database, writes: stack.writes, runtime, logger, config })
     return { stack, reaper }
   }

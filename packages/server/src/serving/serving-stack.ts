@@ -166,6 +166,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       isReadOnly: parts.isReadOnly,
       lastZxid: () => database.lastZxid,
     })
+    const { threads } = parts
+    if (threads !== null) this.sessions.afterReports = (done) => threads.afterReports(done)
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
     const { readTraffic, oversizedLists } = metrics.requests
     const longReplies = new LongReplies(scheduler, logger)
