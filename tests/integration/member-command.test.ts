@@ -169,7 +169,7 @@ test('if the members also have plain ports, the change still uses TLS', { timeou
   await start()
   // The client reuses its buffers, so each write is examined at once.
   const logins: boolean[] = []
-  const original = Socket.prototype.write
+  const original = Reflect.get(Socket.prototype, 'write')
   const write = vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, ...args) {
     if (Buffer.from(args[0]).includes('super:')) logins.push(this instanceof TLSSocket)
     return original.apply(this, args)

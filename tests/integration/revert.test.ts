@@ -173,7 +173,13 @@ test('an ACL is not reverted if another client has written the node after the re
   await client.set('/app', 'secret')
   const plan = await planTo(server, client, then)
   const multi = client.multi.bind(client)
-  vi.spyOn(client, 'multi').mockImplementation((...args) => multi(...args).finally(() => client.set('/app', 'new secret')))
+  vi.spyOn(client, 'multi').mockImplementation(async (...args) => {
+    try {
+      return await multi(...args)
+    } finally {
+      await client.set('/app', 'new secret')
+    }
+  })
   const { changed } = await carryOut(client, plan, {})
   expect((await client.getAcl('/app')).acl).toMatchObject([{ scheme: 'digest' }])
   expect(changed).toEqual(['/app'])

@@ -245,7 +245,7 @@ test.each(['cp -r -a -f /from /to', 'import -f mixed.jsonl /to'])(
     await using stage = await shellOf(server, [OWNER, ...from, ...to, 'export -a /from mixed.jsonl'])
     await using stranger = await shellOf(server)
     const seen = async () => (await stranger.enter('get /to')).out + (await stranger.enter('get /to/a')).out
-    const { multi } = ZooKeeper.prototype
+    const multi = Reflect.get(ZooKeeper.prototype, 'multi')
     for (const isApplied of [false, true]) {
       using _multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(async function (this: ZooKeeper, ...args) {
         if (args[0][0]?.type !== 'set') return multi.apply(this, args)

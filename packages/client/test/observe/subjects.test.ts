@@ -62,7 +62,7 @@ test('observeTree yields each new value of a node whose version stays the same',
 test('observeChildren yields other children with the same cversion, as after a restore', async () => {
   const { connection, shown, answer } = await observing(
     (client) => client.observeChildren('/a'),
-    ({ value }) => `${value?.children}`,
+    ({ value }) => String(value?.children),
   )
   const oneChild =
     (name: string, pzxid: bigint): Body =>

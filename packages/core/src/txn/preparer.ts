@@ -218,7 +218,7 @@ export class Preparer {
   /** Whether the requester has the permission for a reconfig. Changes nothing. */
   mayReconfigure(requester: Requester): boolean {
     const node = this.changes.findNode(CONFIG_PATH_AREA.view, 0, CONFIG_PATH.length)
-    return this.options.isReconfigEnabled === true && node !== 0 && this.changes.isAllowed(node, Perm.write, requester)
+    return this.options.isReconfigEnabled && node !== 0 && this.changes.isAllowed(node, Perm.write, requester)
   }
 
   private prepareReconfig(input: ByteReader, out: ByteWriter): number {

@@ -84,7 +84,7 @@ test('quotas share the part of the heap that ACLs may use, and a deleted quota m
   const limitsOf = (letter: string) => `/zookeeper/quota/${letter.repeat(60_000)}/zookeeper_limits`
   const setQuota = (letter: string) => bench.run(bench.create(limitsOf(letter), 'count=1'))
   for (const letter of 'abc') expect(bench.run(bench.create(`/zookeeper/quota/${letter.repeat(60_000)}`))).toBe(0)
-  expect([...'abc'].map(setQuota)).toEqual([0, 0, SYSTEM_ERROR])
+  expect(['a', 'b', 'c'].map(setQuota)).toEqual([0, 0, SYSTEM_ERROR])
   bench.run(bench.delete(limitsOf('a')))
   expect(setQuota('c')).toBe(0)
 })

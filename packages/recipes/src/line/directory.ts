@@ -1,15 +1,13 @@
 import { type Acl, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
+import type { DirectoryMode } from './layout.ts'
 
 /**
  * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
  * out of lists, and deletes it with its parent.
  */
 export const PIN = '_tskeeper_pin'
-
-/** The mode of a directory that a recipe creates. */
-export type DirectoryMode = 'container' | 'persistent'
 
 /** Joins a node's path and a child's name. */
 export function childPath(directory: string, name: string): string {

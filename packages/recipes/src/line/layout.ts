@@ -2,7 +2,9 @@
 // the others' names.
 
 import { ZooKeeperError } from '@tskeeper/client'
-import type { DirectoryMode } from './directory.ts'
+
+/** The mode of a directory that a recipe creates. */
+export type DirectoryMode = 'container' | 'persistent'
 
 /** The libraries whose layouts the recipes support. Curator's is also go-zookeeper's, and Apache's own recipes read it. */
 export type Layout = 'curator' | 'kazoo'

@@ -8,8 +8,8 @@ import { checks } from '../arguments.ts'
 import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
-import { childPath, type DirectoryMode, listDirectory, nameOf } from './directory.ts'
-import { LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
+import { childPath, listDirectory, nameOf } from './directory.ts'
+import { type DirectoryMode, LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
 import { createProtected, deleteInSession } from './protected-create.ts'
 import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
@@ -182,7 +182,7 @@ export async function sortLine(
     byNumber.set(number, tied)
   }
   const sorting = [...byNumber.values()].map((tied) =>
-    tied.length > 1 ? sortByCreation(zk, options.directory, tied, signal) : tied,
+    tied.length > 1 ? sortByCreation(zk, options.directory, tied, signal) : Promise.resolve(tied),
   )
   return (await Promise.all(sorting)).flat()
 }

@@ -19,7 +19,8 @@ import {
   untilConnected,
 } from '../session/persevere.ts'
 import { watchSession, withinSession } from '../session/session-watch.ts'
-import { childPath, type DirectoryMode, inDirectory } from './directory.ts'
+import { childPath, inDirectory } from './directory.ts'
+import type { DirectoryMode } from './layout.ts'
 import { SameNode } from './same-node.ts'
 
 /** The modes that `createProtected` supports. */

@@ -60,7 +60,10 @@ test('an observer without a log that learns in an election that it is a voter le
   await peers.pass(50)
   const members = [1, 2, 3].map((id) => `server.${id}=${serverAddress(id)}:2888:3888:participant`)
   const config = [...members, 'version=100000002'].join('\n')
-  peers.answer = (peerId, heard) => ({ ...follow(1)(peerId, heard)!, config })
+  peers.answer = (peerId, heard) => {
+    const vote = follow(1)(peerId, heard)
+    return vote && { ...vote, config }
+  }
   first.close()
   await peers.until(() => peers.says('FOLLOWING: connecting'))
 
