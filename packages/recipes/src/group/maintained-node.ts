@@ -44,6 +44,12 @@ interface Content {
 /** Returns the argument of a node's latest update that has not been refused. */
 export let inputOf: (node: MaintainedNode) => DataInput
 
+/** Waits for the outcome of an update. */
+export type UpdateOutcome = (options: WaitOptions | undefined) => Promise<void>
+
+/** Like `update`, but nothing waits until the result is called. So skipped updates use no memory during an outage. */
+export let startUpdate: (node: MaintainedNode, data: DataInput) => UpdateOutcome
+
 /** The state of a maintained node. */
 export type MaintainedState =
   /** The node does not exist, or is not known to exist with its data. `cause` is set while the servers refuse to restore it. */
@@ -98,6 +104,7 @@ export class MaintainedNode implements AsyncDisposable {
 
   static {
     inputOf = (node) => node.#content.input
+    startUpdate = (node, data) => node.#startUpdate(data)
     checks.checkMethods(
       MaintainedNode.prototype,
       'MaintainedNode.',
@@ -148,19 +155,7 @@ export class MaintainedNode implements AsyncDisposable {
    * data is too large or the servers refuse it, only this call fails, and the node keeps earlier data.
    */
   async update(data: DataInput, options?: WaitOptions): Promise<void> {
-    this.#revision += 1
-    const content = contentOf(data, this.#revision, this.#content)
-    this.#content = content
-    this.#waking.abort()
-    const isMaintained = this.state.type !== 'ended'
-    try {
-      await this.#untilRevision(this.#revision, options)
-    } catch (error) {
-      throw content.refusal ?? (isMaintained ? asUncertain(error, this.path) : error)
-    }
-    if (content.refusal !== null) throw content.refusal
-    // This update was skipped in favour of a later one, which was then refused.
-    if ((this.#written?.revision ?? 0) < content.revision) throw this.#refusal
+    await this.#startUpdate(data)(options)
   }
 
   /**
@@ -176,6 +171,24 @@ export class MaintainedNode implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  #startUpdate(data: DataInput): UpdateOutcome {
+    this.#revision += 1
+    const content = contentOf(data, this.#revision, this.#content)
+    this.#content = content
+    this.#waking.abort()
+    const isMaintained = this.state.type !== 'ended'
+    return async (options) => {
+      try {
+        await this.#untilRevision(content.revision, options)
+      } catch (error) {
+        throw content.refusal ?? (isMaintained ? asUncertain(error, this.path) : error)
+      }
+      if (content.refusal !== null) throw content.refusal
+      // This update was skipped in favour of a later one, which was then refused.
+      if ((this.#written?.revision ?? 0) < content.revision) throw this.#refusal
+    }
   }
 
   async #untilRevision(revision: number, options: WaitOptions | undefined): Promise<void> {

@@ -12,7 +12,7 @@ import {
   WAITS,
 } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { MaintainedNode } from '../group/maintained-node.ts'
+import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../line/access.ts'
 import { checkDirectory, childPath } from '../line/directory.ts'
 import type { WaitOptions } from '../session/cancellation.ts'
@@ -65,7 +65,7 @@ const PROGRESS = rules.options<Progress>(
 export class ProgressReporter implements AsyncDisposable {
   readonly node: MaintainedNode
   readonly #zk: ZooKeeper
-  #last: Promise<void>
+  #last: UpdateOutcome | null = null
 
   static {
     checks.checkMethods(
@@ -84,19 +84,18 @@ export class ProgressReporter implements AsyncDisposable {
     )
     this.node = new MaintainedNode(zk, childPath(checkDirectory(path), worker), encode(progress), options)
     this.#zk = zk
-    this.#last = Promise.resolve()
   }
 
   /** Reports the progress without waiting. `flush` rejects after a failure. */
   report(progress: Partial<Progress>): void {
-    this.#last = this.node.update(encode(progress))
-    this.#last.catch(() => undefined)
+    this.#last = startUpdate(this.node, encode(progress))
   }
 
   /** Waits until the last report is written. */
   async flush(options?: WaitOptions): Promise<void> {
+    const last = this.#last
     await this.node.ready(options)
-    await this.#last
+    await last?.(options)
   }
 
   /** Deletes the report. */

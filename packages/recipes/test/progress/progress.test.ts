@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { ProgressBoard, ProgressReporter } from '../../src/index.ts'
+import { Latest } from '../../src/state/latest.ts'
 import { until, World } from '../support/test-world.ts'
 
 const PATH = '/import'
@@ -41,4 +42,31 @@ test('flush rejects if a report could not be written', async () => {
   await world.expire(zk)
   reporter.report({ done: 1 })
   await expect(reporter.flush()).rejects.toMatchObject({ code: 'SESSION_EXPIRED' })
+})
+
+test('reports during an outage leave no waiting calls in memory, and the last one is written', async () => {
+  await using world = await World.start()
+  const zk = await world.proxied()
+  await using reporter = new ProgressReporter(zk, PATH, 'a')
+  await reporter.flush()
+  const waits = vi.spyOn(Latest.prototype, 'values')
+  onTestFinished(() => waits.mockRestore())
+  world.proxy.block()
+  world.proxy.cut()
+  for (let done = 1; done <= 100; done += 1) reporter.report({ done })
+  world.proxy.unblock()
+  expect(waits.mock.calls.length).toBe(0)
+  await reporter.flush()
+  await using board = new ProgressBoard(zk, PATH)
+  expect((await board.ready()).get('a')?.done).toBe(100)
+})
+
+test('flush rejects for a refused report, but not after a later one was written', async () => {
+  await using world = await World.start()
+  await using reporter = new ProgressReporter(await world.client(), PATH, 'a')
+  await reporter.flush()
+  reporter.report({ done: 1, message: 'x'.repeat(2_000_000) })
+  await expect(reporter.flush()).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
+  reporter.report({ done: 2 })
+  await expect(reporter.flush()).resolves.toBeUndefined()
 })
