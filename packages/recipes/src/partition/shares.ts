@@ -15,8 +15,13 @@ export function shareOf(member: string, members: Iterable<string>, shards: reado
   /** How many members may still get one extra shard. */
   let larger = shards.length % counts.size
   for (const shard of [...shards].sort()) {
-    const order = [...counts.keys()].sort((left, right) => weight(shard, right) - weight(shard, left) || (left < right ? -1 : 1))
-    const owner = order.find((id) => (counts.get(id) ?? 0) < countMin + (larger > 0 ? 1 : 0))
+    let owner: string | undefined
+    let weightMax = -1
+    // The members are sorted, so the lowest id wins a tie.
+    for (const [id, count] of counts) {
+      const rank = count < countMin + (larger > 0 ? 1 : 0) ? weight(shard, id) : -1
+      if (rank > weightMax) [owner, weightMax] = [id, rank]
+    }
     if (owner === undefined) continue
     const count = (counts.get(owner) ?? 0) + 1
     counts.set(owner, count)

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { shareOf } from '../../src/partition/shares.ts'
 
 const SHARDS = Array.from({ length: 30 }, (_, index) => `shard-${index}`)
@@ -29,4 +29,13 @@ test('when a member leaves, few shards move besides its own', () => {
 
 test('an id that is not a member gets no shards', () => {
   expect([shareOf('x', ['a'], SHARDS).size, shareOf('x', [], SHARDS).size]).toEqual([0, 0])
+})
+
+test('each pair of a shard and a member is hashed once, because the computation blocks the event loop', () => {
+  const members = Array.from({ length: 20 }, (_, index) => `host-${index}`.padEnd(10, 'x'))
+  const steps = vi.spyOn(Math, 'imul')
+  shareOf('a', members, SHARDS)
+  const count = steps.mock.calls.length
+  steps.mockRestore()
+  expect(count).toBeLessThanOrEqual(SHARDS.length * members.length * 20)
 })
