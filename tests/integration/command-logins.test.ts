@@ -2,7 +2,8 @@
 
 import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
-import { type AddressInfo, connect as connectSocket, createServer } from 'node:net'
+import { createServer as createHttpServer } from 'node:http'
+import { type AddressInfo, connect as connectSocket, createServer, Socket } from 'node:net'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream'
 import { fileURLToPath } from 'node:url'
@@ -10,7 +11,7 @@ import { silentLogger } from '@tskeeper/protocol/basics'
 import { nodeRuntime, startServer } from '@tskeeper/server'
 import { loadConfig } from '@tskeeper/server/config'
 import { generateDigest } from '@tskeeper/server/tools'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { createServerDirectory, freePort, freePortPair, removeServerDirectory } from '../support/server-process.ts'
@@ -378,4 +379,71 @@ test('move-leader sends no login to an unnamed port that does not answer as a me
   expect(await run(server.clientPort, LOGIN, 'move-leader')).toMatchObject({ code: 1 })
   expect(server.requests).toContain('GET /commands/leader ip')
   expect(server.requests.join()).not.toContain('a-secret')
+})
+
+/** Leads this process's connections to port 8080 to another port, because a test cannot own the default one. */
+function divertDefaultAdminPort(port: number | string): void {
+  const { connect } = Socket.prototype
+  const spy = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
+    const options = args.flat()[0] as { port?: number }
+    if (Number(options.port) === 8080) Object.assign(options, { host: '127.0.0.1', port: Number(port) })
+    return Reflect.apply(connect, this, args)
+  })
+  onTestFinished(() => spy.mockRestore())
+}
+
+test('restore without a named server sends no login to another program on port 8080', async () => {
+  await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
+  const backup = join(temporary(), 'backup')
+  await run(server.port, LOGIN, 'backup', backup)
+  const logins: unknown[] = []
+  const program = createHttpServer(({ headers }, response) => response.end(String(logins.push(headers.authorization))))
+  onTestFinished(() => void program.close())
+  await once(program.listen(0, '127.0.0.1'), 'listening')
+  divertDefaultAdminPort((program.address() as AddressInfo).port)
+  const { code, error } = await run(null, LOGIN, 'restore', backup, '--yes')
+  expect([code, logins]).toEqual([1, ['ip']])
+  expect(error).toContain('localhost:8080 is not the admin port of a server')
+})
+
+test('restore without a named server keeps to port 8080, and warns if zoo.cfg has another server', async () => {
+  await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
+  const directory = temporary()
+  const backup = join(directory, 'backup')
+  await run(server.port, LOGIN, 'backup', backup)
+  const admin = await relay(new URL(server.adminUrl).port)
+  divertDefaultAdminPort(admin.port)
+  const restore = (settings: Record<string, unknown>) => {
+    writeConfig(directory, settings)
+    return run(null, { ...LOGIN, ZOOCFGDIR: directory }, 'restore', backup, '--yes')
+  }
+  expect(await restore({ clientPort: server.port })).toMatchObject({ code: 0, error: '' })
+  expect(admin.sent).toContain('a-secret')
+  const error = expect.stringMatching(/^Warning: the restore goes to localhost:8080, which may not be the server in .*zoo\.cfg/)
+  expect(await restore({ clientPort: await freePort() })).toMatchObject({ code: 0, error })
+  expect(await restore({ clientPort: server.port, 'admin.serverPort': await freePort() })).toMatchObject({ code: 0, error })
+})
+
+test("another ensemble that has taken the admin port of this machine's stopped server is not taken for it", async () => {
+  const [own = 0, ...ports] = await Promise.all(Array.from({ length: 6 }, () => freePort()))
+  const lines = (client: number, at: number) => `127.0.0.1:${ports[at]}:${ports[at + 1]};127.0.0.1:${client}`
+  const member = { 'server.1': lines(own, 0), 'server.2': lines(ports[2] ?? 0, 3) }
+  const tlsOnly = { secureClientPort: own, ...STORES }
+  await using other = await ServerFixture.start(ADMIN)
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN, tellsClientPorts: true })
+  await ensemble.whenServing()
+  for (const [settings, adminUrl] of [
+    [member, ensemble.adminUrl(1)],
+    [tlsOnly, other.adminUrl],
+  ] as const) {
+    const admin = await relay(new URL(adminUrl).port)
+    const directory = temporary()
+    writeFileSync(join(directory, 'myid'), '1')
+    writeConfig(directory, { ...settings, initLimit: 5, syncLimit: 2, 'admin.serverPort': admin.port })
+    for (const words of [['status'], ['backup', 'file'], ['move-leader']]) {
+      const { code, out, error } = await run(null, { ...LOGIN, ZOOCFGDIR: directory }, ...words)
+      expect.soft([words, code, out + error]).toEqual([words, 1, expect.stringMatching(/connection refused|another server/)])
+    }
+    expect.soft(admin.sent.includes('a-secret')).toBe(false)
+  }
 })

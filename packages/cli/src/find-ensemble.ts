@@ -24,6 +24,8 @@ export interface AdminTarget {
   /** The admin URLs of the named members. */
   readonly servers: readonly URL[]
   readonly connector: Connector
+  /** No server was named, so `servers` has the default admin port. Any program may listen there. */
+  readonly isDefault: boolean
 }
 
 /** Asks all members. Those that do not answer are part of the result. */
@@ -194,10 +196,10 @@ export async function adminTarget(
     const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
     for (const url of servers) connector.trust(url, true)
-    return { servers, connector }
+    return { servers, connector, isDefault: admin === undefined }
   }
   const named = (await askEnsemble(withMembershipReader(start, connector), connector)).members.filter(({ isNamed }) => isNamed)
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
   if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
-  return { servers, connector }
+  return { servers, connector, isDefault: false }
 }

@@ -6,7 +6,7 @@ import { hostPortOf } from '../admin-client.ts'
 import type { Connector } from '../connector.ts'
 import { announcementAt, askMember, type MemberAnswer, problemAt } from './ask-member.ts'
 import { type ClosedPort, type EnsembleFacts, isServing, type MemberFacts } from './facts.ts'
-import { addressesOf, isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember } from './member-places.ts'
+import { addressesOf, hasPortOf, isAt, type KnownPlace, membersElsewhere, type Place, placeOfMember } from './member-places.ts'
 
 export interface Start {
   /** The servers to query first. */
@@ -38,7 +38,9 @@ export async function askEnsemble(start: Start, connector: Connector): Promise<E
 async function search(start: Start, connector: Connector): Promise<Ensemble> {
   const isTlsRequired = start.areAdminsNamed && start.places.some(({ admin }) => admin?.protocol === 'https:')
   const ask = (place: Place): Promise<MemberAnswer> => askMember(place, connector, isTlsRequired)
-  const identified = await Promise.all(start.places.map(async (place) => identify(await ask(place), start)))
+  const identified = await Promise.all(
+    start.places.map(async (place) => identify(await withoutOtherServer(await ask(place), place, start), start)),
+  )
   const membership = (await prevailing(identified.flatMap((each) => each.membership ?? []))) ?? start.membership
   if (membership === null) return { members: identified.map(({ answer }) => memberFacts(answer, null, true)), membership }
   const checked = async (answer: MemberAnswer, place: Place, own: Membership | null): Promise<MemberAnswer> => {
@@ -108,6 +110,20 @@ function isBetter(own: MemberAnswer, alias: MemberAnswer, areAddressesRight: boo
   return (
     own.diagnosis !== null || (alias.diagnosis === null && (own.client.kind === 'report' || own.client.kind === 'not serving'))
   )
+}
+
+/**
+ * Servers on one machine often have the same admin port in their files, and the first to start gets it. So the server at the
+ * configured port must have a client port of the file or, since the file may have been edited, belong to the file's ensemble.
+ */
+async function withoutOtherServer(answer: MemberAnswer, place: Place, { membership }: Start): Promise<MemberAnswer> {
+  const { diagnosis, instance } = answer
+  if (!place.isAdminConfigured || diagnosis === null || instance !== undefined || hasPortOf(place, diagnosis)) return answer
+  const list = listOf(answer)
+  if (list !== null && membership !== null && (await isSameEnsemble(list, membership, place.id))) return answer
+  const client = place.client === null ? { kind: 'unasked' as const } : answer.client
+  const adminProblem = `${place.admin?.host} belongs to another server`
+  return { place, client, diagnosis: null, adminProblem, clockAheadMs: null, isAdminVerified: false }
 }
 
 async function identify(answer: MemberAnswer, start: Start): Promise<{ answer: MemberAnswer; membership: Membership | null }> {

@@ -160,3 +160,13 @@ export function isAt(member: Member, { host, port }: HostPort): boolean {
   const hosts = [client?.host, secureClient?.host, ...addresses.map((address) => address.host)]
   return hosts.includes(host) && (client === null || client.port === port || secureClient?.port === port)
 }
+
+/** Whether a server's diagnosis has one of the client ports of `place`. */
+export function hasPortOf(
+  { client, secure }: Place,
+  diagnosis: { readonly client_port?: unknown; readonly secure_client_port?: unknown },
+): boolean {
+  return [client, secure].some(
+    (each) => each != null && [diagnosis.client_port, diagnosis.secure_client_port].includes(each.port),
+  )
+}
