@@ -301,6 +301,28 @@ test("a revert leaves ephemeral nodes, pins and the servers' own nodes alone", a
   expect(await revert('/zookeeper', then)).toEqual(refusal('belongs to the servers'))
 })
 
+test('a value that is reverted into a container outlives the children that the node had then', async () => {
+  await using stage = await start({ 'znode.container.checkIntervalMs': 20 })
+  const { client, put, revert, text } = stage
+  for (const path of ['/app/service', '/app/queue']) await put(path, 'value')
+  for (const path of ['/app/service/locks', '/app/queue/job']) await put(path)
+  const then = stage.now()
+  await client.delete('/app', { recursive: true })
+  await put('/app')
+  // Recipes create missing parents as containers.
+  for (const path of ['/app/service', '/app/service/locks', '/app/queue']) await client.create(path, '', { mode: 'container' })
+  await client.create('/app/service/locks/held', '', { mode: 'ephemeral' })
+  expect((await revert('/app', then)).exitCode).toBe(0)
+  expect((await revert('/app', then)).out).toContain('Nothing to do')
+  for (const path of ['/app/queue/job', '/app/service/locks/held']) await client.delete(path)
+  await until(async () => (await text('/app/service/locks')) === null, 'the empty container to be deleted')
+  // The server has looked for empty containers again once this one is gone.
+  await client.create('/later', '', { mode: 'container' })
+  await client.delete(await client.create('/later/child'))
+  await until(async () => (await text('/later')) === null, 'the next search for empty containers')
+  expect([await text('/app/service'), await text('/app/queue')]).toEqual(['value', 'value'])
+})
+
 test('a missing permission or parent is found before the first transaction', async () => {
   await using stage = await start()
   const { client, put, revert } = stage

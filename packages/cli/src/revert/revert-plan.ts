@@ -60,14 +60,15 @@ export function unreadable(path: string): CommandError {
 }
 
 /**
- * Adds a pin child to each past node that was persistent and had data, if the live node is a container or TTL node. Without a
- * persistent child, the servers would delete the reverted node.
+ * Adds a pin child to each past node that was persistent and had data, if the live node is a container or TTL node. Otherwise
+ * the servers would delete the reverted node after its last child. Its past children are no protection: clients may delete them,
+ * and they may be containers now, too.
  */
 export function addPins(then: Map<string, PastNode>, reapablePaths: readonly string[]): void {
   for (const path of reapablePaths) {
     const node = then.get(path)
     if (node?.kind !== 'persistent' || (node.data?.length ?? 0) === 0) continue
-    if (node.children.some((name) => then.get(childPath(path, name))?.kind === 'persistent')) continue
+    if (node.children.includes(PIN_NAME)) continue
     const stat = { ...node.stat, cversion: 0, numChildren: 0 }
     then.set(childPath(path, PIN_NAME), { ...node, data: new Uint8Array(0), children: [], stat })
   }
