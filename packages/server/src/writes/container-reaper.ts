@@ -21,10 +21,9 @@ export interface ContainerReaperParts {
   readonly config: Pick<ServerConfig, 'containerCheckIntervalMs' | 'containerMaxPerMinute' | 'containerMaxNeverUsedIntervalMs'>
 }
 
-/** A node that was due for deletion at the time of the search. */
+/** A node that was due for deletion at the time of the search. It has no path, because thousands of long ones could fill the heap. */
 interface Candidate {
   readonly node: number
-  readonly path: string
   readonly mzxid: number
 }
 
@@ -51,15 +50,16 @@ export class ContainerReaper {
   }
 
   private *reap(): TaskSteps {
-    const { config, logger, runtime, writes } = this.parts
+    const { config, database, logger, runtime, writes } = this.parts
     const { clock } = runtime
     yield config.containerCheckIntervalMs
     for (;;) {
       const beganMs = clock.monotonicMs()
       for (const candidate of yield* this.search()) {
         if (!this.isStillDue(candidate)) continue
-        logger.info(`Attempting to delete candidate container: ${candidate.path}`)
-        writes.submitDeleteContainer(utf8Bytes(candidate.path), candidate.mzxid, clock.nowMs(), clock.monotonicMs())
+        const path = database.tree.path(candidate.node)
+        logger.info(`Attempting to delete candidate container: ${path}`)
+        writes.submitDeleteContainer(utf8Bytes(path), candidate.mzxid, clock.nowMs(), clock.monotonicMs())
         yield MINUTE_MS / Math.max(config.containerMaxPerMinute, 1)
       }
       yield Math.max(beganMs + config.containerCheckIntervalMs - clock.monotonicMs(), 1)
@@ -78,7 +78,7 @@ export class ContainerReaper {
     const nowMs = runtime.clock.nowMs()
     let count = 0
     for (const node of reapableNodes(tree)) {
-      if (this.isDue(node, nowMs)) due.push({ node, path: tree.path(node), mzxid: tree.nodes.getNumber(node, NodeField.MZXID) })
+      if (this.isDue(node, nowMs)) due.push({ node, mzxid: tree.nodes.getNumber(node, NodeField.MZXID) })
       if (due.length >= dueMax) break
       if (++count % NODES_PER_STEP === 0) yield
     }
