@@ -372,9 +372,13 @@ test('past data are never readable under the present ACL, even if the revert fai
       ({ code }) => code,
     )
   const seen = new Set()
-  const { multi } = ZooKeeper.prototype
-  using _multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(function (this: ZooKeeper, ...args) {
-    return multi.apply(this, args).finally(async () => seen.add(await read('/app/a')).add(await read('/app/b')))
+  const multi = Reflect.get(ZooKeeper.prototype, 'multi')
+  using _multi = vi.spyOn(ZooKeeper.prototype, 'multi').mockImplementation(async function (this: ZooKeeper, ...args) {
+    try {
+      return await multi.apply(this, args)
+    } finally {
+      seen.add(await read('/app/a')).add(await read('/app/b'))
+    }
   })
   const login = ['--auth', 'digest ops:pw']
   expect(await revert('/app', then, ...login)).toMatchObject({ exitCode: 1, err: expect.stringContaining('1 of 2 nodes') })
@@ -401,9 +405,10 @@ test.each([0, 1, 2, 3])('an answer that a proxy ends after %i lines deletes noth
   await using stage = await start(ADMIN)
   await stage.put('/app/config', 'old')
   const then = stage.now()
-  await using proxy = createServer(async ({ url = '', headers: { authorization = '' } }, reply) => {
-    const text = await (await fetch(new URL(url, stage.server.adminUrl), { headers: { authorization } })).text()
-    reply.end(url.includes('zxid') ? text.split(/(?<=\n)/, count).join('') : text)
+  await using proxy = createServer(({ url = '', headers: { authorization = '' } }, reply) => {
+    void fetch(new URL(url, stage.server.adminUrl), { headers: { authorization } })
+      .then((answer) => answer.text())
+      .then((text) => reply.end(url.includes('zxid') ? text.split(/(?<=\n)/, count).join('') : text))
   }).listen(await freePort(), '127.0.0.1')
   await once(proxy, 'listening')
   const admin = `127.0.0.1:${(proxy.address() as AddressInfo).port}`
