@@ -132,3 +132,43 @@ test('a session outlasts the answers of an observer whose reports wait behind wr
   writer.old.send(...Array.from({ length: 400 }, (_, i) => ({ ...create(i + 1, `/n${i}`), data: new Uint8Array(100) })))
   expect(await lifeAfterLastAnswer(ensemble, old, sessionId)).toBeGreaterThan(TIMEOUT_MS)
 })
+
+test.each([{ isObserver: false }, { isObserver: true }])(
+  'a session outlasts the answers of a server whose reports keep arriving but fall behind: %o',
+  async ({ isObserver }) => {
+    // With this minimum, a learner that has a busy client reports every 5 ms.
+    const ensemble = await Trio.start({ syncLimit: '100', minSessionTimeout: '40' }, 1)
+    await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
+    const learnerId = isObserver ? 4 : ensemble.followerIds[0]
+    const busy = await ensemble.openSession(learnerId, TIMEOUT_MS)
+    const { old, sessionId } = await ensemble.openSession(learnerId)
+    const { world, network } = ensemble
+    const fromMs = world.nowMs
+    // The delay grows so evenly that a PING still arrives in every heartbeat.
+    const step = (xid: number) => {
+      network.delay(serverAddress(learnerId), serverAddress(ensemble.leaderId), 4 * (world.nowMs - fromMs))
+      if (!busy.old.isClosed) busy.old.send(exists(xid, '/'))
+      world.after(4, () => step(xid + 1))
+    }
+    step(1)
+    await ensemble.pass(TIMEOUT_MS / 4)
+    expect(await lifeAfterLastAnswer(ensemble, old, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+  },
+)
+
+test.each([{ isObserver: false }, { isObserver: true }])(
+  'a silent session gets no extra third on a healthy link, although rounds are in flight at every heartbeat: %o',
+  async ({ isObserver }) => {
+    const ensemble = await Trio.start({}, 1)
+    await ensemble.until(() => ensemble.log.some((line) => line.startsWith('OBSERVING in epoch')))
+    for (const id of ensemble.followerIds) ensemble.network.delay(serverAddress(id), serverAddress(ensemble.leaderId), 10)
+    const busy = await ensemble.openSession(ensemble.leaderId)
+    const { sessionId } = await ensemble.openSession(isObserver ? 4 : ensemble.followerIds[0])
+    const fromMs = ensemble.world.nowMs
+    for (let xid = 1; !isExpired(ensemble, sessionId); xid++) {
+      busy.old.send(sync(xid))
+      await ensemble.pass(8)
+    }
+    expect(ensemble.world.nowMs - fromMs).toBeLessThan(TIMEOUT_MS + TIMEOUT_MS / 6)
+  },
+)

@@ -124,6 +124,13 @@ export class Broadcast<Link extends object> {
     return true
   }
 
+  /** Begins a round at once, or after the one in flight. Returns its number. */
+  nextRound(): number {
+    const round = this.rounds.request(null)
+    this.beginRound()
+    return round
+  }
+
   /** The voter `sid` has answered a PING of this round. */
   roundAnswered(sid: number, round: number): void {
     if (!this.isAllowedToCommit || !this.rounds.answer(sid, round)) return

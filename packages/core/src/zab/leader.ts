@@ -65,7 +65,7 @@ export class Leader<Link extends object> {
   private phaseBeats = 0
   /** Null until a quorum has acknowledged NEWLEADER. */
   private broadcast: Broadcast<Link> | null = null
-  /** The confirmation round of the last `askAll`, which observers answer too. */
+  /** The confirmation round of the last heartbeat or `askAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
 
@@ -163,8 +163,9 @@ export class Leader<Link extends object> {
   }
 
   /**
-   * Like `isHeard`, but only PINGs count. On a slow link, writes keep arriving while the reports of sessions wait behind them. After a
-   * gap the PINGs must have arrived for a whole tick, because the first ones after a pause lack the last answers of I/O threads.
+   * Returns true if the learner answers each heartbeat's round before the next heartbeat. Other packets prove nothing: on a slow link,
+   * writes and old PINGs keep arriving while newer reports of sessions wait behind them. After a gap the answers must have been in time
+   * for a whole tick, because the first ones after a pause lack the last answers of I/O threads.
    */
   isReporting(link: Link): boolean {
     const learner = this.learners.get(link)
@@ -341,6 +342,8 @@ export class Leader<Link extends object> {
   /** Half a tick has passed. */
   heartbeat(): void {
     if (this.state === 'over') return
+    // A new round distinguishes the answers to this heartbeat from older ones: see `isReporting`.
+    this.commonRound = this.broadcast?.nextRound() ?? 0
     for (const [link, learner] of this.learners) this.beatLearner(link, learner)
     this.beatPartner()
     if (this.state !== 'leading') {
@@ -648,7 +651,6 @@ export class Leader<Link extends object> {
   }
 
   private pingAnswered(learner: LearnerState, round: number): void {
-    learner.unreportedBeats = 0
     learner.answeredRound = Math.max(learner.answeredRound, round)
     if (!learner.isObserver && learner.sid !== null) this.broadcast?.roundAnswered(learner.sid, round)
   }
@@ -683,7 +685,7 @@ export class Leader<Link extends object> {
   // Heartbeats and timeouts.
 
   private beatLearner(link: Link, learner: LearnerState): void {
-    learner.beat()
+    learner.beat(this.commonRound)
     if (learner.owesPackets && learner.silentBeats > this.silenceLimitBeats(learner)) {
       this.close(link, `it has been silent for ${(learner.silentBeats * this.heartbeatMs).toFixed(0)} ms`)
     } else if (learner.phase === 'broadcast' && learner.proposalAgeBeats > this.options.syncLimitTicks * 2) {

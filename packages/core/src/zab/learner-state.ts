@@ -23,9 +23,9 @@ export class LearnerState {
   isObserver = false
   /** Heartbeats since the last packet from the learner, or since the last progress of its synchronisation. */
   silentBeats = 0
-  /** Heartbeats since the learner's last PING, which reports its active sessions. */
-  unreportedBeats = 0
-  /** Heartbeats since the PINGs last failed to arrive. */
+  /** The round of the last heartbeat. The learner's answer, which reports its active sessions, is due at the next one. */
+  private dueRound = 0
+  /** Heartbeats since that answer was last overdue. */
   beatsSinceGap: number = Number.POSITIVE_INFINITY
   /** Until this tick the learner counts as active for the leader's own quorum. */
   deadlineTick: number
@@ -84,11 +84,11 @@ export class LearnerState {
     this.nextZxid = 0
   }
 
-  /** One heartbeat passes. */
-  beat(): void {
+  /** One heartbeat passes. It asks for an answer to `round`; an observer master has no rounds. */
+  beat(round = 0): void {
     this.silentBeats++
-    this.unreportedBeats++
-    this.beatsSinceGap = this.unreportedBeats < 2 ? this.beatsSinceGap + 1 : 0
+    this.beatsSinceGap = this.answeredRound >= this.dueRound ? this.beatsSinceGap + 1 : 0
+    this.dueRound = round
     this.watchedBeats++
     this.nextBeats++
   }

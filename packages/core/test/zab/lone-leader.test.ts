@@ -136,9 +136,10 @@ test('a leader that loses its follower continues in its epoch, and first commits
   expect(bench.take()).toEqual([])
   bench.beat()
   bench.write(3)
-  expect(bench.take()).toEqual(['commit 2.2', 'commit 2.3'])
+  expect(bench.take()).toEqual(['commit 2.2', 'round 1 confirmed', 'round due', 'commit 2.3'])
   bench.beat(40)
-  expect(bench.take()).toEqual([])
+  // The leader alone confirms the round of each heartbeat.
+  expect(bench.take()).toEqual(Array.from({ length: 40 }, (_, i) => `round ${i + 2} confirmed`))
 })
 
 test('when the oracle withdraws its permission, commits stop and the leader resigns within a tick', () => {
