@@ -114,6 +114,8 @@ export class FastLeaderElection {
   private readonly outsiders: Outsiders
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
+  /** The outcome under which this server last served; null if it never has. */
+  private lastServed: CurrentVote | null = null
   /** The last notification of a leader about itself since this server began to serve. */
   private announced: Vote | null = null
   /**
@@ -304,6 +306,7 @@ export class FastLeaderElection {
     // The disk has the leader's history now, and the next role may begin without an election.
     this.newDisk = null
     this.outcome = { ...this.outcome, peerEpoch: epoch }
+    this.lastServed = this.outcome
   }
 
   /** Ends this object's work. It sends nothing more. */
@@ -659,10 +662,14 @@ export class FastLeaderElection {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
     if (this.mayLackPromises) return null
     const { committed } = this.electorate
+    // A leader keeps announcing the zxid with which it was elected. But if it established its epoch, it has all writes of that epoch.
+    const { lastServed } = this
+    const isEstablished =
+      lastServed?.leader === vote.leader && lastServed.round === vote.round && lastServed.peerEpoch === vote.peerEpoch
     const mayFollow = (id: number): boolean => {
       const ballot = this.ballots.voteOf(id)
       if (ballot?.state !== PeerState.looking) return this.settled.voteOf(id)?.leader === vote.leader
-      return !beats({ ...ballot, leader: vote.leader }, vote, () => 1)
+      return isEstablished ? ballot.peerEpoch <= vote.peerEpoch : !beats({ ...ballot, leader: vote.leader }, vote, () => 1)
     }
     const supporters = new Set([...committed.voters].filter((id) => id === vote.leader || mayFollow(id)))
     return supporters.has(this.serverId) && committed.containsQuorum(supporters) ? supporters : null

@@ -89,3 +89,19 @@ test('after a second, a server joins a winner that needs it for a quorum, unless
     PeerState.looking,
   ])
 })
+
+test.each([
+  { what: 'still leads the epoch of its writes', electionEpoch: 1, ownEpoch: 2, state: PeerState.following },
+  { what: 'was elected again without its writes', electionEpoch: 2, ownEpoch: 2, state: PeerState.looking },
+  { what: 'leads an epoch before that of its writes', electionEpoch: 1, ownEpoch: 3, state: PeerState.looking },
+])('a server rejoins its former leader unless it is ahead: the leader $what', ({ electionEpoch, ownEpoch, state }) => {
+  const subject = makeElection(1, majorityOf(3))
+  const { election } = subject
+  election.lookForLeader(5, 1, 0)
+  election.notification(3, notify(3, { zxid: 5, peerEpoch: 1 }), 0)
+  runUntil(subject, 200)
+  election.synchronised(2)
+  election.lookForLeader(ownEpoch * 2 ** 32 + 4, ownEpoch, 1000)
+  election.notification(3, notify(3, { state: PeerState.leading, zxid: 5, peerEpoch: 2, electionEpoch }), 2000)
+  expect(election.state).toBe(state)
+})
