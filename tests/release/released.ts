@@ -39,6 +39,9 @@ export class CleanMachine implements Disposable {
       symlinkSync(execFileSync('sh', ['-c', `command -v ${name}`], { encoding: 'utf8' }).trim(), join(programs, name))
     }
     const settings = isOnline ? ['registry', 'cache', 'userconfig', 'cafile'].map(npmSetting) : []
+    // A registry behind a proxy may need an authority that only this variable names.
+    const authorities = process.env['NODE_EXTRA_CA_CERTS']
+    if (isOnline && authorities !== undefined) settings.push(['NODE_EXTRA_CA_CERTS', authorities])
     this.environment = { PATH: `${programs}:/usr/bin:/bin`, HOME: this.home, USER: 'tester', ...Object.fromEntries(settings) }
   }
 
