@@ -383,7 +383,7 @@ test('move-leader sends no login to an unnamed port that does not answer as a me
 
 /** Leads this process's connections to port 8080 to another port, because a test cannot own the default one. */
 function divertDefaultAdminPort(port: number | string): void {
-  const { connect } = Socket.prototype
+  const connect = Reflect.get(Socket.prototype, 'connect')
   const spy = vi.spyOn(Socket.prototype, 'connect').mockImplementation(function (this: Socket, ...args: unknown[]) {
     const options = args.flat()[0] as { port?: number }
     if (Number(options.port) === 8080) Object.assign(options, { host: '127.0.0.1', port: Number(port) })

@@ -34,7 +34,7 @@ test.each([20, 400])('a session outlasts the last answer of a follower that wake
 test('a session outlasts the last answer of a leader whose main thread wakes first from a short pause', async () => {
   const ensemble = await Trio.start({ ioThreads: '1', tickTime: '500' })
   const prototype = IoThread.prototype as unknown as { report(): void }
-  const { report } = prototype
+  const report = Reflect.get(prototype, 'report')
   const late = vi.spyOn(prototype, 'report').mockImplementationOnce(function (this: object) {
     ensemble.node(ensemble.leaderId).machine.after(30, () => report.call(this))
   })
