@@ -168,6 +168,23 @@ test.each(DELETIONS)('a member whose %s were deleted does not win (rule lost-log
   await expectTheWrite(trio)
 })
 
+test('a member whose logs were deleted does not win although nothing was written in its epoch', async () => {
+  const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
+  await write(trio, '/acknowledged')
+  await trio.pass(2000)
+  trio.node(3).killProcess()
+  await allServe(trio, 1, 2)
+  await trio.pass(5000)
+  for (const id of [1, 2]) trio.node(id).killProcess()
+  deleteFiles(trio, 2, /^log\./)
+
+  for (const id of [2, 3]) trio.node(id).start()
+  await trio.pass(5000)
+  trio.node(1).start()
+
+  await expectTheWrite(trio)
+})
+
 test('members whose logs and snapshots were all deleted start an empty ensemble', async () => {
   const trio = await Trio.start({ tickTime: '2000', dataLogDir: '/logs' })
   await write(trio, '/early')

@@ -132,7 +132,8 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       parts.journal?.noteCurrent({
         zxid: Math.max(database.lastZxid, parts.receivedZxid?.() ?? 0),
         timeMs,
-        committedZxid: database.lastZxid,
+        // The start of an epoch would not show whether deleted logs had transactions.
+        committedZxid: database.lastTransactionZxid,
       })
     const needsLeader = parts.onMoved !== undefined
     const leases = new SessionLeases({
