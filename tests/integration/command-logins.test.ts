@@ -74,7 +74,8 @@ test('several standalone servers are not taken for one ensemble', async () => {
   await using other = await ServerFixture.start(ADMIN)
   const both = `${one.port},127.0.0.1:${other.port}`
   const problem = expect.stringContaining('run standalone, and each has its own data')
-  expect(await run(both, {}, 'status', '--wait')).toMatchObject({ code: 1, out: problem })
+  // Scripts may wait for several independent servers in one call, so this is only a warning.
+  expect(await run(both, {}, 'status', '--wait')).toMatchObject({ code: 0, out: problem })
   expect(JSON.parse((await run(both, {}, 'doctor', '--json')).out).findings).toContainEqual(
     expect.objectContaining({ check: 'leader', severity: 'warning', problem }),
   )

@@ -80,7 +80,6 @@ async function untilInSync(
     const mayStart = unknownPolls < STARTING_POLLS && unknown.every(({ facts }) => facts.place.secure !== undefined)
     if (hasQuorum && (areOthersUnknown(standing) || !mayStart))
       return { standing, problem: 'Cannot wait for members that are unknown.' }
-    if (separateServersText(ensemble.members) !== null) return { standing, problem: 'Not in sync: the servers are no ensemble.' }
     if (standing.difference !== null) return { standing, problem: "Not in sync: the members' data differ." }
     const behind = members.filter(
       (member) => member.isMember && !(isReliable(member) && hasCaughtUp(member, leader, earlierZxid)),
