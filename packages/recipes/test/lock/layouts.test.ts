@@ -36,7 +36,8 @@ test('with the kazoo layout, nodes have the names that kazoo recognizes', async 
 })
 
 test.each(['kazoo', 'curator'] as const)('directories are persistent only for kazoo, which needs that (%s)', async (layout) => {
-  await using world = await World.start()
+  // Settings select our server also in the run against Apache's, which cannot report a node's type.
+  await using world = await World.start({})
   const zk = await world.client()
   await new Lock(zk, '/lock', { layout }).acquire()
   await new ReadWriteLock(zk, '/read', { layout }).read.acquire()
