@@ -96,7 +96,8 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const restoreLimits = hasSmallLimits(seed) ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
   if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
-  if (settings.snapshotPauseMs !== undefined) slowSnapshots(simulation.world, settings.snapshotPauseMs)
+  if (settings.snapshotPauseMs !== undefined)
+    slowSnapshots(simulation.world, settings.snapshotPauseMs, settings.keepsSlowSlices === true && hasSmallLimits(seed))
   const restoreWindow = settings.windowLength === undefined ? null : shrinkWindow(settings.windowLength)
   const restoreCost = settings.writeCost === undefined ? null : inflateWrites(settings.writeCost)
   const restoreAudits = settings.isAudited === true ? listenToAudits() : null

@@ -87,8 +87,8 @@ export function inflateWrites(cost: number): () => void {
 }
 
 /** Makes a snapshot take seconds, so that it lasts across elections. */
-export function slowSnapshots(world: World, snapshotPauseMs: number): void {
-  world.limits = { ...world.limits, snapshotPauseMs, snapshotSliceBytes: 1 }
+export function slowSnapshots(world: World, snapshotPauseMs: number, keepsSlices: boolean): void {
+  world.limits = { ...world.limits, snapshotPauseMs, ...(!keepsSlices && { snapshotSliceBytes: 1 }) }
 }
 
 /** Ends each epoch before the counter reaches `counterMax`, instead of after four billion transactions. */

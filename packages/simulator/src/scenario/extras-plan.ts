@@ -84,7 +84,9 @@ function withNarrowLinks(random: SeededRandom, scenario: Scenario): Scenario {
 }
 
 function withSlowSnapshots(random: SeededRandom, scenario: Scenario): Scenario {
-  return withSettings({ ...scenario, snapCount: random.pick([6, 20]) }, { snapshotPauseMs: random.pick([100, 300, 900]) })
+  const snapCount = random.pick([6, 20])
+  // A learner must store its leader's snapshot within `initLimit`, which one node in each delayed slice would exceed.
+  return withSettings({ ...scenario, snapCount }, { snapshotPauseMs: random.pick([100, 300, 900]), keepsSlowSlices: true })
 }
 
 /** A leader is cut off, logs writes that never commit, and applies them in read-only mode while it writes a snapshot. */

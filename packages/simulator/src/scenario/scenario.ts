@@ -195,6 +195,8 @@ export interface Settings {
   readonly isLeaderIdle?: boolean
   /** A snapshot that nobody waits for sleeps this long after each node. */
   readonly snapshotPauseMs?: number
+  /** Slices that `shrinkLimits` has already slowed down keep their size. Otherwise `snapshotPauseMs` makes each slice one node. */
+  readonly keepsSlowSlices?: boolean
 }
 
 /** A writer connects to each of `servers`, and sends all its writes `waitMs` later. Every member has a quiet reader. */
