@@ -1,3 +1,4 @@
+import { Op } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { SessionRefusedError } from '../support/raw-client.ts'
 import { RawCreateMode } from '../support/raw-records.ts'
@@ -29,6 +30,14 @@ test('A local session reads and writes, but costs no transaction and owns no eph
   const nodes = await ensemble.connect(leader)
   // Two successful creates took one zxid each, and the session took none.
   expect((await nodes.exists(`/written-by-${follower}`))?.czxid).toBe(0x100000002)
+})
+
+test('The server ends the connection of a local session that is closed behind a write', async () => {
+  // Otherwise the scan for idle connections would end it after a few seconds.
+  await using ensemble = await EnsembleFixture.start(3, { properties: { ...LOCAL, 'nio.sessionlessCnxnTimeout': 600_000 } })
+  const client = await ensemble.connect(1)
+  await Promise.all([client.create('/last', ''), client.request(Op.closeSession)])
+  await expect.poll(() => client.isClosed, { timeout: 20_000 }).toBe(true)
 })
 
 test('A local session can be resumed on its own server, and is expired on others', async () => {

@@ -346,6 +346,8 @@ export class RequestReader {
       this.router.answerDeferred(connection, deferredRead)
       share.handled(deferredRead.op, deferredRead.frameLength)
       queue.dropFrame()
+      // The closeSession of a local session could not end the connection while its own frame was still queued.
+      if (connection.isClosedByClient) this.endIfDone(connection)
     }
   }
 
