@@ -536,7 +536,7 @@ export class FastLeaderElection {
   }
 
   private take({ from, vote }: Received, nowMs: number): void {
-    if (this.mayLackPromises && this.showsProposalOutdated(from, vote)) {
+    if (this.forgetsBestCandidate(from, vote) || (this.mayLackPromises && this.showsProposalOutdated(from, vote))) {
       this.phase = 'gathering'
       this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
     }
@@ -573,6 +573,17 @@ export class FastLeaderElection {
   private showsProposalOutdated(from: number, { state, leader, peerEpoch }: CastVote): boolean {
     const { proposal } = this
     return state === PeerState.leading && leader === from && leader === proposal.leader && peerEpoch > proposal.peerEpoch
+  }
+
+  /**
+   * A server with a new disk would wait forever for a best candidate whose history is gone. So it forgets what it has heard, as a
+   * restart would, and must hear the voters again. Returns true if it did.
+   */
+  private forgetsBestCandidate(from: number, vote: CastVote): boolean {
+    if (vote.state !== PeerState.looking || vote.zxid === UNTRUSTED_ZXID || this.newDisk?.isBestGone(from, vote) !== true)
+      return false
+    this.newDisk = new NewDisk(this.serverId, true)
+    return true
   }
 
   /**

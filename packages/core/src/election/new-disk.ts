@@ -47,6 +47,14 @@ export class NewDisk {
     if (this.best === null || beats(vote, this.best, () => 1)) this.best = vote
   }
 
+  /**
+   * Whether the best candidate itself now votes for a worse history, as after an operator has emptied its foreign disk. A voter
+   * that looks for a leader never does that while it stands for election with its own.
+   */
+  isBestGone(from: number, vote: Vote): boolean {
+    return this.best?.leader === from && isAhead(this.best, { ...vote, leader: from })
+  }
+
   /** Whether a vote for this candidate counts. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (this.best === null && isOfNewDisk(vote)) return !this.hadHistory

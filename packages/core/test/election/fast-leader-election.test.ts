@@ -764,6 +764,26 @@ test('a server with a new disk supports no candidate that is behind a voter it h
   expect(election.state).toBe(LOOKING)
 })
 
+test('a server with a new disk hears all voters again if the best candidate has lost its history', () => {
+  const { election, effects } = lookingServer(2)
+  election.notification(1, notify(1, { zxid: 9, peerEpoch: 4 }), 0)
+  election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 0)
+  effects.take()
+  election.notification(1, notify(1), 10)
+  expect(effects.take()).toContain('to 3: LOOKING 2 zxid 0 epoch 0 round 2')
+  expect(election.awaitedVoters).toEqual([3])
+  election.notification(3, notify(3, { zxid: 4, peerEpoch: 1, electionEpoch: 2 }), 20)
+  election.timer(effects.dueMs, true)
+  expect([election.state, election.currentVote.leader]).toEqual([FOLLOWING, 3])
+})
+
+test('a server with a new disk stays in its round if the best candidate yields to one with the same history', () => {
+  const { election } = lookingServer(2)
+  election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 0)
+  election.notification(3, notify(1, { zxid: 4, peerEpoch: 1 }), 10)
+  expect(election.round).toBe(1)
+})
+
 test('a server with a new disk supports a leader of an empty epoch that has restarted with a lower zxid', () => {
   const { election } = lookingServer(3)
   election.notification(2, notify(1, { zxid: 0x300000000, peerEpoch: 3 }), 0)

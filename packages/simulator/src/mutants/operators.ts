@@ -1,11 +1,11 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, EphemeralMarks, Leader } from '@tskeeper/core'
+import { beginSnapshot, type Database, EphemeralMarks, FastLeaderElection, Leader } from '@tskeeper/core'
 import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { insteadOf } from '../probe/instead-of.ts'
 import { hasSmallLimits } from '../run/small-limits.ts'
-import { DEFAULT_INTENSITY, makeScenario } from '../scenario/make-scenario.ts'
+import { DEFAULT_INTENSITY, makeScenario, makeWithoutOperators } from '../scenario/make-scenario.ts'
 import type { Fault, Scenario } from '../scenario/scenario.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -32,6 +32,16 @@ const BUGS: readonly Omit<Mutant, 'needsOperators'>[] = [
         function (this: MemoryDisk, path: string): unknown {
           return !/\/(served-alone|memberId)$/.test(path) && own.call(this, path)
         },
+    ),
+  },
+  {
+    scenarioOf: foreignBesideNewDisk,
+    ...mutant(
+      'new-disk-never-forgets',
+      'a member with an empty disk waits for a foreign history that the operator has removed',
+      FastLeaderElection,
+      'forgetsBestCandidate',
+      () => () => false,
     ),
   },
   mutant(
@@ -124,7 +134,7 @@ export const OPERATORS: readonly Mutant[] = BUGS.map((bug) => ({ ...bug, needsOp
  * is down.
  */
 function copyOfStaleDisk(seed: number): Scenario {
-  const scenario = makeScenario(seed, DEFAULT_INTENSITY, 0)
+  const scenario = makeWithoutOperators(seed, DEFAULT_INTENSITY)
   if (scenario.voterCount !== 3) return scenario
   const faults: Fault[] = [
     { kind: 'kill', server: 1, atMs: 1000, durationMs: 1100 },
@@ -132,4 +142,15 @@ function copyOfStaleDisk(seed: number): Scenario {
     { kind: 'copied-disk', server: 2, source: 1, isSwapped: false, atMs: 2001, durationMs: 100 },
   ]
   return { ...scenario, faults, calmMs: Math.max(scenario.calmMs, 5000) }
+}
+
+/** Every quorum needs server 2, whose disk is new. It hears of server 1's foreign history before the operator empties that disk. */
+function foreignBesideNewDisk(seed: number): Scenario {
+  const scenario = makeWithoutOperators(seed, DEFAULT_INTENSITY)
+  if (scenario.voterCount !== 3 || scenario.isReconfigEnabled || scenario.traits.isReadOnlyServed) return scenario
+  const faults: Fault[] = [
+    { kind: 'empty-disk', server: 2, atMs: 1000, durationMs: 600 },
+    { kind: 'foreign-disk', server: 1, epochsAhead: 3, atMs: 1400, durationMs: 150 },
+  ]
+  return { ...scenario, faults, traits: { ...scenario.traits, hierarchy: { groups: [[2], [1, 3]], weights: [1, 1, 2] } } }
 }

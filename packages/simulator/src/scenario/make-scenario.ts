@@ -126,7 +126,8 @@ export function withoutFaults(scenario: Scenario): Scenario {
   return { ...scenario, faults: [], isReconfigEnabled: false }
 }
 
-function makeWithoutOperators(seed: number, intensity: Intensity): Scenario {
+/** A scenario without operators, and without the stricter expectations of the special scenarios. */
+export function makeWithoutOperators(seed: number, intensity: Intensity): Scenario {
   const random = new SeededRandom(seed * 4 + TRAITS_STREAM)
   const drawn = makeUsualScenario(seed, intensity)
   const scenario = random.next() < ALONE_RATE ? withSteadyWriters(standingAlone(drawn)) : drawn
