@@ -1,7 +1,6 @@
 import { type Acl, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
-import type { DirectoryMode } from './layout.ts'
 
 /**
  * The name of the pin: a persistent child that keeps servers from deleting a container that holds a value. The client leaves it
@@ -38,18 +37,18 @@ export function checkDirectory(path: string): string {
 /**
  * Creates a node and its missing ancestors with `acl`. They are containers, which servers delete some time after their last
  * child, so a recipe leaves nothing behind. On servers without containers they are persistent. Existing nodes are not changed. An
- * empty path means the client's root. `mode` applies to the node itself.
+ * empty path means the client's root.
  */
 export async function ensureDirectory(
   zk: ZooKeeper,
   path: string,
   acl: readonly Acl[],
   signal: AbortSignal | null,
-  mode: DirectoryMode = 'container',
 ): Promise<void> {
   if (path === '') return ensureRoot(zk, acl, signal)
-  const create = mode === 'container' ? createDirectory : createPersistentDirectory
-  await inDirectory(zk, parentOf(path), acl, signal, () => persevereAcrossSessions(zk, signal, () => create(zk, path, acl)))
+  await inDirectory(zk, parentOf(path), acl, signal, () =>
+    persevereAcrossSessions(zk, signal, () => createDirectory(zk, path, acl)),
+  )
 }
 
 /** Runs `create`, which creates a child of the directory. If that rejects with `NO_NODE`, creates the directory and runs it again. */
@@ -59,16 +58,15 @@ export async function inDirectory<T>(
   acl: readonly Acl[],
   signal: AbortSignal | null,
   create: () => Promise<T>,
-  mode: DirectoryMode = 'container',
 ): Promise<T> {
   for (let isNew = false; ; isNew = true) {
     try {
       const created = await create()
-      if (isNew && directory !== '' && mode === 'container') void pinIfWritten(zk, directory, acl)
+      if (isNew && directory !== '') void pinIfWritten(zk, directory, acl)
       return created
     } catch (error) {
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
-      await ensureDirectory(zk, directory, acl, signal, mode)
+      await ensureDirectory(zk, directory, acl, signal)
     }
   }
 }

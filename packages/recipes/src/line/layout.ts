@@ -3,9 +3,6 @@
 
 import { ZooKeeperError } from '@tskeeper/client'
 
-/** The mode of a directory that a recipe creates. */
-export type DirectoryMode = 'container' | 'persistent'
-
 /** The libraries whose layouts the recipes support. Curator's is also go-zookeeper's, and Apache's own recipes read it. */
 export type Layout = 'curator' | 'kazoo'
 
@@ -13,18 +10,17 @@ export type Layout = 'curator' | 'kazoo'
 export interface LayoutOptions {
   /**
    * `curator` by default. Recipes recognize and wait for the nodes of both layouts. kazoo recognizes only its own, so use `kazoo`
-   * if kazoo clients take part. The recipe's directory is then persistent, because kazoo fails if it disappears.
+   * if kazoo clients take part. Create the recipe's directory yourself first, because kazoo fails if a container disappears.
    *
    * Alternatively, change the Python program: `Lock(path, extra_lock_patterns=["lock-"])`.
    */
   readonly layout?: Layout
 }
 
-/** The name marker of this recipe's nodes, the markers of all nodes in the same line, and the mode of their directory. */
+/** The name marker of this recipe's nodes, and the markers of all nodes in the same line. */
 export interface Kinds {
   readonly kind: string
   readonly kinds: readonly string[]
-  readonly directoryMode: DirectoryMode
 }
 
 /** The marker of kazoo's exclusive locks and elections, and of the write side of its read/write locks. */
@@ -50,12 +46,7 @@ export const LEASES = 'leases'
 
 /** Returns the markers of an exclusive lock or election. `curatorKind` is its marker in Curator's layout. */
 export function exclusiveKinds(options: LayoutOptions, curatorKind: string): Kinds {
-  return { kind: isKazoo(options) ? KAZOO_LOCK : curatorKind, kinds: LINE_KINDS, directoryMode: directoryModeOf(options) }
-}
-
-/** kazoo's recipes create their directory only once, and fail from then on if the servers delete it. */
-export function directoryModeOf(options: LayoutOptions): DirectoryMode {
-  return isKazoo(options) ? 'persistent' : 'container'
+  return { kind: isKazoo(options) ? KAZOO_LOCK : curatorKind, kinds: LINE_KINDS }
 }
 
 /** Whether the options select kazoo's layout. Throws for an unknown layout. */

@@ -9,7 +9,7 @@ import { unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { childPath, listDirectory, nameOf } from './directory.ts'
-import { type DirectoryMode, LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
+import { LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
 import { createProtected, deleteInSession } from './protected-create.ts'
 import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
@@ -24,7 +24,6 @@ export interface LineOptions {
   readonly acl: readonly Acl[]
   /** The recipe's class, if recipes of other classes share the line. */
   readonly recipe?: string
-  readonly directoryMode?: DirectoryMode
 }
 
 /** Finds the node that the node at `index` of a sorted line must wait for, or null if it need not wait. */

@@ -20,7 +20,6 @@ import {
 } from '../session/persevere.ts'
 import { watchSession, withinSession } from '../session/session-watch.ts'
 import { childPath, inDirectory } from './directory.ts'
-import type { DirectoryMode } from './layout.ts'
 import { SameNode } from './same-node.ts'
 
 /** The modes that `createProtected` supports. */
@@ -34,7 +33,6 @@ export interface ProtectedCreate {
   readonly data: DataInput
   readonly acl: readonly Acl[]
   readonly mode: ProtectedMode
-  readonly directoryMode?: DirectoryMode
   /** Records the create, if the caller's error must report it. */
   readonly changes?: Changes
 }
@@ -60,7 +58,7 @@ export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): P
   }
   for (let failures = 1; ; failures += 1) {
     try {
-      return await inDirectory(zk, directory, acl, null, attempt, create.directoryMode)
+      return await inDirectory(zk, directory, acl, null, attempt)
     } catch (error) {
       if (isSessionOver(error)) await untilConnected(zk, null)
       else if (isTransient(error)) await recover(zk, null, failures)

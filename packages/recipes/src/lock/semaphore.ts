@@ -2,16 +2,7 @@ import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client
 import { ASKS, acquiringWith, checkRecipe, checks, count, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
-import {
-  directoryModeOf,
-  isKazoo,
-  KAZOO_LOCK,
-  type LayoutOptions,
-  LEASE,
-  LEASES,
-  LINE_KINDS,
-  SOLE_LEASE,
-} from '../line/layout.ts'
+import { isKazoo, KAZOO_LOCK, type LayoutOptions, LEASE, LEASES, LINE_KINDS, SOLE_LEASE } from '../line/layout.ts'
 import {
   isPlaceLost,
   type LineOptions,
@@ -101,7 +92,6 @@ export class Semaphore {
     this.#lock = new Lock(zk, lock, { acl, ...(this.#isKazoo ? { layout: 'kazoo' } : {}) })
     this.#line = {
       directory: leases,
-      directoryMode: directoryModeOf(options),
       kind: this.permitsMax === 1 ? SOLE_LEASE : LEASE,
       kinds: [LEASE],
       data: options.data ?? '',
@@ -134,7 +124,7 @@ export class Semaphore {
       if (turn === null) return null
       await using _ = forThisBlock(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-      await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal, this.#line.directoryMode)
+      await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
       return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
         if (error instanceof PlaceLostError) return null
         throw error
@@ -205,7 +195,7 @@ export class Semaphore {
     for (;;) {
       const leases = await watchChildren(this.#zk, this.#line.directory, signal)
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
-      if (leases === null) await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal, this.#line.directoryMode)
+      if (leases === null) await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
       else if (this.#count(leases.value) + permits <= this.permitsMax) return
       else await firstOf(signal, [leases.changed, lost])
     }

@@ -35,19 +35,24 @@ test('with the kazoo layout, nodes have the names that kazoo recognizes', async 
   expect(await zk.exists('/semaphore-__lock__')).not.toBe(null)
 })
 
-test.each(['kazoo', 'curator'] as const)('directories are persistent only for kazoo, which needs that (%s)', async (layout) => {
-  // Settings select our server also in the run against Apache's, which cannot report a node's type.
-  await using world = await World.start({})
-  const zk = await world.client()
-  await new Lock(zk, '/lock', { layout }).acquire()
-  await new ReadWriteLock(zk, '/read', { layout }).read.acquire()
-  await new Semaphore(zk, '/waited', { permitsMax: 2, layout }).acquire()
-  await new Semaphore(zk, '/tried', { permitsMax: 2, layout }).tryAcquire()
-  await using latch = new LeaderLatch(zk, '/latch', { layout })
-  await latch.whenLeading()
-  const paths = ['/lock', '/read', '/waited', '/tried', '/latch']
-  expect(await Promise.all(paths.map((path) => zk.isContainer(path)))).toEqual(paths.map(() => layout === 'curator'))
-})
+test.each(['kazoo', 'curator'] as const)(
+  'directories are containers, unless the program has created them (%s)',
+  async (layout) => {
+    // Settings select our server also in the run against Apache's, which cannot report a node's type.
+    await using world = await World.start({})
+    const zk = await world.client()
+    await new Lock(zk, '/lock', { layout }).acquire()
+    await new ReadWriteLock(zk, '/read', { layout }).read.acquire()
+    await new Semaphore(zk, '/waited', { permitsMax: 2, layout }).acquire()
+    await new Semaphore(zk, '/tried', { permitsMax: 2, layout }).tryAcquire()
+    await using latch = new LeaderLatch(zk, '/latch', { layout })
+    await latch.whenLeading()
+    await zk.create('/own', '')
+    await new Lock(zk, '/own', { layout }).acquire()
+    const paths = ['/lock', '/read', '/waited', '/tried', '/latch', '/own']
+    expect(await Promise.all(paths.map((path) => zk.isContainer(path)))).toEqual(paths.map((path) => path !== '/own'))
+  },
+)
 
 test('an unknown layout is refused, and the error lists the valid ones', async () => {
   await using world = await World.start()
