@@ -404,7 +404,7 @@ test('restore without a named server sends no login to another program on port 8
   divertDefaultAdminPort((program.address() as AddressInfo).port)
   const { code, error } = await run(null, LOGIN, 'restore', backup, '--yes')
   expect([code, logins]).toEqual([1, ['ip']])
-  expect(error).toContain('localhost:8080 is not the admin port of a server')
+  expect(error).toContain('localhost:8080 is not the admin port of a tskeeper server')
 })
 
 test('restore without a named server keeps to port 8080, and warns if zoo.cfg has another server', async () => {
@@ -420,9 +420,20 @@ test('restore without a named server keeps to port 8080, and warns if zoo.cfg ha
   }
   expect(await restore({ clientPort: server.port })).toMatchObject({ code: 0, error: '' })
   expect(admin.sent).toContain('a-secret')
-  const error = expect.stringMatching(/^Warning: the restore goes to localhost:8080, which may not be the server in .*zoo\.cfg/)
+  const error = expect.stringMatching(/^Warning: the command goes to localhost:8080, which may not be the server in .*zoo\.cfg/)
   expect(await restore({ clientPort: await freePort() })).toMatchObject({ code: 0, error })
   expect(await restore({ clientPort: server.port, 'admin.serverPort': await freePort() })).toMatchObject({ code: 0, error })
+})
+
+test('move-leader without a named server keeps to port 8080, and warns if zoo.cfg has another server', async () => {
+  await using server = await ServerFixture.start({ ...ADMIN, ...superUser('a-secret') })
+  const directory = temporary()
+  const admin = await relay(new URL(server.adminUrl).port)
+  divertDefaultAdminPort(admin.port)
+  writeConfig(directory, { clientPort: await freePort(), 'admin.serverPort': await freePort() })
+  const { error } = await run(null, { ...LOGIN, ZOOCFGDIR: directory }, 'move-leader')
+  expect(error).toContain('Warning: the command goes to localhost:8080, which may not be the server in')
+  expect(admin.sent).toContain('/commands/move_leader')
 })
 
 test("another ensemble that has taken the admin port of this machine's stopped server is not taken for it", async () => {
@@ -441,7 +452,7 @@ test("another ensemble that has taken the admin port of this machine's stopped s
     const directory = temporary()
     writeFileSync(join(directory, 'myid'), '1')
     writeConfig(directory, { ...settings, initLimit: 5, syncLimit: 2, 'admin.serverPort': admin.port })
-    for (const words of [['status'], ['backup', 'file'], ['move-leader']]) {
+    for (const words of [['status'], ['backup', 'file']]) {
       const { code, out, error } = await run(null, { ...LOGIN, ZOOCFGDIR: directory }, ...words)
       expect.soft([words, code, out + error]).toEqual([words, 1, expect.stringMatching(/connection refused|another server/)])
     }

@@ -3,7 +3,7 @@
 
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Membership, parseMembershipText } from '@tskeeper/server/tools'
-import { adminAddress } from './admin-client.ts'
+import { adminAddress, askAdmin } from './admin-client.ts'
 import { DEFAULT_CLIENT_ADDRESS, SERVER_VARIABLE, serverVariable, type Target } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { listItems } from './command-line.ts'
@@ -13,7 +13,7 @@ import type { Environment } from './environment.ts'
 import { askEnsemble, type Ensemble, type Start } from './members/ask-ensemble.ts'
 import { problemAt } from './members/ask-member.ts'
 import { capital, type MemberFacts, whyNot } from './members/facts.ts'
-import { clientAddresses, type HostPort, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
+import { clientAddresses, type HostPort, hasPortOf, type KnownPlace, type Place, placesOf } from './members/member-places.ts'
 
 const DEFAULT_ADMIN_ADDRESS = 'localhost:8080'
 const MEMBERSHIP_TIMEOUT_MS = 4000
@@ -106,7 +106,7 @@ export function ownStart(own: OwnFile): Start {
 }
 
 /** Begins with the server in this machine's zoo.cfg. Null if there is no such file, or if this user cannot load it. */
-export function usualStart(environment: Environment): Start | null {
+function usualStart(environment: Environment): Start | null {
   const path = usualConfigPath(environment)
   const own = path === null ? null : readOwnFile(path, environment)
   return own?.config == null ? null : ownStart(own)
@@ -178,20 +178,11 @@ export function whyNoAdmin(member: MemberFacts): string {
 /**
  * The target of a command that changes something: the admin ports that the user named, or the verified ones of the named members,
  * which forward such commands to their leader. Throws a `CommandError` if there is none. `option` is the source of `admin`.
- * If no server is named, `unnamedStart` takes precedence over the default admin port.
  */
-export async function adminTarget(
-  target: Target,
-  environment: Environment,
-  option = '--admin',
-  unnamedStart?: typeof usualStart,
-): Promise<AdminTarget> {
+export async function adminTarget(target: Target, environment: Environment, option = '--admin'): Promise<AdminTarget> {
   const { server = [], admin } = target
   const connector = await Connector.open(target, environment, option)
-  const start =
-    server.length === 0 && admin !== undefined
-      ? null
-      : ((await namedStart(target, environment)) ?? unnamedStart?.(environment) ?? null)
+  const start = server.length === 0 && admin !== undefined ? null : await namedStart(target, environment)
   if (start === null) {
     const items = listItems(admin ?? [DEFAULT_ADMIN_ADDRESS])
     const servers = (items.length === 0 ? [''] : items).map((text) => adminAddress(text, option))
@@ -202,4 +193,21 @@ export async function adminTarget(
   const servers = named.flatMap((member) => (member.isAdminVerified ? (adminOf(member) ?? []) : []))
   if (servers.length === 0) throw new CommandError(named.map(whyNoAdmin).join('\n'))
   return { servers, connector, isDefault: false }
+}
+
+/**
+ * Runs before a login is sent to the default admin port, because other programs often have that port. Unlike `backup`, a command
+ * that changes something never prefers the server in zoo.cfg: a script of an earlier release would then act on another ensemble
+ * than before. `usage` is the command as far as the address, such as `restore BACKUP`.
+ */
+export async function checkDefaultServer(server: URL, { anonymous, environment }: Connector, usage: string): Promise<void> {
+  const { fields } = await askAdmin(server, 'diagnosis', anonymous)
+  const advice = `Name the server with its client port, as in tskeeper ${usage} zk1:2181, or with --admin`
+  if (fields['command'] !== 'diagnosis')
+    throw new CommandError(`${server.host} is not the admin port of a tskeeper server. ${advice}`)
+  const own = usualStart(environment)?.places[0]
+  if (own === undefined || (own.admin?.port === server.port && hasPortOf(own, fields))) return
+  environment.error(
+    `Warning: the command goes to ${server.host}, which may not be the server in ${usualConfigPath(environment)}. ${advice}\n`,
+  )
 }

@@ -5,7 +5,7 @@ import { RIGHTS_ADVICE, SERVER_OPTIONS, targetOf } from './admin-options.ts'
 import { CommandError } from './command-error.ts'
 import { readCommandLine } from './command-line.ts'
 import type { Environment } from './environment.ts'
-import { type AdminTarget, adminTarget, usualStart } from './find-ensemble.ts'
+import { type AdminTarget, adminTarget, checkDefaultServer } from './find-ensemble.ts'
 
 /** A member that needs longer to say whether it leads is left out. */
 const PROBE_MS = 5000
@@ -18,7 +18,7 @@ const SYNTAX = {
   description:
     'Makes another voter the leader of an ensemble, while the clients stay connected.\n' +
     'ID is the N of its line server.N. Without ID, the leader chooses a follower that is up to date.\n' +
-    "This machine's server is the one in its zoo.cfg, or else the one with the admin port localhost:8080.",
+    "This machine's server is the one with the admin port localhost:8080.",
   options: { ...SERVER_OPTIONS, json: { help: 'print the result as JSON' } },
 } as const
 
@@ -29,8 +29,9 @@ export async function runMoveLeader(args: readonly string[], environment: Enviro
   const id = given.positionals.filter((word) => !word.includes(':')).join(' ') || null
   if (id !== null && !/^\d+$/.test(id))
     throw new CommandError(`ID must be the number of one server, as in tskeeper move-leader 2, not "${id}"`)
-  const target = await adminTarget(targetOf(given.values, addresses), environment, '--admin', usualStart)
+  const target = await adminTarget(targetOf(given.values, addresses), environment)
   const server = await chooseServer(target, environment)
+  if (target.isDefault) await checkDefaultServer(server, target.connector, 'move-leader')
   const command = id === null ? 'move_leader' : `move_leader?id=${id}`
   const answer = await askAdmin(server, command, target.connector, [], AbortSignal.timeout(MOVE_MS)).catch((error: unknown) => {
     if (!(error instanceof CommandError)) throw error

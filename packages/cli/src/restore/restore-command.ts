@@ -16,13 +16,10 @@ import {
 } from '@tskeeper/server/backup'
 import { askAdmin, withProgress } from '../admin-client.ts'
 import { CommandError } from '../command-error.ts'
-import type { Connector } from '../connector.ts'
-import { usualConfigPath } from '../doctor/own-file.ts'
 import { type Environment, withTextOnStderr } from '../environment.ts'
-import { usualStart } from '../find-ensemble.ts'
+import { checkDefaultServer } from '../find-ensemble.ts'
 import { DOUBT, missingText, pointText } from '../history/past-doubt.ts'
 import { askEnsemble } from '../members/ask-ensemble.ts'
-import { hasPortOf } from '../members/member-places.ts'
 import { isAgreedTo } from '../question.ts'
 import { comparisonOf } from './comparison.ts'
 import { type Forecast, forecastOf } from './forecast.ts'
@@ -119,7 +116,7 @@ async function chooseServer(
   const found: { readonly server: URL; readonly forecast: Forecast }[] = []
   for (const server of servers) {
     try {
-      if (isDefault) await checkDefaultServer(server, connector, environment)
+      if (isDefault) await checkDefaultServer(server, connector, 'restore BACKUP')
       found.push({ server, forecast: await forecastOf(server, connector, true) })
     } catch (error) {
       if (!(error instanceof CommandError)) throw error
@@ -130,21 +127,6 @@ async function chooseServer(
   if (chosen === undefined) throw new CommandError(failures.map(({ message }) => message).join('\n'))
   for (const { message } of failures) environment.error(`${message}\n`)
   return chosen
-}
-
-/**
- * Runs before the login is sent, because other programs often have the default port. Unlike `backup`, a restore never prefers the
- * server in zoo.cfg: a script of an earlier release would then replace the data of another ensemble than before.
- */
-async function checkDefaultServer(server: URL, { anonymous }: Connector, environment: Environment): Promise<void> {
-  const { fields } = await askAdmin(server, 'diagnosis', anonymous)
-  const advice = 'Name the server with its client port, as in tskeeper restore BACKUP zk1:2181, or with --admin'
-  if (fields['command'] !== 'diagnosis') throw new CommandError(`${server.host} is not the admin port of a server. ${advice}`)
-  const own = usualStart(environment)?.places[0]
-  if (own === undefined || (own.admin?.port === server.port && hasPortOf(own, fields))) return
-  environment.error(
-    `Warning: the restore goes to ${server.host}, which may not be the server in ${usualConfigPath(environment)}. ${advice}\n`,
-  )
 }
 
 function checkRestorable({ has_quorum, members }: Forecast): void {
