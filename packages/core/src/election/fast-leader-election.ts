@@ -166,8 +166,7 @@ export class FastLeaderElection {
 
   /** The voters for which this server waits because its own disk is new; null if it does not wait. */
   get awaitedVoters(): readonly number[] | null {
-    const { committed } = this.electorate
-    return this.newDisk?.isWaiting(committed) === true ? this.newDisk.missing(committed) : null
+    return this.newDisk?.awaited(this.electorate.committed, this.phase !== 'idle' && isOfNewDisk(this.proposal)) ?? null
   }
 
   /** Voters that have sent nothing since this server began to look for a leader. */
@@ -360,7 +359,7 @@ export class FastLeaderElection {
     if (zxid === UNTRUSTED_ZXID) return
     const vote = { leader, zxid, peerEpoch }
     this.peers.ownVotes.set(leader, vote)
-    if (this.servingEpoch !== null) this.outsiders.claimed(vote, this.servingEpoch, nowMs)
+    this.outsiders.claimed(vote, this.servingEpoch, nowMs)
   }
 
   /**
@@ -575,15 +574,9 @@ export class FastLeaderElection {
     return state === PeerState.leading && leader === from && leader === proposal.leader && peerEpoch > proposal.peerEpoch
   }
 
-  /**
-   * A server with a new disk would wait forever for a best candidate whose history is gone. So it forgets what it has heard, as a
-   * restart would, and must hear the voters again. Returns true if it did.
-   */
+  /** If this returns true, a new round must make all voters speak again. */
   private forgetsBestCandidate(from: number, vote: CastVote): boolean {
-    if (vote.state !== PeerState.looking || vote.zxid === UNTRUSTED_ZXID || this.newDisk?.isBestGone(from, vote) !== true)
-      return false
-    this.newDisk = new NewDisk(this.serverId, true)
-    return true
+    return vote.zxid !== UNTRUSTED_ZXID && this.newDisk?.forgetsBest(from, vote) === true
   }
 
   /**

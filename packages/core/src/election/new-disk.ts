@@ -1,6 +1,7 @@
 import { epochStart } from '@tskeeper/protocol/basics'
+import { PeerState } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { beats, type Vote } from './vote.ts'
+import { beats, type CastVote, type Vote } from './vote.ts'
 
 /** Whether the vote has neither a transaction nor an epoch, as on a server with a new disk. */
 export function isOfNewDisk({ zxid, peerEpoch }: Vote): boolean {
@@ -27,6 +28,8 @@ export class NewDisk {
   private readonly heardIds = new Set<number>()
   private readonly withHistory = new Set<number>()
   private best: Vote | null = null
+  /** The last candidate that this server has forgotten. Servers that still follow it repeat its lost history. */
+  private forgottenId: number | null = null
 
   /** `hadHistory`: the server knows that it has lost its data, so its ensemble cannot be new. */
   constructor(serverId: number, hadHistory: boolean) {
@@ -35,7 +38,8 @@ export class NewDisk {
   }
 
   /** A voter has sent a vote in this search for a leader. A candidate without weight belongs to no quorum, so its history does not count. */
-  heard(from: number, vote: Vote, verifier: QuorumVerifier): void {
+  heard(from: number, vote: CastVote, verifier: QuorumVerifier): void {
+    if (vote.state === PeerState.following && vote.leader === this.forgottenId) return
     this.heardIds.add(from)
     if (isOfNewDisk(vote) || verifier.weightOf(vote.leader) === 0) return
     if (vote.leader === this.serverId) {
@@ -48,11 +52,18 @@ export class NewDisk {
   }
 
   /**
-   * Whether the best candidate itself now votes for a worse history, as after an operator has emptied its foreign disk. A voter
-   * that looks for a leader never does that while it stands for election with its own.
+   * The best candidate may itself vote for a worse history, as after an operator has emptied its foreign disk. This server would
+   * wait forever for the history that is gone. So it forgets what it has heard, as a restart would, and returns true.
    */
-  isBestGone(from: number, vote: Vote): boolean {
-    return this.best?.leader === from && isAhead(this.best, { ...vote, leader: from })
+  forgetsBest(from: number, vote: CastVote): boolean {
+    if (vote.state !== PeerState.looking || this.best?.leader !== from) return false
+    if (!isAhead(this.best, { ...vote, leader: from })) return false
+    this.forgottenId = from
+    this.hadHistory = true
+    this.best = null
+    this.heardIds.clear()
+    this.withHistory.clear()
+    return true
   }
 
   /** Whether a vote for this candidate counts. */
@@ -67,12 +78,15 @@ export class NewDisk {
   }
 
   /** Voters from which this server has heard nothing since the search began. */
-  missing(verifier: QuorumVerifier): number[] {
+  private missing(verifier: QuorumVerifier): number[] {
     return [...verifier.voters].filter((id) => id !== this.serverId && !this.heardIds.has(id))
   }
 
-  /** Returns true if this server knows that the ensemble has a history, and waits for voters before it takes part. */
-  isWaiting(verifier: QuorumVerifier): boolean {
-    return this.best === null ? this.hadHistory : !this.maySupport(this.best, verifier)
+  /** The voters that this server waits for, since it knows that the ensemble has a history. Null if it does not wait. */
+  awaited(verifier: QuorumVerifier, supportsNobody: boolean): readonly number[] | null {
+    if (this.best === null) return this.hadHistory ? this.missing(verifier) : null
+    if (!this.maySupport(this.best, verifier)) return this.missing(verifier)
+    // The best candidate may have failed since its vote, and still rules out all others.
+    return supportsNobody ? [this.best.leader] : null
   }
 }

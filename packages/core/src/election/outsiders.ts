@@ -22,8 +22,11 @@ export class Outsiders {
     this.proofMs = proofMs
   }
 
-  /** A voter that looks for a leader has proposed itself, while this server serves in `epoch`. */
-  claimed(vote: Vote, epoch: number, nowMs: number): void {
+  /** A voter that looks for a leader has proposed itself. `epoch` is the one in which this server serves, or null. */
+  claimed(vote: Vote, epoch: number | null, nowMs: number): void {
+    // The voter has another disk now, with which it may rightly reach the foreign epoch.
+    if (!this.has(vote)) this.proven.delete(vote.leader)
+    if (epoch === null) return
     if (vote.peerEpoch <= epoch || isOfNewDisk(vote)) this.claims.delete(vote.leader)
     else if (this.claims.get(vote.leader)?.vote.peerEpoch !== vote.peerEpoch)
       this.claims.set(vote.leader, { vote, sinceMs: nowMs })

@@ -1,0 +1,93 @@
+// A member has heard of a history that is then removed for good. What it remembers must not keep a healthy quorum from electing.
+
+import { FastLeaderElection } from '@tskeeper/core'
+import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { serverAddress } from '../src/world/server-node.ts'
+import { Trio } from './trio.ts'
+
+const DATA = '/data/version-2'
+
+async function trioWithHistory(): Promise<Trio> {
+  const trio = await Trio.start({ tickTime: '2000' })
+  await trio.openSession(2, 40_000)
+  await trio.pass(500)
+  return trio
+}
+
+function servingIds(trio: Trio): number[] {
+  return [1, 2, 3].filter((id) => typeof trio.node(id).server?.mode === 'string')
+}
+
+function empty(trio: Trio, id: number): void {
+  trio.node(id).killProcess()
+  trio.node(id).replaceDisk(new MemoryDisk())
+}
+
+function epochOf(trio: Trio, id: number): number {
+  return Number(Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/currentEpoch`)).toString())
+}
+
+test('the file initialize ends the wait of a new disk for a better candidate that has failed since', async () => {
+  const trio = await trioWithHistory()
+  for (const id of [1, 3]) trio.node(id).killProcess()
+  empty(trio, 2)
+  for (const id of [2, 3]) trio.node(id).start()
+  await trio.pass(5000)
+  trio.node(3).crash()
+  await trio.pass(60_000)
+  trio.node(1).start()
+  await trio.pass(10_000)
+  expect(servingIds(trio)).toEqual([])
+
+  trio.node(2).putFile('/data', '/data/initialize', '')
+  await trio.pass(10_000)
+  expect(servingIds(trio)).toEqual([1, 2])
+})
+
+test('a voter whose foreign disk was emptied can win an election when it reaches the epoch of that disk', async () => {
+  const trio = await trioWithHistory()
+  const foreignEpoch = epochOf(trio, 3) + 2
+  trio.node(1).killProcess()
+  for (const file of ['currentEpoch', 'acceptedEpoch']) {
+    trio.node(1).disk.disk.remove(`${DATA}/${file}`)
+    trio.node(1).putFile(DATA, `${DATA}/${file}`, String(foreignEpoch))
+  }
+  trio.node(1).start()
+  await trio.pass(40_000)
+  // Server 3 concludes at its next election that the disk of server 1 is foreign.
+  for (const id of [1, 2]) trio.node(id).killProcess()
+  await trio.pass(15_000)
+  trio.node(2).start()
+  await trio.until(() => servingIds(trio).length === 2)
+  empty(trio, 1)
+  trio.node(1).start()
+  await trio.until(() => servingIds(trio).length === 3)
+
+  for (const id of [1, 2]) {
+    trio.network.cut(serverAddress(3), serverAddress(id))
+    trio.network.cut(serverAddress(id), serverAddress(3))
+  }
+  await trio.pass(30_000)
+  expect(epochOf(trio, 1)).toBe(foreignEpoch)
+  trio.node(2).killProcess()
+  trio.network.mendAll()
+  await trio.pass(70_000)
+  expect(servingIds(trio)).toEqual([1, 3])
+})
+
+test('a voter that still follows an emptied candidate does not make a new disk begin round after round', async () => {
+  const trio = await trioWithHistory()
+  for (const id of [1, 3]) trio.node(id).killProcess()
+  empty(trio, 2)
+  for (const id of [1, 3]) trio.node(id).start()
+  await trio.pass(20)
+  empty(trio, 3)
+  await trio.pass(200)
+
+  const notifications = vi.spyOn(FastLeaderElection.prototype, 'notification')
+  onTestFinished(() => notifications.mockRestore())
+  for (const id of [2, 3]) trio.node(id).start()
+  await trio.until(() => servingIds(trio).length === 3)
+  expect(Math.max(...notifications.mock.calls.map(([, { electionEpoch }]) => electionEpoch))).toBeLessThan(5)
+})
