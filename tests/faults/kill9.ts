@@ -361,8 +361,13 @@ class Lineage {
   /** Copies the files from the mounted disk to a place that outlives this process. */
   #keepData(): string {
     const kept = join(this.#directory, 'data')
-    cpSync(this.#dataDir, kept, { recursive: true })
-    return kept
+    try {
+      cpSync(this.#dataDir, kept, { recursive: true })
+      return kept
+    } catch (error) {
+      // A disk that was cut off may be unreadable, and that must not hide why the round failed.
+      return `a disk that could not be copied: ${String(error)}`
+    }
   }
 
   #judge(when: string): { judgement: Judgement; files: LogFile[] } {
