@@ -1,9 +1,11 @@
 // A member has heard of a history that is then removed for good. What it remembers must not keep a healthy quorum from electing.
 
 import { FastLeaderElection } from '@tskeeper/core'
+import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
+import { exists } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
 const DATA = '/data/version-2'
@@ -90,4 +92,27 @@ test('a voter that still follows an emptied candidate does not make a new disk b
   for (const id of [2, 3]) trio.node(id).start()
   await trio.until(() => servingIds(trio).length === 3)
   expect(Math.max(...notifications.mock.calls.map(([, { electionEpoch }]) => electionEpoch))).toBeLessThan(5)
+})
+
+test.each([
+  [1, 2],
+  [2, 1],
+])('server %i waits for the only copy of the data, after server %i was emptied, too', async (waiting, emptied) => {
+  const trio = await trioWithHistory()
+  const { sessionId } = await trio.openSession(3, 40_000)
+  for (const id of [emptied, 3]) trio.node(id).killProcess()
+  empty(trio, waiting)
+  for (const id of [waiting, emptied]) trio.node(id).start()
+  await trio.pass(5000)
+  empty(trio, emptied)
+  trio.node(emptied).start()
+  await trio.pass(60_000)
+  expect(servingIds(trio)).toEqual([])
+
+  trio.node(3).start()
+  await trio.pass(10_000)
+  expect(servingIds(trio)).toEqual([1, 2, 3])
+  const client = trio.connect(waiting, sessionId, exists(1, '/'))
+  await trio.until(() => client.replies.length === 1)
+  expect(client.replies[0]?.err).toBe(ErrorCode.OK)
 })

@@ -571,11 +571,21 @@ test('within a round, the epochs of decided servers are not compared, because on
   expect(effects.take()).toEqual(['FOLLOWING 2 round 1 by 1,2'])
 })
 
-test('votes of servers that already follow this server elect it only if they are from its current round', () => {
-  const { election, effects } = lookingServer(3, 5)
-  for (const id of [1, 2, 4]) election.notification(id, notify(3, { state: FOLLOWING, electionEpoch: 7, peerEpoch: 1 }), 0)
-  expect(election.state).toBe(LOOKING)
+test('a server that knows that it has lost its disk does not lead the servers that follow it', () => {
+  const { election } = lookingServer(3, 5)
+  election.notification(4, notify(3, { zxid: 4, peerEpoch: 1, state: FOLLOWING, electionEpoch: 7 }), 0)
   for (const id of [1, 2]) election.notification(id, notify(3, { state: FOLLOWING }), 0)
+  expect(election.state).toBe(LOOKING)
+})
+
+test('votes of servers that already follow this server elect it only if they are from its current round', () => {
+  const { election, effects } = makeElection(3, majorityOf(5))
+  election.lookForLeader(4, 1, 0)
+  effects.take()
+  const following = { state: FOLLOWING, zxid: 4, peerEpoch: 1 }
+  for (const id of [1, 2, 4]) election.notification(id, notify(3, { ...following, electionEpoch: 7 }), 0)
+  expect(election.state).toBe(LOOKING)
+  for (const id of [1, 2]) election.notification(id, notify(3, following), 0)
   expect(effects.take()).toEqual(['LEADING 3 round 1 by 1,2,3'])
 })
 
