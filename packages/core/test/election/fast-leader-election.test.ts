@@ -583,7 +583,7 @@ test('votes of servers that already follow this server elect it only if they are
   election.lookForLeader(4, 1, 0)
   effects.take()
   const following = { state: FOLLOWING, zxid: 4, peerEpoch: 1 }
-  for (const id of [1, 2, 4]) election.notification(id, notify(3, { ...following, electionEpoch: 7 }), 0)
+  for (const id of [1, 2, 4]) election.notification(id, notify(3, { ...following, electionEpoch: 7, peerEpoch: 2 }), 0)
   expect(election.state).toBe(LOOKING)
   for (const id of [1, 2]) election.notification(id, notify(3, following), 0)
   expect(effects.take()).toEqual(['LEADING 3 round 1 by 1,2,3'])
