@@ -138,6 +138,9 @@ test('a server that is slightly behind gets a diff, and one that is far behind a
   await expectSameTrees(ensemble)
 })
 
+/** A leader without followers gives up when its tick ends, and must log a write before that. */
+const LONG_TICKS = { properties: { tickTime: 4000 } }
+
 /** At the end the old leader is down and has a transaction in its log that no other server has. The others have a new leader. */
 async function leaveLeaderAlone(ensemble: EnsembleFixture): Promise<{ readonly old: number; readonly leader: number }> {
   const old = await ensemble.whenServing()
@@ -158,7 +161,7 @@ async function leaveLeaderAlone(ensemble: EnsembleFixture): Promise<{ readonly o
 }
 
 test('an isolated leader truncates its uncommitted write when it rejoins', async () => {
-  await using ensemble = await EnsembleFixture.start(3)
+  await using ensemble = await EnsembleFixture.start(3, LONG_TICKS)
   const { old, leader } = await leaveLeaderAlone(ensemble)
   await ensemble.startServer(old)
   await ensemble.whenServing()
@@ -172,7 +175,7 @@ test('an isolated leader truncates its uncommitted write when it rejoins', async
 })
 
 test('an isolated leader with an uncommitted write gets a snapshot if the others have moved on', async () => {
-  await using ensemble = await EnsembleFixture.start(3)
+  await using ensemble = await EnsembleFixture.start(3, LONG_TICKS)
   const { old, leader } = await leaveLeaderAlone(ensemble)
   await (await ensemble.connect(leader)).create('/instead', '')
   await ensemble.startServer(old)

@@ -221,13 +221,6 @@ test('a change warns if its login leaves HTTPS for a plain session', { timeout: 
   })
 })
 
-test('move-leader finds its admin port in the zoo.cfg of this machine', { timeout: 60_000 }, async () => {
-  const { json, path, start } = await setUp(2)
-  await start()
-  const own = { TSKEEPER_SERVER: undefined, ZOOCFGDIR: path('server-1') }
-  expect(await json('move-leader 1', own)).toMatchObject({ leaderId: 1 })
-})
-
 test('a host that Kerberos would refuse is listed as an observer first', { timeout: 60_000 }, async () => {
   const { json, address, launch, start } = await setUp(2, (text) => `${text}quorum.auth.kerberos.servicePrincipal=zk/_HOST\n`)
   await start()

@@ -2,7 +2,7 @@
 
 import zookeeper, { type Client, type ClientError, type Stat, type WatchEvent } from 'node-zookeeper-client'
 import { RawClient } from '../../support/raw-client.ts'
-import { withTimeout } from '../../support/raw-connection.ts'
+import { ConnectionClosedError, withTimeout } from '../../support/raw-connection.ts'
 import type { ServerProcess } from '../../support/server-process.ts'
 import { until } from '../../support/waiting.ts'
 import { startCompatServer } from '../compat-server.ts'
@@ -279,9 +279,13 @@ const cases: readonly NodeCase[] = [
       const thief = await RawClient.connect(world.server.host, world.server.port, {
         sessionId: client.getSessionId().readBigInt64BE(),
         password: client.getSessionPassword(),
+      }).catch((error: unknown) => {
+        // The client may take its session back before the server has answered this connection.
+        if (!(error instanceof ConnectionClosedError)) throw error
+        return null
       })
       await until(() => states.includes('DISCONNECTED'), 'the loss of the connection')
-      thief.destroy()
+      thief?.destroy()
       await until(() => states.at(-1) === 'SYNC_CONNECTED', 'the connection')
       const [stat] = await exists(client, '/mine')
       check(stat?.ephemeralOwner.equals(client.getSessionId()) === true, 'the ephemeral node is missing or has another owner')
