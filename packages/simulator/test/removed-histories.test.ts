@@ -42,7 +42,7 @@ test('the file initialize ends the wait of a new disk for a better candidate tha
   await trio.pass(10_000)
   expect(servingIds(trio)).toEqual([])
 
-  trio.node(2).putFile('/data', '/data/initialize', '')
+  trio.node(2).disk.disk.writeFile('/data/initialize', new Uint8Array())
   await trio.pass(10_000)
   expect(servingIds(trio)).toEqual([1, 2])
 })
@@ -53,7 +53,7 @@ test('a voter whose foreign disk was emptied can win an election when it reaches
   trio.node(1).killProcess()
   for (const file of ['currentEpoch', 'acceptedEpoch']) {
     trio.node(1).disk.disk.remove(`${DATA}/${file}`)
-    trio.node(1).putFile(DATA, `${DATA}/${file}`, String(foreignEpoch))
+    trio.node(1).disk.disk.writeFile(`${DATA}/${file}`, Buffer.from(String(foreignEpoch)))
   }
   trio.node(1).start()
   await trio.pass(40_000)
