@@ -147,6 +147,7 @@ export class Endpoints implements WordService {
       connectionsPerAddressMax: config.maxClientCnxns,
       connectionsMax: config.maxCnxns,
       sessionlessTimeoutMs: config.sessionlessConnectionTimeoutMs,
+      afterReports: (done) => (this.threads === null ? done() : this.threads.afterReports(done)),
       hasKeepAlive: config.clientTcpKeepAlive,
       backlog: config.clientPortListenBacklog,
     })

@@ -31,6 +31,8 @@ export interface ClientListenerParts {
   readonly connectionsMax: number
   /** How long a connection without a session may be idle. Also the interval of the check for idle connections. */
   readonly sessionlessTimeoutMs: number
+  /** Calls `done` when the I/O threads, if any, have reported the requests that they have answered. */
+  readonly afterReports: (done: () => void) => void
   readonly hasKeepAlive: boolean
   readonly backlog: number
 }
@@ -252,15 +254,15 @@ export class ClientListener {
   // Apache's server.
   private scheduleSweep(): void {
     this.sweepTimer = this.parts.runtime.timers.after(this.parts.sessionlessTimeoutMs, () => {
-      this.sweep()
+      const firedMs = this.parts.runtime.clock.monotonicMs()
+      this.parts.afterReports(() => this.sweep(firedMs))
       this.reportShortage(0)
       this.scheduleSweep()
     })
   }
 
-  private sweep(): void {
+  private sweep(nowMs: number): void {
     const { metrics, logger, sessionlessTimeoutMs } = this.parts
-    const nowMs = this.parts.runtime.clock.monotonicMs()
     for (const connection of this.connections) {
       const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
       if (nowMs - connection.lastHeardMs < allowedMs) continue
