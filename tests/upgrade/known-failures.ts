@@ -56,8 +56,8 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
     reason: "They expect a new fencing token after `downgrade`, which exceeded the next writer's (docs/using/recipes.md).",
     tests: within('packages/recipes/test/lock/downgrade.test.ts:', {
       'a writer becomes a reader before any other writer comes in (*)': /expected (\d+) to be greater than \1\b/,
-      // The failed test leaves its second writer waiting.
-      'an unhandled error': /getData \/catalogue\/\S+: the client is closed/,
+      // The failed test closes its second writer, which may be at any request of its wait.
+      'an unhandled error': /^ZooKeeperError: \w+ \/catalogue\S*: the client is closed \(CLOSED\)/,
     }),
   },
   {

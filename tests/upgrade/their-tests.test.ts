@@ -83,11 +83,16 @@ function combine(release: string): string {
   return tree
 }
 
+interface Failure {
+  readonly name: string
+  readonly text: string
+}
+
 /** Tests are named as in `known-failures.ts`. */
 interface Results {
   readonly passed: readonly string[]
-  /** The message of each failure. */
-  readonly failures: ReadonlyMap<string, string>
+  /** Names can repeat: a file may have several unhandled errors. */
+  readonly failures: readonly Failure[]
 }
 
 async function runTests(tree: string, filters: readonly string[], namePattern: string): Promise<Results> {
@@ -96,18 +101,19 @@ async function runTests(tree: string, filters: readonly string[], namePattern: s
   await once(spawn(process.execPath, words, { cwd: tree, stdio: ['ignore', 'ignore', 'inherit'] }), 'exit')
   const read = (name: string): unknown => JSON.parse(readFileSync(join(tree, name), 'utf8'))
   const passed: string[] = []
-  const failures = new Map<string, string>()
+  const failures: Failure[] = []
   for (const { name, status, message, assertionResults } of (read('report.json') as Report).testResults) {
     const file = relative(tree, name)
     for (const { fullName, status, failureMessages } of assertionResults) {
       const test = `${file}: ${fullName.replace(/\s+/g, ' ')}`
       if (status === 'passed') passed.push(test)
-      if (status === 'failed') failures.set(test, failureMessages.join('\n'))
+      if (status === 'failed') failures.push({ name: test, text: failureMessages.join('\n') })
     }
-    if (status === 'failed' && !assertionResults.some((each) => each.status === 'failed')) failures.set(file, message)
+    if (status === 'failed' && !assertionResults.some((each) => each.status === 'failed'))
+      failures.push({ name: file, text: message })
   }
   for (const [path, stack] of read('unhandled.json') as [string, string][])
-    failures.set(`${relative(tree, resolve(tree, path))}: an unhandled error`, stack)
+    failures.push({ name: `${relative(tree, resolve(tree, path))}: an unhandled error`, text: stack })
   return { passed, failures }
 }
 
@@ -137,15 +143,15 @@ test.each(RUNS)('the tests of %s for its %s pass, except for the known failures'
     ...(files.length === 0 ? [] : [runTests(combine(checkoutOf(version)), files, listedNames)]),
   ])
   const passed = runs.flatMap((run) => run.passed)
-  const failures = new Map(runs.flatMap((run) => [...run.failures]))
-  console.log(`${version}, ${part}: ${passed.length} tests pass; ${failures.size} tests or files fail`)
-  const isExpected = (name: string, text: string): boolean =>
+  const failures = runs.flatMap((run) => run.failures)
+  const failed = new Set(failures.map(({ name }) => name))
+  console.log(`${version}, ${part}: ${passed.length} tests pass; ${failed.size} tests or files fail`)
+  const isExpected = ({ name, text }: Failure): boolean =>
     expected.some(({ test, message }) => matches(test, name) && message.test(text))
-  const unknown = [...failures].filter(([name, text]) => !isExpected(name, text)).map(([name]) => name)
-  for (const name of unknown) console.log(`${name}\n${failures.get(name)}\n`)
+  const unknown = failures.filter((failure) => !isExpected(failure))
   expect.soft(unknown, 'fix the regression, or add these names, their messages and a reason to known-failures.ts').toEqual([])
-  const unused = known.filter((entry) => ![...failures.keys()].some((name) => matches(entry, name)))
-  const recovered = passed.filter((name) => !failures.has(name) && known.some((entry) => matches(entry, name)))
+  const unused = known.filter((entry) => ![...failed].some((name) => matches(entry, name)))
+  const recovered = passed.filter((name) => !failed.has(name) && known.some((entry) => matches(entry, name)))
   expect([...unused, ...recovered], 'listed, but no longer failing').toEqual([])
   expect(passed.length).toBeGreaterThan(10)
 })
