@@ -47,6 +47,20 @@ test('the file initialize ends the wait of a new disk for a better candidate tha
   expect(servingIds(trio)).toEqual([1, 2])
 })
 
+test('the log of a new disk names each server that it waits for, once', async () => {
+  const trio = await trioWithHistory()
+  trio.node(1).killProcess()
+  for (const id of [2, 3]) empty(trio, id)
+  for (const id of [1, 3]) trio.node(id).start()
+  await trio.pass(5000)
+  trio.node(1).killProcess()
+  trio.node(2).start()
+  await trio.pass(60_000)
+
+  const awaited = trio.warnings.flatMap((line) => /^No leader yet: this server waits for (.+?):/.exec(line)?.[1] ?? [])
+  expect(awaited).toEqual(['server 2', 'server 1'])
+})
+
 test('a voter whose foreign disk was emptied can win an election when it reaches the epoch of that disk', async () => {
   const trio = await trioWithHistory()
   const foreignEpoch = epochOf(trio, 3) + 2

@@ -24,6 +24,7 @@ export class Trio {
   private followerCount = 0
   /** The lines of level info from all servers. */
   readonly log: string[] = []
+  readonly warnings: string[] = []
   /** The machine of the clients. */
   readonly machine: Machine
 
@@ -59,7 +60,7 @@ export class Trio {
       if (message.startsWith('LEADING in epoch')) this.leaderId = id
       if (message.startsWith('FOLLOWING in epoch')) this.followerCount++
     }
-    return { ...silentLogger, info }
+    return { ...silentLogger, info, warn: (message) => void this.warnings.push(message) }
   }
 
   get followerIds(): readonly [number, number] {

@@ -44,7 +44,8 @@ export class JoinState {
   private outsideOf: number | null = null
   private outsidePauseMs = 0
   private contradictedPauseMs = 0
-  private hasToldWaiting = false
+  /** The last warning about a new disk. An operator may give up the servers that it names, so each change is logged. */
+  private toldWaiting = ''
   private isWatching = false
 
   constructor(parts: JoinStateParts, isTrusted: boolean, isEmptied: boolean) {
@@ -99,7 +100,7 @@ export class JoinState {
     this.outsideOf = null
     this.outsidePauseMs = 0
     this.contradictedPauseMs = 0
-    this.hasToldWaiting = false
+    this.toldWaiting = ''
   }
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
@@ -122,10 +123,11 @@ export class JoinState {
       this.isTrusted = true
       this.parts.onTrusted()
     } else if (election.machine.awaitedVoters !== null) {
+      const text = this.newDiskText(election.machine.awaitedVoters)
       if (permission.isGranted()) election.approveNewDisk()
-      else if (!this.hasToldWaiting) {
-        this.hasToldWaiting = true
-        logger.warn(`No leader yet: this server waits for ${this.newDiskText(election.machine.awaitedVoters)}`)
+      else if (text !== this.toldWaiting) {
+        this.toldWaiting = text
+        logger.warn(`No leader yet: this server waits for ${text}`)
       }
     }
     this.watch()
