@@ -130,3 +130,25 @@ test.each([
   await trio.until(() => client.replies.length === 1)
   expect(client.replies[0]?.err).toBe(ErrorCode.OK)
 })
+
+test.each([
+  ['all links work', false],
+  ['the other emptied server cannot reach it', true],
+])('a server that has not noticed the loss of its leader keeps the only copy of the data if %s', async (_, isCut) => {
+  const trio = await trioWithHistory()
+  const { sessionId } = await trio.openSession(3, 40_000)
+  if (isCut) {
+    trio.network.cut(serverAddress(1), serverAddress(2))
+    trio.network.cut(serverAddress(2), serverAddress(1))
+  }
+  // As after a power cut, no reset tells server 2 that its leader is gone.
+  trio.network.forgetConnections(2888)
+  for (const id of [3, 1]) empty(trio, id)
+  for (const id of [3, 1]) trio.node(id).start()
+  await trio.pass(8000)
+  trio.network.mendAll()
+  await trio.until(() => servingIds(trio).length === 3)
+  const client = trio.connect(3, sessionId, exists(1, '/'))
+  await trio.pass(500)
+  expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK])
+})

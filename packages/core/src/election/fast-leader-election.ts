@@ -692,9 +692,9 @@ export class FastLeaderElection {
    * Followers may not have noticed yet that their leader is gone, so the leader itself must confirm that it leads. This server becomes the
    * leader through the votes of others only if they belong to its present round, and if its own vote for itself counts.
    */
-  private leads(box: BallotBox, vote: CastVote): boolean {
-    if (vote.leader === this.serverId) return this.roundNumber === vote.round && this.maySupport(vote)
-    return box.voteOf(vote.leader)?.state === PeerState.leading
+  private leads(box: BallotBox, { leader, round }: CastVote): boolean {
+    if (leader === this.serverId) return this.roundNumber === round && this.maySupport(this.initialVote)
+    return box.voteOf(leader)?.state === PeerState.leading
   }
 
   /** Looks for a quorum with the same proposal as this server. */

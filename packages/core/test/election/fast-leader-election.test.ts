@@ -578,6 +578,12 @@ test('a server that knows that it has lost its disk does not lead the servers th
   expect(election.state).toBe(LOOKING)
 })
 
+test('a server with a new disk does not lead the servers that still follow it with its lost history', () => {
+  const { election } = lookingServer(3)
+  for (const id of [1, 2]) election.notification(id, notify(3, { zxid: 4, peerEpoch: 1, state: FOLLOWING }), 0)
+  expect(election.state).toBe(LOOKING)
+})
+
 test('votes of servers that already follow this server elect it only if they are from its current round', () => {
   const { election, effects } = makeElection(3, majorityOf(5))
   election.lookForLeader(4, 1, 0)

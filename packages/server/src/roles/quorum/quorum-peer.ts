@@ -331,7 +331,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.metrics.sideJobs.succeeded("leader's snapshot", this.options.logger)
     if ((this.isSnapshotDue && !hasSnapshot) || this.replica.snapshots.isOverdue) this.replica.snapshots.begin()
     this.isSnapshotDue = false
-    election.machine.synchronised(epoch)
+    election.synchronised(epoch)
     if (this.roleState === PeerState.leading) election.announceLeadership(this.formerLeaderIds)
     for (const id of this.formerLeaderIds) if (id !== this.leaderId) this.formerLeaderIds.delete(id)
     replacement.synchronised(epoch)

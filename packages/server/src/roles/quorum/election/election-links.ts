@@ -139,6 +139,14 @@ export class ElectionLinks {
     for (const peer of this.peers.values()) stopWaiting(peer)
   }
 
+  /** Replaces every vote that waits, or that a new link would repeat. Sends nothing. */
+  replaceVotes(frame: Uint8Array): void {
+    for (const peer of this.peers.values()) {
+      peer.waiting &&= frame
+      peer.lastSent &&= frame
+    }
+  }
+
   /** Connects to every known peer that has no link. */
   connectAll(): void {
     if (this.isClosed) return

@@ -115,6 +115,15 @@ export class ElectionService {
     this.machine.beginLooking(this.nowMs(), stalledUntilMs)
   }
 
+  /**
+   * See `FastLeaderElection.synchronised`. New links must not repeat this server's earlier votes: those of the ensemble's first
+   * election would tell a server that has lost its disk that the ensemble is new.
+   */
+  synchronised(epoch: number): void {
+    this.machine.synchronised(epoch)
+    this.links.replaceVotes(frameOf(this.machine.outcomeNotification))
+  }
+
   approveNewDisk(): void {
     this.machine.approveNewDisk(this.nowMs())
   }
