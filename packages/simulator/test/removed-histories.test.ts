@@ -152,3 +152,27 @@ test.each([
   await trio.pass(500)
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK])
 })
+
+function historyIdOf(trio: Trio, id: number): string {
+  return Buffer.from(trio.node(id).disk.disk.readFile(`${DATA}/historyId`)).toString()
+}
+
+test('a new disk that leads before it has got the id of the history takes it from a follower that is behind', async () => {
+  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  await trio.openSession(2, 40_000)
+  await trio.pass(500)
+  const historyId = historyIdOf(trio, 3)
+  trio.network.cut(serverAddress(3), serverAddress(1))
+  await trio.openSession(2, 40_000)
+  empty(trio, 2)
+  trio.node(2).start()
+  const { disk } = trio.node(2).disk
+  await trio.until(() => disk.exists(`${DATA}/currentEpoch`) && epochOf(trio, 2) > 0)
+  trio.network.cut(serverAddress(3), serverAddress(2))
+  trio.node(3).crash()
+  await trio.pass(100)
+  expect(disk.exists(`${DATA}/historyId`)).toBe(false)
+
+  await trio.until(() => trio.node(2).server?.mode === 'leader')
+  expect(historyIdOf(trio, 2)).toBe(historyId)
+})

@@ -54,7 +54,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   private readonly outsiders = new Map<number, number>()
   private readonly lifeSigns: LifeSigns<QuorumLink>
   /**
-   * The history id of a learner with the same history, or 0. A leader has no id yet if its own leader failed just before UPTODATE.
+   * The history id of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
    * With a new id, it would take the absent members for those of another installation.
    */
   private learnersHistoryId = 0
@@ -301,9 +301,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
         `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
-    const isPeer = learner.relation === 'same' || (learner.relation === 'unknown' && learner.zxid === this.parts.replica.lastZxid)
-    if (isPeer) this.learnersHistoryId ||= learner.historyId ?? 0
+    this.noteHistoryId(learner)
     beginSynchronisation(this.parts, this.leader, link, learner, !this.links.isObserver(link))
+  }
+
+  private noteHistoryId({ relation, zxid, historyId = 0 }: LearnerLineage): void {
+    const { lastZxid } = this.parts.replica
+    if (relation === 'other' || historyId === 0) return
+    if (relation === 'same' || zxid === lastZxid) this.learnersHistoryId = historyId
+    // After a snapshot, this leader has no transaction to compare with a learner that is behind.
+    else if (zxid >= 0 && zxid < lastZxid) this.learnersHistoryId ||= historyId
   }
 
   adoptedEpochOf(sid: number): number {
