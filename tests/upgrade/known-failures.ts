@@ -38,6 +38,8 @@ function adds(...names: readonly string[]): RegExp {
 
 /** The call reached the server. An earlier test of the list has deleted its node. */
 const REACHES_SERVER = /expected ZooKeeperError: \w+ \/v: the node does not exist \(NO_NODE\) .* code: 'BAD_ARGUMENTS'/
+/** This is how Vitest reports a timeout. */
+const TIMES_OUT = /^Error: STACK_TRACE_ERROR/
 const NO_PIN = /expected \[\] to deeply equal \[ '_tskeeper_pin' \]/
 const NO_CLOCK = /Cannot read properties of undefined \(reading 'monotonicMs'\)/
 const MORE_FIELDS = /expected \{ (hosts: .*), service: null, (chroot: '.*') \} to deeply equal \{ \1, \2 \}/
@@ -114,8 +116,8 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
       ...within('packages/recipes/test/arguments.test.ts: an invalid call changes nothing, and its error says:', {
         'write { deadlineMs: ... }': /waiting for \/a was cancelled: its deadline has passed .* code: 'BAD_ARGUMENTS'/,
         'write { permits: ... }': resolves('NodeLease'),
-        // The selector runs on, and this is how Vitest reports a timeout.
-        'write { termsMax: ... }': /^Error: STACK_TRACE_ERROR/,
+        // The selector runs on.
+        'write { termsMax: ... }': TIMES_OUT,
         'write { attemptsMax: ... }': resolves('FifoQueue'),
         '{ signal, deadlineMs }': resolves('NodeLease'),
         'use tryAcquire': resolves('NodeLease'),
@@ -129,6 +131,8 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
         'a finite number': resolves('ProgressReporter'),
       }),
       ...within('packages/recipes/test/arguments.test.ts:', {
+        // Two tests have this name. In this one, `take` waits at an empty queue.
+        "an invalid call * to the consumer's queue": TIMES_OUT,
         'a bad value fails only its own call': /expected '\+\+\+' to be '---'/,
       }),
       ...within('packages/testing/test/arguments.test.ts:', {

@@ -91,7 +91,7 @@ interface Failure {
 /** Tests are named as in `known-failures.ts`. */
 interface Results {
   readonly passed: readonly string[]
-  /** Names can repeat: a file may have several unhandled errors. */
+  /** Names can repeat: tests may share one, and a file may have several unhandled errors. */
   readonly failures: readonly Failure[]
 }
 
