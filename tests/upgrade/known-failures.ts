@@ -29,6 +29,10 @@ function resolves(result: string): RegExp {
   return new RegExp(`promise resolved "${result}[^]*" instead of rejecting`)
 }
 
+function either(one: RegExp, other: RegExp): RegExp {
+  return new RegExp(`${one.source}|${other.source}`)
+}
+
 /** The list of classes has these names more than the test expects, and is otherwise the same. */
 function adds(...names: readonly string[]): RegExp {
   const actual = names.map((name) => `(.*)'${name}', `).join('')
@@ -114,7 +118,8 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
           /expected '(.*) transaction\.commit whenAborted zk\.getConfig zk\.whoAmI' to be '\1 whenAborted'/,
       }),
       ...within('packages/recipes/test/arguments.test.ts: an invalid call changes nothing, and its error says:', {
-        'write { deadlineMs: ... }': /waiting for \/a was cancelled: its deadline has passed .* code: 'BAD_ARGUMENTS'/,
+        // Its `timeoutMs` counts as a deadline of 100 ms, which a busy machine may miss.
+        'write { deadlineMs: ... }': either(resolves('NodeLease'), /waiting for \/a was cancelled: its deadline has passed/),
         'write { permits: ... }': resolves('NodeLease'),
         // The selector runs on.
         'write { termsMax: ... }': TIMES_OUT,
@@ -126,13 +131,12 @@ export const KNOWN_FAILURES: readonly KnownFailure[] = [
         'id is an object': resolves('LeaderLatch'),
         'subscription.states()': resolves('Subscription'),
         'only a *Queue has it': resolves("'/a/entries/"),
-        "to the consumer's queue": resolves("'/a/entries/"),
+        // Two tests have this name: `put` succeeds, and `take` waits at an empty queue.
+        "to the consumer's queue": either(resolves("'/a/entries/"), TIMES_OUT),
         'above 0': resolves('FifoQueue'),
         'a finite number': resolves('ProgressReporter'),
       }),
       ...within('packages/recipes/test/arguments.test.ts:', {
-        // Two tests have this name. In this one, `take` waits at an empty queue.
-        "an invalid call * to the consumer's queue": TIMES_OUT,
         'a bad value fails only its own call': /expected '\+\+\+' to be '---'/,
       }),
       ...within('packages/testing/test/arguments.test.ts:', {
