@@ -536,7 +536,10 @@ export const CLIENT_METHODS: Rejecting<AsyncMethod> & Throwing<SyncMethod> = {
     rejects: {
       options: lenient(
         'options',
-        options<{ readonly deadlineMs?: number }>({ deadlineMs: rules.numeric(deadlineMs) }, { instead: waitAdvice }),
+        options<ConnectOptions>(
+          { deadlineMs: rules.numeric(deadlineMs), signal: lenient('signal', signal) },
+          { instead: waitAdvice },
+        ),
       ),
     },
   },

@@ -551,9 +551,11 @@ export class ZooKeeper implements AsyncDisposable {
    * Ends the session: waits for the answers to earlier requests, and deletes the session's ephemeral nodes. After `deadlineMs`
    * the client drops the connection and leaves the session to expire, as it does without a connection. Never rejects. Does
    * nothing on a client that `at` returned.
+   *
+   * An aborted `signal` sets a deadline of 250 ms, so that a reachable server still ends the session.
    */
-  close(options: { readonly deadlineMs?: number } = {}): Promise<void> {
-    return this.#isView ? Promise.resolve() : this.#session.close(options.deadlineMs ?? null)
+  close(options: { readonly deadlineMs?: number; readonly signal?: AbortSignal } = {}): Promise<void> {
+    return this.#isView ? Promise.resolve() : this.#session.close(options.deadlineMs ?? null, options.signal)
   }
 
   /** `close()`, for `await using`. */

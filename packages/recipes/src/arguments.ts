@@ -68,6 +68,15 @@ export const codecRule: Rule = rules.rule('a codec such as textCodec, integerCod
   ['encode', 'decode'].some((name) => typeof Reflect.get(Object(value), name) === 'function'),
 )
 
+/** Data that a recipe sends later. Bytes are copied, because the program may reuse its buffer. */
+export const keptData: Rule = {
+  ...checks.data,
+  check(value, warn) {
+    const data = checks.data.check(value, warn)
+    return data instanceof Uint8Array ? new Uint8Array(data) : data
+  },
+}
+
 const REASON_LENGTH_MAX = 1_000
 
 /** Any thrown value as text of a limited length. Never throws. */
@@ -142,7 +151,31 @@ type Throwing = { readonly throws: Signature }
 export const WAITS: Rejecting = { rejects: { options: WAIT } }
 /** A method that waits only for the servers. */
 export const ASKS: Rejecting = { rejects: { options: TRY } }
-export const CLOSES: Rejecting = { rejects: {} }
+
+const CLEANUP_LIMITS = rules.options<WaitOptions>(
+  { signal: rules.lenient('signal', checks.signal), deadlineMs: rules.lenient('deadlineMs', rules.numeric(checks.deadlineMs)) },
+  { instead: checks.waitAdvice },
+)
+
+/** False for the arguments that a listener gets, such as 'SIGTERM', an error, or a lease with its own `signal`. */
+function isMeantAsLimits(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return typeof value === 'function'
+  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null
+  return isPlain || 'deadlineMs' in value || 'throwIfAborted' in value
+}
+
+/** A method that takes `CleanupOptions`. It refuses nothing, because a refused cleanup would keep locks and registrations. */
+export const CLOSES: Rejecting = {
+  rejects: {
+    options: {
+      ignoresSurplus: true,
+      check: (value, warn) =>
+        checks.inspected(() => (isMeantAsLimits(value) ? CLEANUP_LIMITS.check(value, warn) : undefined), undefined),
+    },
+  },
+}
+
+export const LEASE_METHODS: { readonly release: Rejecting; readonly toJSON: null } = { release: CLOSES, toJSON: null }
 
 export const LOCK_METHODS: Readonly<Record<'acquire' | 'tryAcquire' | 'withLock', Rejecting>> = {
   acquire: { rejects: { options: ACQUIRE } },

@@ -10,6 +10,7 @@
 
 import { type ByteReader, Op } from '@tskeeper/protocol'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { whenAborted } from '../abort-listeners.ts'
 import { report } from '../callbacks.ts'
 import type { Chroot } from '../chroot.ts'
 import { formatHost, type HostPort } from '../connect-string.ts'
@@ -54,6 +55,9 @@ import { WriteGuards } from './write-guards.ts'
 
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
+
+/** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
+const ABORTED_CLOSE_MS = 250
 
 type FinalState = 'expired' | 'auth-failed' | 'closed'
 
@@ -270,7 +274,7 @@ export class Session implements ConnectionOwner, ServerUser {
   }
 
   /** Closes the session after the replies to earlier requests, or when the earliest deadline of all `close` calls passes. */
-  close(deadlineMs: number | null): Promise<void> {
+  close(deadlineMs: number | null, signal?: AbortSignal): Promise<void> {
     this.deferred.drain()
     if (this.#closing === null) {
       this.#closing = new Promise((resolve) => {
@@ -287,6 +291,9 @@ export class Session implements ConnectionOwner, ServerUser {
     }
     const limit = this.#isOver ? null : afterDeadline(this.#runtime, deadlineMs, () => this.#finish('closed', null))
     if (limit !== null) this.#closeLimits.push(limit)
+    const hurry = (): void => void this.close(ABORTED_CLOSE_MS)
+    if (signal?.aborted === true) hurry()
+    else if (!this.#isOver) this.#closeLimits.push({ cancel: whenAborted(signal, hurry) })
     return this.#closing
   }
 

@@ -1,4 +1,6 @@
-import { ZooKeeperError } from '@tskeeper/client'
+import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, LEASE_METHODS } from '../arguments.ts'
+import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson } from './lease.ts'
 import { LossSignal } from './loss-signal.ts'
 
@@ -6,12 +8,18 @@ import { LossSignal } from './loss-signal.ts'
 export class JointLease implements Lease {
   readonly path: string
   readonly leases: readonly Lease[]
+  readonly #zk: ZooKeeper
   /** Reading a lease's `aborted` checks its session. If the lease is lost, its abort listener aborts this signal, too. */
   readonly #loss = new LossSignal(() => void this.leases.some((lease) => lease.signal.aborted))
   readonly #stops: (() => void)[] = []
   #released: Promise<void> | null = null
 
-  constructor(path: string, leases: readonly Lease[]) {
+  static {
+    checks.checkMethods(JointLease.prototype, 'Lease.', LEASE_METHODS, (self) => self.#zk)
+  }
+
+  constructor(path: string, leases: readonly Lease[], zk: ZooKeeper) {
+    this.#zk = zk
     this.path = path
     this.leases = leases
     for (const lease of leases) this.#follow(lease.signal)
@@ -26,9 +34,9 @@ export class JointLease implements Lease {
     return this.#loss.signal
   }
 
-  release(): Promise<void> {
+  release(options?: CleanupOptions): Promise<void> {
     this.#released ??= this.#release()
-    return this.#released
+    return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#released)
   }
 
   toJSON(key?: string): object {

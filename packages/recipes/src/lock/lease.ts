@@ -1,10 +1,10 @@
 // Leases: the rights that locks, semaphores and elections grant.
 
 import { isZooKeeperError, retries, ZooKeeperError } from '@tskeeper/client'
-import { checks } from '../arguments.ts'
+import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
 import { forgetPlace, isPlaceLost, leavePlace, type Place } from '../line/place.ts'
-import { unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevere } from '../session/persevere.ts'
 import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -39,8 +39,10 @@ export interface Lease extends AsyncDisposable {
   /**
    * Releases the lease, and resolves when its node is deleted. Without a connection, it resolves at most one session timeout
    * after the last contact with a server, and the deletion continues in the background. Idempotent.
+   *
+   * `{ signal, deadlineMs }` end the wait earlier, with `ABORTED` or `TIMEOUT`. The lease is released all the same.
    */
-  release(): Promise<void>
+  release(options?: CleanupOptions): Promise<void>
 }
 
 /** A lock, or another object that grants leases. */
@@ -90,6 +92,15 @@ export class NodeLease implements Lease {
   /** Whether the holder's latest transaction that deletes the node has succeeded. */
   #deleting: Promise<boolean> | null = null
 
+  static {
+    checks.checkMethods(
+      NodeLease.prototype,
+      'Lease.',
+      { ...LEASE_METHODS, noteDeleted: null, deletedBy: null, exchange: null },
+      (self) => self.#place.zk,
+    )
+  }
+
   private constructor(place: Place, fencingToken: bigint) {
     this.#fencingToken = fencingToken
     this.#place = place
@@ -126,11 +137,11 @@ export class NodeLease implements Lease {
     return this.#loss.signal
   }
 
-  release(): Promise<void> {
+  release(options?: CleanupOptions): Promise<void> {
     this.#session?.stop()
     this.#loss.abort(new ZooKeeperError('ABORTED', `${this.path} was released`, { path: this.path }))
     this.#released ??= this.#leave()
-    return this.#released
+    return awaitCleanup(this.#place.zk, `the release of ${this.path}`, options, this.#released)
   }
 
   /** An exchange needs the node for its retries, and deletes it unless it fails. */

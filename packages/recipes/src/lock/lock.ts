@@ -1,5 +1,5 @@
 import type { DataInput, ZooKeeper } from '@tskeeper/client'
-import { ASKS, checkRecipe, checks, LINE_TABLE, LOCK_METHODS, namePrefix, type Rule, rules } from '../arguments.ts'
+import { ASKS, checkRecipe, checks, keptData, LINE_TABLE, LOCK_METHODS, namePrefix, type Rule, rules } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions, LOCK } from '../line/layout.ts'
@@ -26,7 +26,7 @@ export interface Contender {
   readonly sessionId: bigint
 }
 
-export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: checks.data, ...LINE_TABLE, kind: namePrefix })
+export const LOCK_OPTIONS: Rule = rules.options<LockOptions>({ data: keptData, ...LINE_TABLE, kind: namePrefix })
 
 /**
  * An exclusive lock that is granted in the order of the requests.

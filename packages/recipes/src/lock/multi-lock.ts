@@ -76,7 +76,7 @@ export class MultiLock implements Acquirable {
     try {
       for (const lock of this.#locks) leases.push(await lock.acquire({ signal }))
       for (const lease of leases) lease.signal.throwIfAborted()
-      return new JointLease(this.path, leases)
+      return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
       await untilGivenBack(signal, releaseAll(leases))
       signal.throwIfAborted()
@@ -95,7 +95,7 @@ export class MultiLock implements Acquirable {
         if (lease === null) break
         leases.push(lease)
       }
-      if (leases.length === this.#locks.length) return new JointLease(this.path, leases)
+      if (leases.length === this.#locks.length) return new JointLease(this.path, leases, this.#zk)
     } catch (error) {
       await untilGivenBack(signal, releaseAll(leases))
       signal.throwIfAborted()

@@ -1,5 +1,5 @@
 import { afterChange, type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { checkRecipe, checks, LINE_TABLE, LOCK_METHODS, rules, WAIT } from '../arguments.ts'
+import { checkRecipe, checks, keptData, LINE_TABLE, LOCK_METHODS, rules, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, nameOf, parentOf } from '../line/directory.ts'
 import { exclusiveKinds, isKazoo, KAZOO_LOCK, KAZOO_READ, type LayoutOptions, READ, WRITE } from '../line/layout.ts'
@@ -18,7 +18,7 @@ export interface LockSide extends Acquirable {
   withLock<T>(task: (lease: Lease) => Promise<T> | T, options?: WaitOptions): Promise<T>
 }
 
-const OPTIONS = rules.options({ data: checks.data, ...LINE_TABLE })
+const OPTIONS = rules.options({ data: keptData, ...LINE_TABLE })
 const LEASE = rules.implementing('a lease, from await lock.write.acquire()', 'release')
 
 /**

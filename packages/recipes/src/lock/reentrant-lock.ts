@@ -1,6 +1,6 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACQUIRE, checkRecipe, checks, type Rule, rules, TRY } from '../arguments.ts'
-import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { ACQUIRE, checkRecipe, checks, LEASE_METHODS, type Rule, rules, TRY } from '../arguments.ts'
+import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson, untilGivenBack, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
 
@@ -77,7 +77,7 @@ export class ReentrantLock {
     try {
       const lease = await unlessAborted(cancellation.signal, hold.lease)
       if (lease.signal.aborted) throw lost(this.path, lease)
-      return new Entry(lease, () => this.#leave(owner, hold))
+      return new Entry(this.#zk, lease, () => this.#leave(owner, hold))
     } catch (error) {
       await untilGivenBack(cancellation.signal, this.#leave(owner, hold))
       throw error
@@ -136,11 +136,17 @@ export class ReentrantLock {
 
 /** One acquisition of the shared lease. Releasing it twice counts once. */
 class Entry implements Lease {
+  readonly #zk: ZooKeeper
   readonly #lease: Lease
   readonly #leave: () => Promise<void>
   #left: Promise<void> | null = null
 
-  constructor(lease: Lease, leave: () => Promise<void>) {
+  static {
+    checks.checkMethods(Entry.prototype, 'Lease.', LEASE_METHODS, (self) => self.#zk)
+  }
+
+  constructor(zk: ZooKeeper, lease: Lease, leave: () => Promise<void>) {
+    this.#zk = zk
     this.#lease = lease
     this.#leave = leave
   }
@@ -157,9 +163,9 @@ class Entry implements Lease {
     return this.#lease.signal
   }
 
-  release(): Promise<void> {
+  release(options?: CleanupOptions): Promise<void> {
     this.#left ??= this.#leave()
-    return this.#left
+    return awaitCleanup(this.#zk, `the release of ${this.path}`, options, this.#left)
   }
 
   toJSON(key?: string): object {

@@ -1,5 +1,5 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ASKS, acquiringWith, checkRecipe, checks, count, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
+import { ASKS, acquiringWith, checkRecipe, checks, count, keptData, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
 import { isKazoo, KAZOO_LOCK, type LayoutOptions, LEASE, LEASES, LINE_KINDS, SOLE_LEASE } from '../line/layout.ts'
@@ -29,7 +29,7 @@ export interface SemaphoreOptions extends AccessOptions, LayoutOptions {
 }
 
 const OPTIONS = rules.options<SemaphoreOptions>(
-  { permitsMax: rules.required(count), data: checks.data, ...LINE_TABLE },
+  { permitsMax: rules.required(count), data: keptData, ...LINE_TABLE },
   { example: '{ permitsMax: 3 }' },
 )
 const PERMITS = { permits: rules.byDefault(1, count) }
@@ -169,7 +169,7 @@ export class Semaphore {
       while (leases.length < permits) leases.push(await this.#takeOne(signal))
       await this.#warnOfRivals(signal)
       turnSignal.throwIfAborted()
-      return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases)
+      return permits === 1 && leases[0] !== undefined ? leases[0] : new JointLease(this.path, leases, this.#zk)
     } catch (error) {
       await untilGivenBack(signal, releaseAll(leases))
       if (turnSignal.aborted && !signal.aborted)

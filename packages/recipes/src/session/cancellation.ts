@@ -19,6 +19,14 @@ export interface WaitOptions {
   readonly deadlineMs?: number
 }
 
+/**
+ * The `WaitOptions` of `release`, `unregister` and `close`. They end only the wait, with `ABORTED` or `TIMEOUT`: the cleanup always
+ * starts and continues, even if the signal is already aborted.
+ *
+ * Any other value is ignored, so that a bound method can be an event listener or a callback of `then`.
+ */
+export type CleanupOptions = WaitOptions | NonNullable<unknown> | null | undefined
+
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
 export class Cancellation implements Disposable {
   readonly #controller = new AbortController()
@@ -144,4 +152,14 @@ export async function within<T>(
 ): Promise<T> {
   using cancellation = new Cancellation(zk, what, options)
   return await task(cancellation.signal)
+}
+
+/**
+ * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLOSES`. If they end
+ * the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
+ */
+export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
+  const limits: WaitOptions = options ?? {}
+  if (limits.signal === undefined && limits.deadlineMs === undefined) return cleanup
+  return within(zk, `waiting for ${what}`, limits, (signal) => unlessAborted(signal, cleanup))
 }

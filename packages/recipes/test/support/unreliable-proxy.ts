@@ -20,6 +20,8 @@ export class UnreliableProxy extends TcpProxy {
   isUnknown: (opcode: number) => boolean = () => false
   /** How many requests it has refused as unknown. */
   refusals = 0
+  /** Drops all requests, and keeps the connection open. */
+  isSilent = false
   readonly #losses: Loss[] = []
 
   /**
@@ -64,7 +66,7 @@ class Relay {
   }
 
   onRequest(frame: Buffer): void {
-    if (this.#loss !== null || this.#link.client.writableEnded) return
+    if (this.#loss !== null || this.#proxy.isSilent || this.#link.client.writableEnded) return
     const isHandshake = this.#isFirstFrame
     this.#isFirstFrame = false
     if (!isHandshake && this.#proxy.isUnknown(frame.readInt32BE(8))) return this.#refuse(frame.readInt32BE(4))

@@ -67,7 +67,7 @@ function judgeSurplus(value: unknown, parts: readonly Rule[], values: readonly u
   if (value === undefined || value === null || value === false) return
   if (typeof value === 'function') return warn(NEVER_CALLED)
   // Parameterless methods may be used as event listeners, so their extra arguments are ignored.
-  if (last === undefined) return
+  if (last === undefined || last.ignoresSurplus === true) return
   // Other clients take mode and flags as extra arguments: `create(path, data, null, 1)`. Flags of 0 are the default.
   if (value !== 0 && last.claims?.(value) === true && (last.isOptions !== true || values[parts.length - 1] === undefined))
     throw new Mistake(`is ${typeof value === 'string' ? 'a string' : shown(value)}, and would be ignored`)

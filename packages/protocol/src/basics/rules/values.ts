@@ -27,6 +27,8 @@ export interface Rule {
   /** For `vital` rules and `options`: whether a value in the wrong position is probably meant for this rule. */
   readonly claims?: (value: unknown) => boolean
   readonly isOptions?: boolean
+  /** For the last parameter of a method that may be used as an event listener: further arguments cause no warning. */
+  readonly ignoresSurplus?: boolean
 }
 
 /** A validation error. `message` describes the value, and the enclosing rules build its path in `place`, such as `.auth[0]`. */
