@@ -15,7 +15,7 @@ export interface ScheduledJobOptions extends AccessOptions {
   /**
    * An interval in milliseconds, whose periods begin at its multiples since 1970 (UTC). Or a function that returns the first time
    * later than `after`, and null if there is none. It may add jitter: a delay that is shorter than the period, and drawn anew
-   * at each call.
+   * at each call. One draw is recorded for each period, and all instances use it.
    */
   readonly schedule: number | ((after: Date) => Date | number | null)
   /**
@@ -34,7 +34,7 @@ export interface ScheduledJobOptions extends AccessOptions {
 
 /** One run of a scheduled job. */
 export interface Period {
-  /** The time at which the period was due. It identifies the period in all instances. */
+  /** The time at which the period was due. It identifies the period in all instances and attempts. */
   readonly time: Date
   /**
    * Aborted when the lock is lost, and with `TIMEOUT` when the time is up. The period then counts as interrupted, even if the handler
@@ -49,9 +49,12 @@ export interface Period {
 interface PeriodRecord {
   /** No period up to this time runs again. */
   readonly timeMs: number
-  /** The next period in the writer's schedule. It lets a successor notice that the schedule has changed. */
+  /** The next period in the writer's schedule. It fixes the jitter, and lets a successor notice a changed schedule. */
   readonly nextMs: number | null
 }
+
+/** Writes the record. Without `nextMs`, it asks the schedule. */
+type Recorder = (timeMs: number, nextMs?: number | null) => Promise<void>
 
 /** The longest sleep. The wall clock may be adjusted, and timers cannot wait longer than 24 days. */
 const LOOK_AGAIN_MS = 60_000
@@ -59,8 +62,8 @@ const LOOK_AGAIN_MS = 60_000
 const LATE_MS = 60_000
 /** After a long stop, a short interval has millions of missed periods. One more line stands for those beyond this number. */
 const LOGGED_SKIPS_MAX = 100
-/** How often a schedule is asked for the same period, to learn the range of its jitter. */
-const DRAWS = 32
+/** How often a schedule is asked for the same period at most, to learn the range of its jitter. */
+const DRAWS_MAX = 256
 
 const OPTIONS = rules.options<ScheduledJobOptions>(
   {
@@ -168,7 +171,7 @@ export class ScheduledJob {
   /** Runs periods while this instance has the lock. Returns false when the schedule has ended. */
   async #lead(handler: (period: Period) => unknown, lease: Lease, shutdown: AbortSignal): Promise<boolean> {
     using ending = eitherSignal(lease.signal, shutdown)
-    const record = (timeMs: number): Promise<void> => this.#write(timeMs, lease, shutdown)
+    const record: Recorder = (timeMs, nextMs) => this.#write(timeMs, lease, shutdown, nextMs)
     try {
       for (;;) {
         const timeMs = await this.#untilDue(record, ending.signal)
@@ -225,47 +228,99 @@ export class ScheduledJob {
   }
 
   /** Waits for the next period to run and returns its time, or null if the schedule has ended. */
-  async #untilDue(record: (timeMs: number) => Promise<void>, signal: AbortSignal): Promise<number | null> {
+  async #untilDue(record: Recorder, signal: AbortSignal): Promise<number | null> {
     const { clock } = this.#zk.runtime
     for (;;) {
-      const last = await this.#read(signal)
+      const stored = await this.#read(signal)
       const readMs = Math.floor(clock.nowMs())
-      const dueMs = last === null ? Number.NEGATIVE_INFINITY : this.#after(last, readMs)
-      if (dueMs === null) return null
-      // A new job or a changed schedule owes no periods from the time before it existed.
-      const beginMs = Math.min(readMs, (last?.nextMs ?? Number.POSITIVE_INFINITY) - 1)
-      if (dueMs < beginMs) {
-        if (last !== null) this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)
-        await record(beginMs)
+      if (stored === null) {
+        await record(readMs)
         continue
       }
+      const last = await this.#adopt(stored, readMs, record)
+      const dueMs = last.nextMs
+      if (dueMs === null) return null
       while (clock.nowMs() < dueMs) await pause(this.#zk, Math.min(LOOK_AGAIN_MS, Math.ceil(dueMs - clock.nowMs())), signal)
       if (this.#makesUp) return dueMs
       const nowMs = clock.nowMs()
       const missedMs = Math.floor(nowMs - LATE_MS - this.#zk.negotiatedTimeoutMs)
-      const firstMs = dueMs < missedMs ? this.#next(missedMs) : dueMs
       const log = this.#missLogger(nowMs)
-      for (let timeMs: number | null = dueMs; dueMs < missedMs && timeMs !== null && timeMs <= missedMs; ) {
-        timeMs = log(timeMs) ? this.#peek(timeMs) : null
-      }
-      if (firstMs === null || firstMs <= nowMs) return firstMs === null ? null : this.#latest(firstMs, nowMs, log)
-      await record(missedMs)
+      const { timeMs, nextMs } = dueMs < missedMs ? this.#skip(dueMs, missedMs, log) : last
+      if (nextMs === null) return null
+      if (nextMs <= nowMs) return this.#latest(nextMs, nowMs, log)
+      await record(timeMs, nextMs)
     }
   }
 
   /**
-   * The period after the record. A schedule with jitter answers differently each time, which must not pass for a changed schedule.
-   * Once its period is due, the answer in the record counts, so that all instances agree.
+   * The record after the periods from `dueMs` to `missedMs` were missed. It goes from period to period for as long as they are
+   * logged, because a schedule that is asked during a period's jitter answers with the following period.
    */
-  #after({ timeMs, nextMs }: PeriodRecord, nowMs: number): number | null {
+  #skip(dueMs: number, missedMs: number, log: (timeMs: number) => boolean): PeriodRecord {
+    for (let timeMs: number | null = dueMs; timeMs !== null && log(timeMs); ) {
+      const nextMs = this.#peek(timeMs)
+      if (nextMs !== null && nextMs > missedMs) return { timeMs, nextMs }
+      timeMs = nextMs
+    }
+    return { timeMs: missedMs, nextMs: this.#next(missedMs) }
+  }
+
+  /**
+   * Returns the record with this schedule's next period. A schedule with jitter answers differently each time, so the recorded answer
+   * counts if this schedule could have given it. Otherwise the schedule has changed, and a new draw of its jitter is recorded.
+   */
+  async #adopt(stored: PeriodRecord, nowMs: number, record: Recorder): Promise<PeriodRecord> {
+    const { timeMs, nextMs } = stored
     const dueMs = this.#next(timeMs)
-    if (dueMs === null || nextMs === null || dueMs === nextMs || Math.min(dueMs, nextMs) > nowMs) return dueMs
-    const draws = Array.from({ length: DRAWS }, () => this.#peek(timeMs) ?? dueMs)
-    const [firstMs, lastMs] = [Math.min(dueMs, ...draws), Math.max(dueMs, ...draws)]
-    if (Math.max(firstMs - nextMs, nextMs - lastMs) <= lastMs - firstMs) return Math.min(nextMs, nowMs)
-    if (nextMs < Math.min(dueMs, nowMs))
+    if (dueMs === null) return { timeMs, nextMs: null }
+    const [firstMs, lastMs] = this.#range(timeMs, dueMs, nextMs)
+    if (this.#couldDraw(nextMs, firstMs, lastMs)) return stored
+    if (nextMs !== null && nextMs < Math.min(dueMs, nowMs))
       this.#logSkip(nextMs, 'the schedule has changed, or depends on the clock instead of its argument')
-    return dueMs
+    // Like a new job, a changed schedule owes no periods from the time before it existed.
+    const beginMs = Math.min(nowMs, (nextMs ?? Number.POSITIVE_INFINITY) - 1)
+    if (lastMs >= beginMs) {
+      if (firstMs < lastMs) await record(timeMs, Math.max(dueMs, beginMs))
+      return { timeMs, nextMs: Math.max(dueMs, beginMs) }
+    }
+    this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)
+    // The search starts earlier, so that it finds a period whose jitter has begun. The old schedule may have the same period.
+    const first = this.#firstPeriod(Math.max(lastMs, beginMs - 2 * (lastMs - firstMs)), beginMs, nextMs)
+    await record(first.timeMs, first.nextMs)
+    return first
+  }
+
+  /** The record before the first period that can be due after `beginMs`. That period keeps `recordedMs` as its time, if it can. */
+  #firstPeriod(fromMs: number, beginMs: number, recordedMs: number | null): PeriodRecord {
+    for (let timeMs = fromMs; ; ) {
+      const dueMs = this.#next(timeMs)
+      if (dueMs === null) return { timeMs, nextMs: null }
+      const [firstMs, lastMs] = this.#range(timeMs, dueMs, recordedMs)
+      if (this.#couldDraw(recordedMs, firstMs, lastMs)) return { timeMs, nextMs: recordedMs }
+      if (lastMs > beginMs) return { timeMs, nextMs: Math.max(dueMs, beginMs) }
+      timeMs = lastMs
+    }
+  }
+
+  /** The earliest and the latest draw for the period of `drawnMs`. Stops drawing once they enclose `wantedMs`. */
+  #range(afterMs: number, drawnMs: number, wantedMs: number | null): [number, number] {
+    let [firstMs, lastMs] = [drawnMs, drawnMs]
+    for (let count = 1; count < DRAWS_MAX && (wantedMs === null || wantedMs < firstMs || wantedMs > lastMs); count++) {
+      const timeMs = this.#peek(afterMs) ?? drawnMs
+      ;[firstMs, lastMs] = [Math.min(firstMs, timeMs), Math.max(lastMs, timeMs)]
+    }
+    return [firstMs, lastMs]
+  }
+
+  /** Draws miss the ends of the jitter. So a time near their range also counts, unless a period begins in between. */
+  #couldDraw(timeMs: number | null, firstMs: number, lastMs: number): boolean {
+    if (timeMs === null) return false
+    const distanceMs = Math.max(firstMs - timeMs, timeMs - lastMs)
+    if (distanceMs <= 0) return true
+    if (distanceMs > lastMs - firstMs) return false
+    const [fromMs, toMs] = [Math.min(timeMs, firstMs), Math.max(timeMs, lastMs)]
+    const followingMs = this.#peek(fromMs)
+    return followingMs === null || this.#range(fromMs, followingMs, toMs)[0] > toMs
   }
 
   /** The last period from `dueMs` on that is due at `nowMs`. Calls `onMissed` for those before it. */
@@ -317,8 +372,8 @@ export class ScheduledJob {
   }
 
   /** Writes the record if the lease's node still exists. Repeating that after a lost reply is harmless. */
-  async #write(timeMs: number, lease: Lease, shutdown: AbortSignal): Promise<void> {
-    const data = encodeJson({ timeMs, nextMs: this.#peek(timeMs) } satisfies PeriodRecord)
+  async #write(timeMs: number, lease: Lease, shutdown: AbortSignal, nextMs = this.#peek(timeMs)): Promise<void> {
+    const data = encodeJson({ timeMs, nextMs } satisfies PeriodRecord)
     const fenced = () => this.#zk.transaction().check(lease.path, -1)
     const writing = persevere(this.#zk, null, async () => {
       try {
