@@ -1,19 +1,27 @@
-import { makeUuid, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS_TABLE, checkRecipe, checks, childName, rules, WAIT } from '../arguments.ts'
+import { encodeText, isZooKeeperError, makeUuid, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { ACCESS_TABLE, checkRecipe, checks, childName, loggerOf, rules, WAIT } from '../arguments.ts'
 import { Group } from '../group/group.ts'
+import type { MaintainedNode } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath } from '../line/directory.ts'
+import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { Cancellation, untilAborted } from '../session/cancellation.ts'
-import { logEnd } from '../session/keep-running.ts'
-import { shareOf } from './shares.ts'
+import { Cancellation, pause, untilAborted } from '../session/cancellation.ts'
+import { backoffMs, idle, logEnd } from '../session/keep-running.ts'
+import { isFinal } from '../session/persevere.ts'
+import { formatList, parseLists, shareByLists, shareOf } from './shares.ts'
 
 /** Options of a member. */
 export interface PartitionerOptions extends AccessOptions {
   /** The member's id, which must be unique. A UUID by default. */
   readonly id?: string
+  /**
+   * What follows when the work on a shard throws. With `'stop'`, the default, the member gives up all its shards, and `run` rejects.
+   * With `'restart'`, it logs the error, aborts that work's signal, and starts only that shard again, with a new lease. The delay
+   * doubles from a second up to a minute, and starts afresh after a minute without an error.
+   */
+  readonly onError?: 'stop' | 'restart'
 }
 
 /**
@@ -22,23 +30,40 @@ export interface PartitionerOptions extends AccessOptions {
  */
 export type ShardWork = (shard: string, signal: AbortSignal, lease: Lease) => Promise<void> | void
 
+/** Work that has run for this long has recovered from its earlier errors. */
+const RECOVERED_MS = 60_000
+/** A handover that takes longer gets a warning. */
+const HANDOVER_MS = 10_000
+/** Every member reads every list, and servers close the connection at a request above their limit, which is 1 MB by default. */
+const LIST_BYTES_MAX = 256 * 1024
+const SHOWN_SHARDS_MAX = 10
+
 const SHARDS = rules.list("an array of names such as ['inbox-1', 'inbox-2']", rules.text)
-const OPTIONS = rules.options<PartitionerOptions>({ id: childName, ...ACCESS_TABLE })
+const OPTIONS = rules.options<PartitionerOptions>({
+  id: childName,
+  onError: rules.lenient('onError', rules.oneOf('stop', 'restart')),
+  ...ACCESS_TABLE,
+})
 
 /**
- * Divides a fixed set of shards among the current members: each shard has one owner at a time.
+ * Divides a set of shards among the current members: each shard has one owner at a time.
  *
  * **Guarantees.** Each shard has its own lock, so one member at a time works on it, even while the members do not agree yet on
  * the list of members. Each member gets the same number of shards, or one more. When a member comes or goes, few shards move
- * besides its own. A shard moves when the work of its old owner has settled.
+ * besides its own. A shard moves when the work of its old owner has settled. Members may name different shards, as during a
+ * deploy: each shard then goes to one of the members that name it, and the shares can be unequal.
  *
  * **Failure modes**: those of `Lock`, for each shard. The shards of a member that dies are free when its session expires. Work
  * that ignores its signal delays the handover, and may overlap with the next owner's after a lost session, so fence its writes
- * with `lease.fencingToken`. All members must name the same shards: otherwise one may have no owner. If the work throws, `run`
- * rejects with the same error, unless the aborted signal caused it. It also rejects if the servers refuse a shard's lock or the
+ * with `lease.fencingToken`. The member warns about such work after 10 s. If the work throws, `run` rejects with the same error,
+ * unless the aborted signal caused it or `onError` is `'restart'`. It also rejects if the servers refuse a shard's lock or the
  * list of members. If they refuse to recreate the member's node, the member logs that, and has no shards until a retry succeeds.
  *
- * **Layout**: a group at `<path>/members`, and a lock for each shard at `<path>/shards/<shard>`.
+ * A member stores no list of its shards if it runs a release before 0.6.0, or if the list exceeds 256 KiB or a quota. Beside such a
+ * member, all must name the same shards: otherwise one may have no owner, and the members warn about it.
+ *
+ * **Layout**: a group at `<path>/members`, whose nodes hold JSON `{"shards":[...]}`, and a lock for each shard at
+ * `<path>/shards/<shard>`.
  *
  * ```ts
  * const partitioner = new Partitioner(zk, '/mails', ['inbox-1', 'inbox-2', 'inbox-3'], { id: 'host-7' })
@@ -52,6 +77,7 @@ export class Partitioner {
   readonly #zk: ZooKeeper
   readonly #access: AccessOptions
   readonly #group: Group
+  readonly #restarts: boolean
 
   static {
     checks.checkMethods(
@@ -71,6 +97,7 @@ export class Partitioner {
       throw new ZooKeeperError('BAD_ARGUMENTS', `a shard of ${path} is named twice: ${shards.join(', ')}`)
     }
     this.#zk = zk
+    this.#restarts = options.onError === 'restart'
     this.#access = { acl: aclOf(options) }
     this.#group = new Group(zk, `${path}/members`, this.#access)
   }
@@ -102,10 +129,16 @@ export class Partitioner {
         .finally(() => running.delete(task))
       running.add(task)
     }
-    await using member = await this.#group.join(this.id, '', { signal })
+    await using member = await this.#join(signal)
+    let checking = new AbortController()
     try {
       for await (const { members } of this.#group.changes({ signal })) {
-        const share = shareOf(this.id, members.keys(), this.shards)
+        const lists = parseLists(members)
+        const share = lists === null ? shareOf(this.id, members.keys(), this.shards) : shareByLists(this.id, lists, this.shards)
+        checking.abort()
+        checking = new AbortController()
+        // The check is only advice, so neither its end nor a refused read concerns the run.
+        if (lists === null) this.#warnAboutOrphans(share, checking.signal).catch(() => undefined)
         for (const [shard, ending] of owned) {
           if (share.has(shard)) continue
           ending.abort()
@@ -114,33 +147,101 @@ export class Partitioner {
         for (const shard of share) if (!owned.has(shard)) begin(shard)
       }
     } finally {
+      checking.abort()
       for (const ending of owned.values()) ending.abort()
       // The others ask for these shards only once the member has left. The locks keep them out until each work has settled.
       await Promise.all([member.close(), ...running])
     }
   }
 
+  async #join(signal: AbortSignal): Promise<MaintainedNode> {
+    const list = encodeText(formatList(this.shards))
+    try {
+      if (list.length <= LIST_BYTES_MAX) return await this.#group.join(this.id, list, { signal })
+    } catch (error) {
+      if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') && !isZooKeeperError(error, 'REQUEST_TOO_LARGE')) throw error
+    }
+    const member = await this.#group.join(this.id, '', { signal })
+    loggerOf(this.#zk).warn(
+      `${member.path} has no room for its list of shards (${list.length} bytes), so all members must name the same shards`,
+    )
+    return member
+  }
+
+  /** Warns about the other members' shards whose locks are free at two checks. At one, a shard may just be changing hands. */
+  async #warnAboutOrphans(share: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    const orphans = new Set(this.shards.filter((shard) => !share.has(shard)))
+    for (let check = 0; check < 2 && orphans.size > 0; check++) {
+      await pause(this.#zk, HANDOVER_MS / 2, signal)
+      for (const shard of orphans) {
+        if ((await listDirectory(this.#zk, this.#lockPath(shard), signal)).length > 0) orphans.delete(shard)
+      }
+    }
+    if (orphans.size === 0) return
+    const shown = [...orphans].slice(0, SHOWN_SHARDS_MAX).join(', ') + (orphans.size > SHOWN_SHARDS_MAX ? ' and more' : '')
+    loggerOf(this.#zk).warn(
+      `there is no owner for ${orphans.size} of the shards of ${this.path}: ${shown}. All members must name the same shards while one of them stores no list, as releases before 0.6.0 do`,
+    )
+  }
+
+  #lockPath(shard: string): string {
+    return childPath(`${this.path}/shards`, shard)
+  }
+
   /** Acquires a shard's lock and works on it, again after each loss, until the signal is aborted. */
   async #own(shard: string, work: ShardWork, signal: AbortSignal): Promise<void> {
-    const lock = new Lock(this.#zk, childPath(`${this.path}/shards`, shard), { ...this.#access, data: this.id })
-    while (!signal.aborted) {
+    const lock = new Lock(this.#zk, this.#lockPath(shard), { ...this.#access, data: this.id })
+    for (let failures = 0; !signal.aborted; ) {
       const lease = await lock.acquire({ signal }).catch((error: unknown) => {
         if (signal.aborted) return null
         throw error
       })
-      if (lease !== null) await this.#workWith(shard, work, lease, signal)
+      if (lease !== null) failures = await this.#workWith(shard, work, lease, signal, failures)
     }
   }
 
-  async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal): Promise<void> {
+  /** Takes and returns the number of the shard's failures in a row. */
+  async #workWith(shard: string, work: ShardWork, lease: Lease, signal: AbortSignal, failures: number): Promise<number> {
+    const { clock } = this.#zk.runtime
     // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
     using ending = eitherSignal(lease.signal, signal)
     await using _ = lease
+    if (failures > 0) {
+      // The member waits with the lock, so that the others do not report a shard without an owner.
+      await idle(this.#zk, backoffMs(this.#zk, failures), ending.signal)
+      if (ending.signal.aborted) return failures
+    }
+    const startMs = clock.monotonicMs()
     try {
+      using _warning = this.#warnIfSlow(shard, ending.signal)
       await work(shard, ending.signal, lease)
       await untilAborted(ending.signal)
+      return 0
     } catch (error) {
-      if (!isConsequence(error, ending.signal)) throw error
+      if (isConsequence(error, ending.signal)) return 0
+      if (!this.#restarts) throw error
+      loggerOf(this.#zk).error(`the work on the shard ${shard} of ${this.path} failed${signal.aborted ? '' : ', and restarts'}`, {
+        error,
+      })
+      return clock.monotonicMs() - startMs < RECOVERED_MS ? failures + 1 : 1
+    }
+  }
+
+  /** Warns unless the result is disposed of soon after the signal is aborted. */
+  #warnIfSlow(shard: string, signal: AbortSignal): Disposable {
+    const settled = new AbortController()
+    const stop = whenAborted(signal, async () => {
+      await idle(this.#zk, HANDOVER_MS, settled.signal)
+      if (settled.signal.aborted || isFinal(this.#zk)) return
+      loggerOf(this.#zk).warn(
+        `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
+      )
+    })
+    return {
+      [Symbol.dispose]: () => {
+        stop()
+        settled.abort()
+      },
     }
   }
 }

@@ -2,9 +2,63 @@
 //
 // Each shard ranks the members by a hash of both names (rendezvous hashing) and goes to the first member that has room. So a
 // membership change moves few shards, and the members' shard counts differ by at most one.
+//
+// During a deploy, members may name different shards, so each stores its list in its node. Shards that the same members name form
+// a class, which is divided among those members. Equal lists give one class, and so the assignment of releases without lists.
+
+import { decodeText } from '@tskeeper/client'
 
 const FNV_OFFSET = 0x811c9dc5
 const FNV_PRIME = 0x01000193
+
+/** A list of shards, and the members that have stored it. */
+export interface ShardList {
+  readonly shards: ReadonlySet<unknown>
+  readonly members: string[]
+}
+
+/** The data of a member's node. */
+export function formatList(shards: readonly string[]): string {
+  return JSON.stringify({ shards: [...shards].sort() })
+}
+
+/** The distinct lists in the members' nodes, or null if a member has stored none. */
+export function parseLists(members: ReadonlyMap<string, Uint8Array>): readonly ShardList[] | null {
+  const lists = new Map<string, ShardList>()
+  for (const [id, data] of members) {
+    const text = decodeText(data)
+    const list = lists.get(text) ?? parseList(text)
+    if (list === null) return null
+    list.members.push(id)
+    lists.set(text, list)
+  }
+  return [...lists.values()]
+}
+
+function parseList(text: string): ShardList | null {
+  try {
+    const { shards } = JSON.parse(text)
+    return Array.isArray(shards) ? { shards: new Set(shards), members: [] } : null
+  } catch {
+    return null
+  }
+}
+
+/** The share of a member that names `shards`, if each shard goes to one of the members that name it. */
+export function shareByLists(member: string, lists: readonly ShardList[], shards: readonly string[]): ReadonlySet<string> {
+  const classes = new Map<string, { readonly members: string[]; readonly shards: string[] }>()
+  for (const shard of shards) {
+    const isNamed = lists.map((list) => list.shards.has(shard))
+    const key = isNamed.join()
+    const found = classes.get(key) ?? {
+      members: lists.flatMap((list, index) => (isNamed[index] ? list.members : [])),
+      shards: [],
+    }
+    found.shards.push(shard)
+    classes.set(key, found)
+  }
+  return new Set([...classes.values()].flatMap((each) => [...shareOf(member, each.members, each.shards)]))
+}
 
 /** The shards of one member; none if it is not among the members. */
 export function shareOf(member: string, members: Iterable<string>, shards: readonly string[]): ReadonlySet<string> {

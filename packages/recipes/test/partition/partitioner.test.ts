@@ -1,5 +1,5 @@
-import type { ZooKeeper } from '@tskeeper/client'
-import { expect, test } from 'vitest'
+import { silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { expect, test, vi } from 'vitest'
 import { Partitioner, type ShardWork } from '../../src/index.ts'
 import { latch, until, World } from '../support/test-world.ts'
 
@@ -112,4 +112,15 @@ test('work that throws has its other tasks stopped, because the shard moves on',
   })
   await expect(run).rejects.toThrow('mistake')
   expect(isStopped).toBe(true)
+})
+
+test('a member whose list is too long to store warns, and works', async () => {
+  await using world = await World.start()
+  const warn = vi.fn()
+  const zk = await world.client({ logger: { ...silentLogger, warn }, maxPacketBytes: 4_000 })
+  const shards = Array.from({ length: 20 }, (_, index) => `${index}`.padEnd(250, 'x'))
+  const [shutdown, owned] = [new AbortController(), new Set<string>()]
+  const work = (shard: string): void => void (owned.add(shard).size === shards.length && shutdown.abort())
+  await new Partitioner(zk, '/mails', shards).run(work, { signal: shutdown.signal })
+  expect(warn.mock.calls.join()).toContain('has no room for its list of shards')
 })

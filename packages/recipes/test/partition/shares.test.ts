@@ -1,5 +1,7 @@
+import { encodeText } from '@tskeeper/client'
+import fc from 'fast-check'
 import { expect, test, vi } from 'vitest'
-import { shareOf } from '../../src/partition/shares.ts'
+import { formatList, parseLists, shareByLists, shareOf } from '../../src/partition/shares.ts'
 
 const SHARDS = Array.from({ length: 30 }, (_, index) => `shard-${index}`)
 
@@ -38,4 +40,31 @@ test('each pair of a shard and a member is hashed once, because the computation 
   const count = steps.mock.calls.length
   steps.mockRestore()
   expect(count).toBeLessThanOrEqual(SHARDS.length * members.length * 20)
+})
+
+/** The shares of members that name these shards. */
+function sharesOf(named: readonly string[][]): string[][] {
+  const lists = parseLists(new Map(named.map((shards, index) => [`host-${index}`, encodeText(formatList(shards))]))) ?? []
+  return named.map((shards, index) => [...shareByLists(`host-${index}`, lists, shards)])
+}
+
+test('with any lists, each shard goes to exactly one member, which names it', () => {
+  fc.assert(
+    fc.property(fc.array(fc.shuffledSubarray(SHARDS), { maxLength: 6 }), (named) => {
+      const shares = sharesOf(named)
+      expect(shares.flat().sort()).toEqual([...new Set(named.flat())].sort())
+      for (const [index, share] of shares.entries()) expect(named[index]).toEqual(expect.arrayContaining(share))
+    }),
+  )
+})
+
+test('equal lists give the assignment without lists, and a member that adds shards moves no others', () => {
+  const members = ['host-0', 'host-1', 'host-2']
+  const [first, second, third = []] = members.map((member) => [...shareOf(member, members, SHARDS)])
+  expect(sharesOf([SHARDS, SHARDS.toReversed(), SHARDS])).toEqual([first, second, third])
+  expect(sharesOf([SHARDS, SHARDS, [...SHARDS, 'new']])).toEqual([first, second, [...third, 'new']])
+})
+
+test.each(['', 'null', '[]', '{"shards":"a"}', 'text'])('the data `%s` is no list', (text) => {
+  expect(parseLists(new Map([['a', encodeText(text)]]))).toBeNull()
 })
