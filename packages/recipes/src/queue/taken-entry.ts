@@ -1,9 +1,9 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ASKS, checks, type Rule, reasonOf, rules, waitingWith } from '../arguments.ts'
+import { ASKS, CLOSES, checks, type Rule, reasonOf, rules, waitingWith } from '../arguments.ts'
 import { childPath, ensureDirectory, parentOf } from '../line/directory.ts'
 import { SameNode } from '../line/same-node.ts'
 import { leaseAsJson, type NodeLease } from '../lock/lease.ts'
-import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { asUncertain, Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, recover } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
@@ -52,6 +52,10 @@ const NO_DELAY: Rule = rules.lenient(
     },
   ),
 )
+const RELEASE: Rule = {
+  ...NO_DELAY,
+  check: (value, warn) => CLOSES.rejects['options']?.check(NO_DELAY.check(value, warn), warn),
+}
 
 /**
  * A queue entry that this client has claimed. No other client has it as long as `signal` is not aborted.
@@ -89,7 +93,7 @@ export class TakenEntry implements AsyncDisposable {
         retry: { rejects: { options: RETRY } },
         fail: { rejects: { options: FAIL } },
         requeue: ASKS,
-        release: { rejects: { options: NO_DELAY } },
+        release: { rejects: { options: RELEASE } },
         giveBackUnseen: null,
         toJSON: null,
       },
@@ -197,8 +201,9 @@ export class TakenEntry implements AsyncDisposable {
    *
    * The attempt counts.
    */
-  release(): Promise<void> {
-    return withinSession(this.#zk, this.#claim.sessionId, this.#release())
+  release(options?: CleanupOptions): Promise<void> {
+    const releasing = withinSession(this.#zk, this.#claim.sessionId, this.#release())
+    return awaitCleanup(this.#zk, `the release of ${this.path}`, options, releasing)
   }
 
   /** For `JSON.stringify`. */

@@ -58,7 +58,9 @@ export function jsonCodec<T>(check: (value: unknown) => T): Codec<T> {
 
 /** Encodes a value that a recipe is about to write to `path`, and logs an error if a `jsonCodec` will not read it back. */
 export function encodeFor<T>(zk: ZooKeeper, path: string, codec: Codec<T>, value: T): Uint8Array {
-  const data = codec.encode(value)
+  const encoded = codec.encode(value)
+  // The write may leave much later, and a codec may reuse its buffer.
+  const data = rules.isBytes(encoded) ? new Uint8Array(encoded) : encoded
   const report = (error: unknown): void =>
     loggerOf(zk).error(
       `a value for ${path} fails the check of its codec, so readers will refuse it; schemaCodec would not write it`,

@@ -429,3 +429,21 @@ test('after a put with an unknown outcome, a put whose request is lost still add
   await queue.put('third')
   expect(await drain(queue)).toEqual(['first', 'second', 'third'])
 })
+
+test('put stores the bytes of the call, also if the program or its codec reuses the buffer', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const buffer = Buffer.alloc(1)
+  const encode = (text: string) => buffer.fill(text)
+  const [plain, coded] = [new FifoQueue(zk, PATH), new FifoQueue(zk, PATH, { codec: { encode, decode: decodeText } })]
+  await Promise.all([plain.put(encode('a')), coded.put('b'), coded.put('c'), plain.put(encode('d'))])
+  expect(await drain(plain)).toEqual(['a', 'b', 'c', 'd'])
+})
+
+test('an aborted signal ends only the wait for the release of an entry', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  await queue.put('job')
+  await expect((await queue.take()).release({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED' })
+  expect((await queue.take()).attempt).toBe(2)
+})

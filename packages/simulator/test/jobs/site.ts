@@ -19,14 +19,17 @@ export class Site {
   /** The errors that the clients have logged. */
   readonly errors: string[] = []
   private machineCount = 0
+  private readonly sessionMs: number
 
-  constructor(seed: number) {
+  constructor(seed: number, sessionMs = SESSION_MS) {
+    this.sessionMs = sessionMs
     this.world = new World(seed)
     const loggerOf = (id: number) => ({
       ...silentLogger,
       info: (message: string) => message.startsWith('LEADING in epoch') && this.leaders.push(this.nodes.at(id - 1) as ServerNode),
     })
-    ;({ network: this.network, nodes: this.nodes } = placeServers(this.world, 3, { loggerOf }))
+    const properties = { maxSessionTimeout: String(2 * sessionMs) }
+    ;({ network: this.network, nodes: this.nodes } = placeServers(this.world, 3, { loggerOf, properties }))
     for (const node of this.nodes) this.world.after(0, () => node.start())
   }
 
@@ -44,7 +47,7 @@ export class Site {
     const zk = new ZooKeeper(this.nodes.map(({ id }) => `${serverAddress(id)}:2181`).join(','), {
       runtime: machineClientRuntime(machine, this.network),
       logger: { ...silentLogger, error: (message) => this.errors.push(message) },
-      sessionTimeoutMs: SESSION_MS,
+      sessionTimeoutMs: this.sessionMs,
       renewSession: true,
       retryWrites,
     })
