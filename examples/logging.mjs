@@ -2,7 +2,7 @@
 //
 //   node examples/logging.mjs
 
-import { connect } from 'tskeeper/client'
+import { connect, fromPino } from 'tskeeper/client'
 
 /** A stand-in for `pino({ level: 'info' })`, so that this example runs without pino. */
 const pino = Object.fromEntries(
@@ -12,16 +12,7 @@ const pino = Object.fromEntries(
   ]),
 )
 
-/** The client passes the message first and puts errors in `error`. pino expects them in `err`. */
-function toPino(logger) {
-  const say =
-    (level) =>
-    (message, { error, ...fields } = {}) =>
-      logger[level]?.({ ...fields, err: error }, message)
-  return { trace: say('trace'), debug: say('debug'), info: say('info'), warn: say('warn'), error: say('error') }
-}
-
-const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: toPino(pino), retryWrites: true })
+const zk = await connect(process.env.SERVERS ?? '127.0.0.1:2181', { logger: fromPino(pino), retryWrites: true })
 await zk.put('/logged', 'first')
 await zk.get('/logged', {
   watch: () => {

@@ -16,6 +16,7 @@ export {
   ZooKeeperError,
 } from './errors.ts'
 export type * from './options.ts'
+export { type FieldsFirstLogger, fromPino } from './pino.ts'
 export type * from './results.ts'
 export { type BoundedRetryOptions, retries } from './retry.ts'
 export { afterDeadline, type DeadlineRuntime } from './runtime/deadline.ts'

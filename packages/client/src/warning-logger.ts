@@ -44,6 +44,9 @@ export function clientLogger(given: Logger | undefined, runtime: Pick<ClientRunt
     }
   const wrapper = { trace: at('trace'), debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
   wrappers.set(given, wrapper).set(wrapper, wrapper)
+  // Only pino has this key. Its types accept our order of arguments, so the compiler does not find the mistake.
+  if (Symbol.for('pino.serializers') in Object(given))
+    wrapper.warn('pino drops the errors and fields of the client; write { logger: fromPino(logger) }')
   return wrapper
 }
 
