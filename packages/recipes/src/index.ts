@@ -3,6 +3,7 @@
 export { Barrier } from './barrier/barrier.ts'
 export { type BarrierRound, DoubleBarrier, type DoubleBarrierOptions } from './barrier/double-barrier.ts'
 export { ChildrenCache, type ChildrenView } from './cache/children-cache.ts'
+export type { FollowOptions } from './cache/follower.ts'
 export { NodeCache } from './cache/node-cache.ts'
 export { TreeCache } from './cache/tree-cache.ts'
 export {

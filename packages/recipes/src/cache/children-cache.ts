@@ -1,8 +1,8 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, printable, rules, WAITS } from '../arguments.ts'
+import { CLOSES, checkRecipe, checks, printable, rules, WAITS } from '../arguments.ts'
 import { checkDirectory } from '../line/directory.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
-import { Follower } from './follower.ts'
+import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
+import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
 
 /** The children of a node at one moment. */
@@ -34,7 +34,7 @@ export class ChildrenCache implements AsyncDisposable {
     checks.checkMethods(
       ChildrenCache.prototype,
       'ChildrenCache.',
-      { get: { throws: { name: rules.optional(printable) } }, ready: WAITS, changes: ITERATES_UNTIL_SIGNAL, close: CLOSES },
+      { get: { throws: { name: rules.optional(printable) } }, ready: WAITS, changes: FOLLOWS, close: CLOSES },
       (self) => self.#follower.zk,
     )
   }
@@ -63,12 +63,12 @@ export class ChildrenCache implements AsyncDisposable {
     return this.#follower.ready(options)
   }
 
-  changes(signal?: AbortSignal): AsyncIterable<ChildrenView> {
-    return this.#follower.states(signal)
+  changes(options?: AbortSignal | FollowOptions): AsyncIterable<ChildrenView> {
+    return this.#follower.states(options)
   }
 
-  close(): Promise<void> {
-    return this.#follower.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#follower.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,12 +1,36 @@
 import { isZooKeeperError, type Stat, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { checks, ONLY_SIGNAL, type Rule, rules } from '../arguments.ts'
 import { childPath, readNode } from '../line/directory.ts'
 import { childrenOrNone } from '../line/protected-create.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
-import { Cancellation, type WaitOptions } from '../session/cancellation.ts'
+import { awaitCleanup, Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { Latest } from '../state/latest.ts'
 import type { Source } from './sources.ts'
+
+/** Options of a view's iterator. */
+export interface FollowOptions {
+  /** Ends the iterator. */
+  readonly signal?: AbortSignal
+  /**
+   * While the client may not read the path, the iterator waits instead of throwing `NO_AUTH`, and then continues with the newest
+   * state. The log and the view's `failure` still have the error. False by default.
+   */
+  readonly waitForPermission?: boolean
+}
+
+const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPermission: rules.flag }, ONLY_SIGNAL)
+
+/** All iterators also accept a bare signal, because an ignored signal would make a loop endless. */
+const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
+
+export const FOLLOWS: { readonly throws: checks.rules.Signature } = { throws: { signal: SIGNAL_OR_OPTIONS } }
+export const FOLLOWS_WITH_OPTIONS: typeof FOLLOWS = { throws: { options: SIGNAL_OR_OPTIONS } }
+
+function isSignal(value: unknown): value is AbortSignal {
+  return typeof Reflect.get(Object(value), 'addEventListener') === 'function'
+}
 
 /** Keeps the newest state of a source in memory, for readers at any time. */
 export class Follower<O extends { readonly gap: boolean }, T extends { readonly gap: boolean } = O> {
@@ -18,6 +42,8 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   readonly #loop: Promise<void>
   /** A failure ends this series, and a recovery begins a new one. */
   #latest = new Latest<{ readonly observation: O; readonly state: T; readonly number: number } | null>(null)
+  /** The states that were read with permission. This series outlasts a missing one. */
+  readonly #permitted = new Latest(this.#latest.value)
   #failure: unknown = null
 
   /** Starts following immediately. */
@@ -49,9 +75,10 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   }
 
   /** Yields the newest state and each later one. A slow reader may skip states, which sets `gap`, but always gets the last. */
-  async *states(signal?: AbortSignal): AsyncGenerator<T, void, undefined> {
+  async *states(options: AbortSignal | FollowOptions = {}): AsyncGenerator<T, void, undefined> {
+    const { signal, waitForPermission }: FollowOptions = isSignal(options) ? { signal: options } : options
     let seen: number | null = null
-    for await (const latest of this.#latest.values(signal)) {
+    for await (const latest of (waitForPermission ? this.#permitted : this.#latest).values(signal)) {
       if (latest === null) continue
       const hasSkipped = seen !== null && latest.number > seen + 1
       seen = latest.number
@@ -60,9 +87,9 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   }
 
   /** Stops following. */
-  async close(): Promise<void> {
+  async close(options?: CleanupOptions): Promise<void> {
     this.#ending.abort()
-    await this.#loop
+    await awaitCleanup(this.zk, `the view of ${this.#path} to close`, options, this.#loop)
   }
 
   async #run(): Promise<void> {
@@ -82,10 +109,13 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
         this.#failure = error
         this.#latest.fail(error)
         if (isNew) logEnd(this.zk, `following ${this.#path}`, error)
-        if (!mayRecover) break
+        if (mayRecover) continue
+        this.#permitted.fail(error)
+        break
       }
     }
     this.#latest.end()
+    this.#permitted.end()
   }
 
   /** Publishes observations. Returns when the follower or the client is closed, or if events may have been dropped. */
@@ -116,7 +146,7 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
       await readNode(this.zk, this.#path, this.#ending.signal)
     } catch (error) {
       // `ready` resolves with an empty view if a tree is unreadable from the start.
-      if (this.#latest.value === null && isZooKeeperError(error, 'NO_AUTH')) this.#publish(observation)
+      if (this.#latest.value === null && isZooKeeperError(error, 'NO_AUTH')) this.#keep(observation)
       throw error
     }
   }
@@ -131,6 +161,11 @@ export class Follower<O extends { readonly gap: boolean }, T extends { readonly 
   }
 
   #publish(observation: O): void {
+    this.#keep(observation)
+    this.#permitted.set(this.#latest.value)
+  }
+
+  #keep(observation: O): void {
     this.#source.published?.(observation)
     this.#latest.set({ observation, state: this.#stateOf(observation), number: (this.#latest.value?.number ?? 0) + 1 })
   }

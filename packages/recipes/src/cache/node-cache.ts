@@ -1,7 +1,7 @@
 import type { NodeValue, Observation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, WAITS } from '../arguments.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
-import { Follower } from './follower.ts'
+import { CLOSES, checkRecipe, checks, WAITS } from '../arguments.ts'
+import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
+import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
 import { NODE } from './sources.ts'
 
 /**
@@ -13,7 +13,8 @@ import { NODE } from './sources.ts'
  * **Failure modes.** The value lags slightly behind the servers. While disconnected, the cache keeps the last known value. After
  * a reconnect it gets the newest one, and `gap` says whether values were skipped. The cache continues in the next session. If the
  * client has no next session or may not read the node, `changes` throws, and `failure` and the log have the error. The cache checks
- * its permission three times in each session timeout. When that is back, it catches up and `failure` is null again.
+ * its permission three times in each session timeout. When that is back, it catches up and `failure` is null again. An iterator
+ * with `waitForPermission` waits for that.
  *
  * ```ts
  * await using cache = new NodeCache(zk, '/motd')
@@ -28,7 +29,7 @@ export class NodeCache implements AsyncDisposable {
     checks.checkMethods(
       NodeCache.prototype,
       'NodeCache.',
-      { ready: WAITS, changes: ITERATES_UNTIL_SIGNAL, close: CLOSES },
+      { ready: WAITS, changes: FOLLOWS, close: CLOSES },
       (self) => self.#follower.zk,
     )
   }
@@ -54,12 +55,12 @@ export class NodeCache implements AsyncDisposable {
     return this.#follower.ready(options)
   }
 
-  changes(signal?: AbortSignal): AsyncIterable<Observation<NodeValue>> {
-    return this.#follower.states(signal)
+  changes(options?: AbortSignal | FollowOptions): AsyncIterable<Observation<NodeValue>> {
+    return this.#follower.states(options)
   }
 
-  close(): Promise<void> {
-    return this.#follower.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#follower.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,7 +1,7 @@
 import type { NodeValue, TreeObservation, ZooKeeper } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, rules, WAITS } from '../arguments.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
-import { Follower } from './follower.ts'
+import { CLOSES, checkRecipe, checks, rules, WAITS } from '../arguments.ts'
+import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
+import { FOLLOWS, Follower, type FollowOptions } from './follower.ts'
 import { treeSource } from './sources.ts'
 
 const NOTHING: ReadonlyMap<string, NodeValue> = new Map()
@@ -30,7 +30,7 @@ export class TreeCache implements AsyncDisposable {
     checks.checkMethods(
       TreeCache.prototype,
       'TreeCache.',
-      { get: { throws: { path: rules.optional(checks.path) } }, ready: WAITS, changes: ITERATES_UNTIL_SIGNAL, close: CLOSES },
+      { get: { throws: { path: rules.optional(checks.path) } }, ready: WAITS, changes: FOLLOWS, close: CLOSES },
       (self) => self.#follower.zk,
     )
   }
@@ -64,12 +64,12 @@ export class TreeCache implements AsyncDisposable {
    * Yields the tree after each change. A slow reader may skip steps: `gap` is then set and `changed` covers only the last
    * step, but `nodes` is complete.
    */
-  changes(signal?: AbortSignal): AsyncIterable<TreeObservation> {
-    return this.#follower.states(signal)
+  changes(options?: AbortSignal | FollowOptions): AsyncIterable<TreeObservation> {
+    return this.#follower.states(options)
   }
 
-  close(): Promise<void> {
-    return this.#follower.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#follower.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -6,6 +6,7 @@ import {
   type OperationOptions,
   retries,
   type Stat,
+  type TimerHandle,
   type ZooKeeper,
   ZooKeeperError,
 } from '@tskeeper/client'
@@ -16,21 +17,21 @@ import {
   checkRecipe,
   checks,
   codecRule,
-  ITERATES_UNTIL_SIGNAL,
   loggerOf,
   reasonOf,
   rules,
   settled,
+  WAIT,
   WAITS,
   waitingWith,
 } from '../arguments.ts'
-import { Follower } from '../cache/follower.ts'
+import { FOLLOWS, Follower, type FollowOptions } from '../cache/follower.ts'
 import { NODE } from '../cache/sources.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, pin, readNode } from '../line/directory.ts'
+import { checkDirectory, isContainer, pin, readNode } from '../line/directory.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
-import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { Cancellation, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
@@ -51,17 +52,24 @@ export interface ConfigurationSubscription<T> extends AsyncDisposable {
   /** The newest value that could be decoded. Null until there is one. */
   readonly value: T | null
   readonly state: ConfigurationState<T>
-  /** The reason why `value` is outdated, or null: an error as in `NodeCache.failure`, or `NO_NODE` while the node is deleted. */
+  /**
+   * The reason why `value` is outdated, or null: an error as in `NodeCache.failure`, or `NO_NODE` while the node is deleted. An
+   * invalid value is not a failure, so a health check must also read `state.problem`.
+   */
   readonly failure?: unknown
   /**
    * Waits for a value that can be decoded. If the node has an invalid one, the call logs an error. If it then gives up, its
-   * message says so, and its `cause` is the codec's error; only `ABORTED` keeps the signal's reason as its cause.
+   * message says so, and its `cause` is the codec's error; only `ABORTED` keeps the signal's reason as its cause. If the node
+   * is still missing after a second, the call warns.
    */
   ready(options?: WaitOptions): Promise<T>
   /** Yields the current state and each later one. A slow reader may skip states, but always gets the last. */
-  states(signal?: AbortSignal): AsyncIterable<ConfigurationState<T>>
-  close(): Promise<void>
+  states(options?: AbortSignal | FollowOptions): AsyncIterable<ConfigurationState<T>>
+  close(options?: CleanupOptions): Promise<void>
 }
+
+/** Programs that start together often subscribe just before the first `publish`, which deserves no warning. */
+const MISSING_MS = 1_000
 
 const PUBLISH = waitingWith({ version: checks.version }, { expectedVersion: 'version' })
 const NO_LISTENER = rules.rule(
@@ -120,6 +128,7 @@ export class Configuration<T> {
       'Configuration.',
       {
         publish: { rejects: { value: settled, options: PUBLISH } },
+        publishIfAbsent: { rejects: { value: settled, options: WAIT } },
         read: ASKS,
         subscribe: { throws: { listener: rules.lenient('the listener', NO_LISTENER) } },
       },
@@ -161,15 +170,64 @@ export class Configuration<T> {
     })
   }
 
+  /**
+   * Writes a first value, and never replaces one, not even an invalid one. So every instance can call it at its start. If there is
+   * a value, the call needs only the permission to read. A node that has never had data counts as absent if it is a container, or
+   * if the codec cannot decode empty data.
+   *
+   * Returns whether this call wrote the value. After a lost reply, it may return false although it did.
+   */
+  async publishIfAbsent(value: T, options?: WaitOptions): Promise<boolean> {
+    const zk = this.#zk
+    const { path } = this
+    const data = encodeFor(zk, path, this.#codec, value)
+    using cancellation = new Cancellation(zk, `publishing ${path}`, options)
+    const { signal } = cancellation
+    const call = ++this.#callCount
+    return await Changes.reported(path, async (changes) => {
+      for (;;) {
+        const node = await readNode(zk, path, signal)
+        if (node === null) {
+          if (await createPersistent(zk, { path, data, acl: this.#acl, changes }, signal)) return true
+          continue
+        }
+        try {
+          if (await this.#hasValue(node, signal)) return false
+          await this.#replace(call, data, 0, changes, signal, node.stat.czxid)
+          return true
+        } catch (error) {
+          if (!isZooKeeperError(error, 'BAD_VERSION') && !isZooKeeperError(error, 'NO_NODE')) throw error
+        }
+      }
+    })
+  }
+
+  async #hasValue({ data, stat }: NodeValue, signal: AbortSignal): Promise<boolean> {
+    if (!isBlank(stat)) return true
+    try {
+      this.#codec.decode(data)
+    } catch {
+      return false
+    }
+    return !((await isContainer(this.#zk, this.path, signal)) ?? stat.cversion !== 0)
+  }
+
   /** Writes to an existing node, and pins it if it is a container. Returns the new version. */
-  async #replace(call: number, data: Uint8Array, version: number, changes: Changes, signal: AbortSignal): Promise<number> {
+  async #replace(
+    call: number,
+    data: Uint8Array,
+    version: number,
+    changes: Changes,
+    signal: AbortSignal,
+    readCzxid?: bigint,
+  ): Promise<number> {
     const zk = this.#zk
     const pinner = this.#pinner
     // Pin first, so that a crash cannot leave the value unpinned. A versioned write pins afterwards, because a wrong version must
     // change nothing.
     if (version === -1) await pinner.pin(signal)
     const seen = checks.hooksOf(zk)?.justRead(this.path)
-    const czxid = seen?.version === version ? seen.czxid : undefined
+    const czxid = readCzxid ?? (seen?.version === version ? seen.czxid : undefined)
     const reading = pinner.isTypeKnown ? null : this.#statBeforeWrite()
     const write = (options?: OperationOptions): Promise<Stat> => changes.track(zk.set(this.path, data, { ...options, version }))
     const overwrite = (): Promise<Stat | null> => this.#unlessOvertaken(call, signal, () => write({ retry: retries.none }))
@@ -253,7 +311,7 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     checks.checkMethods<Subscription<unknown>>(
       Subscription.prototype,
       'ConfigurationSubscription.',
-      { ready: WAITS, states: ITERATES_UNTIL_SIGNAL, close: CLOSES },
+      { ready: WAITS, states: FOLLOWS, close: CLOSES },
       (self) => self.#zk,
     )
   }
@@ -280,10 +338,17 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     using cancellation = new Cancellation(this.#zk, `waiting for ${this.#path}`, options)
     const { signal } = cancellation
     const path = this.#path
-    for await (const { good, problem } of this.#follower.states(signal)) {
-      if (good !== null) return good.value
-      if (problem !== null)
-        loggerOf(this.#zk).error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
+    const warn = (): void => checks.warn(`${path} does not exist, so ready() waits until a value is published`, this.#zk)
+    let warning: TimerHandle | undefined
+    try {
+      for await (const { good, problem } of this.#follower.states(signal)) {
+        if (good !== null) return good.value
+        warning?.cancel()
+        if (problem === null) warning = this.#zk.runtime.timers.after(MISSING_MS, warn)
+        else loggerOf(this.#zk).error(`${path} has an invalid value, so ready() waits for the next`, { error: problem })
+      }
+    } finally {
+      warning?.cancel()
     }
     const ending: ZooKeeperError = signal.aborted
       ? signal.reason
@@ -294,12 +359,12 @@ class Subscription<T> implements ConfigurationSubscription<T> {
     throw new ZooKeeperError(ending.code, message, { path, cause: ending.cause ?? problem })
   }
 
-  states(signal?: AbortSignal): AsyncIterable<ConfigurationState<T>> {
-    return this.#follower.states(signal)
+  states(options?: AbortSignal | FollowOptions): AsyncIterable<ConfigurationState<T>> {
+    return this.#follower.states(options)
   }
 
-  close(): Promise<void> {
-    return this.#follower.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#follower.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

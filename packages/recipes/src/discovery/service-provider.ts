@@ -1,7 +1,8 @@
 import { type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { CLOSES, checkRecipe, checks, ITERATES_UNTIL_SIGNAL, type Rule, rules, WAIT, WAITS } from '../arguments.ts'
+import { CLOSES, checkRecipe, checks, type Rule, rules, WAIT, WAITS } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { Cancellation, type WaitOptions } from '../session/cancellation.ts'
+import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
+import { Cancellation, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { balancerRule, balancers, type LoadBalancer } from './load-balancing.ts'
 import { decodeInstance, type ServiceInstance } from './service-instance.ts'
 
@@ -43,7 +44,7 @@ export class ServiceProvider<P> implements AsyncDisposable {
         choose: null,
         instance: WAITS,
         use: { rejects: { call: rules.callback, options: WAIT } },
-        changes: ITERATES_UNTIL_SIGNAL,
+        changes: FOLLOWS,
         close: CLOSES,
       },
       (self) => self.#zk,
@@ -127,12 +128,12 @@ export class ServiceProvider<P> implements AsyncDisposable {
   }
 
   /** Yields the current instances, and again after each change. */
-  async *changes(signal?: AbortSignal): AsyncGenerator<readonly ServiceInstance<P>[], void, undefined> {
-    for await (const { children } of this.#cache.changes(signal)) yield this.#instancesOf(children)
+  async *changes(options?: AbortSignal | FollowOptions): AsyncGenerator<readonly ServiceInstance<P>[], void, undefined> {
+    for await (const { children } of this.#cache.changes(options)) yield this.#instancesOf(children)
   }
 
-  close(): Promise<void> {
-    return this.#cache.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#cache.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -3,7 +3,7 @@ import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules,
 import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { type WaitOptions, within } from '../session/cancellation.ts'
+import { type CleanupOptions, type WaitOptions, within } from '../session/cancellation.ts'
 import type { LoadBalancer } from './load-balancing.ts'
 import { DESCRIPTION_TABLE, encodeInstance, type ServiceInstance } from './service-instance.ts'
 import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
@@ -14,7 +14,7 @@ export interface InstanceDescription<P> {
   readonly port: number
   /** Must be serializable as JSON. */
   readonly payload: P
-  /** A UUID by default. */
+  /** A UUID by default. While another session has this id, as after a crash, `register` warns and waits. */
   readonly id?: string
 }
 
@@ -26,7 +26,7 @@ export interface Registration<P> extends AsyncDisposable {
   /** Changes the description of the instance. If the servers refuse the change, the instance keeps its earlier description. */
   update(change: { readonly payload?: P; readonly isEnabled?: boolean }, options?: WaitOptions): Promise<void>
   /** Removes the instance. */
-  unregister(): Promise<void>
+  unregister(options?: CleanupOptions): Promise<void>
 }
 
 /** Options of a service provider. */
@@ -149,8 +149,8 @@ class NodeRegistration<P> implements Registration<P> {
     await this.node.update(data, options)
   }
 
-  unregister(): Promise<void> {
-    return this.node.close()
+  unregister(options?: CleanupOptions): Promise<void> {
+    return this.node.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -6,7 +6,7 @@ import { exclusiveKinds, LATCH, type LayoutOptions } from '../line/layout.ts'
 import { blockedByPredecessor, type LineOptions } from '../line/place.ts'
 import type { Lease } from '../lock/lease.ts'
 import { acquireInLine } from '../lock/line-lease.ts'
-import { Cancellation, untilAborted, type WaitOptions } from '../session/cancellation.ts'
+import { awaitCleanup, Cancellation, type CleanupOptions, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd } from '../session/keep-running.ts'
 import { recover } from '../session/persevere.ts'
 import { Latest } from '../state/latest.ts'
@@ -113,9 +113,9 @@ export class LeaderLatch implements AsyncDisposable {
    * Leaves the election. A leader's node is deleted before this resolves (see `Lease.release`), a waiting candidate's in the
    * background.
    */
-  async close(): Promise<void> {
+  async close(options?: CleanupOptions): Promise<void> {
     this.#ending.abort(closedError(this.path))
-    await this.#loop
+    await awaitCleanup(this.#zk, `the candidate for ${this.path} to leave`, options, this.#loop)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,6 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, ITERATES_WITH_OPTIONS } from '../arguments.ts'
+import { ACCESS, ASKS, checkRecipe, checks } from '../arguments.ts'
+import { FOLLOWS_WITH_OPTIONS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, readNode } from '../line/directory.ts'
 import { KAZOO_READ, LINE_KINDS, READ } from '../line/layout.ts'
@@ -20,7 +21,8 @@ import type { LeaderInfo } from './leadership.ts'
  *
  * **Failure modes.** The answer may be outdated when you get it: to act on it safely, pass the `fencingToken` along. While the
  * connection is lost, the observer keeps the last known leader. It continues in a new session; if the client has none, the
- * iterator throws. It needs only the permission to read, checks that three times in each session timeout, and throws without it.
+ * iterator throws. It needs only the permission to read, checks that three times in each session timeout, and throws without it
+ * unless you pass `waitForPermission`.
  *
  * **Layout**: reads those of `LeaderLatch` and `LeaderSelector`.
  *
@@ -37,7 +39,7 @@ export class LeaderObserver {
     checks.checkMethods(
       LeaderObserver.prototype,
       'LeaderObserver.',
-      { leader: ASKS, changes: ITERATES_WITH_OPTIONS },
+      { leader: ASKS, changes: FOLLOWS_WITH_OPTIONS },
       (self) => self.#zk,
     )
   }
@@ -70,23 +72,25 @@ export class LeaderObserver {
    * Yields the current leader and each later one, or null while there is none. Ends when the signal is aborted or the client is
    * closed.
    */
-  async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<LeaderInfo | null, void, undefined> {
-    const signal = options.signal ?? null
+  async *changes(options: FollowOptions = {}): AsyncGenerator<LeaderInfo | null, void, undefined> {
+    const { signal = new AbortController().signal, waitForPermission = false } = options
     let last: LeaderInfo | null | undefined
     try {
       for (;;) {
-        const { value: leader, changed } = await this.#watchAcrossSessions(signal)
+        const { value: leader, changed } = await this.#watchAcrossSessions(signal, waitForPermission)
         if (last === undefined || !isSame(leader, last)) yield leader
         last = leader
         const checking = new AbortController()
         try {
           await firstOf(signal, [changed, this.#untilOutdated(leader, checking.signal)])
+        } catch (error) {
+          if (!waitForPermission || !isZooKeeperError(error, 'NO_AUTH')) throw error
         } finally {
           checking.abort()
         }
       }
     } catch (error) {
-      if (signal?.aborted === true || isZooKeeperError(error, 'CLOSED')) return
+      if (signal.aborted || isZooKeeperError(error, 'CLOSED')) return
       logEnd(this.#zk, `following the leader of ${this.path}`, error)
       throw error
     }
@@ -97,14 +101,17 @@ export class LeaderObserver {
     while (isSame(await this.#leader(signal), leader))
   }
 
-  async #watchAcrossSessions(signal: AbortSignal | null): Promise<Watched<LeaderInfo | null>> {
-    for (;;) {
+  async #watchAcrossSessions(signal: AbortSignal, waitForPermission: boolean): Promise<Watched<LeaderInfo | null>> {
+    for (let refusals = 0; ; ) {
       await untilConnected(this.#zk, signal)
       try {
         const watched = await this.#watch(signal)
         if (watched !== null) return watched
       } catch (error) {
-        if (!isSessionOver(error)) throw error
+        if (isSessionOver(error)) continue
+        if (!waitForPermission || !isZooKeeperError(error, 'NO_AUTH')) throw error
+        if (++refusals === 1) logEnd(this.#zk, `following the leader of ${this.path}`, error)
+        await untilRecheck(this.#zk, signal)
       }
     }
   }

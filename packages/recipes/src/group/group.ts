@@ -1,6 +1,7 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, childName, ITERATES_WITH_OPTIONS, rules, WAIT } from '../arguments.ts'
+import { ACCESS, ASKS, checkRecipe, checks, childName, rules, WAIT } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
+import { FOLLOWS_WITH_OPTIONS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { type WaitOptions, within } from '../session/cancellation.ts'
@@ -25,8 +26,9 @@ export interface GroupView {
  * the last view is in both `left` and `joined`.
  *
  * **Failure modes.** A disconnected member stays visible until its session expires, and cannot tell when that happens. The state
- * of its `MaintainedNode` shows what it last knew. If another session uses the id, `join` waits until it is free. Disconnected
- * observers keep their last view. `changes` throws if the client has no more sessions or may not read the group.
+ * of its `MaintainedNode` shows what it last knew. If another session uses the id, `join` warns and waits until it is free.
+ * Disconnected observers keep their last view. `changes` throws if the client has no more sessions or, without
+ * `waitForPermission`, may not read the group.
  *
  * **Layout**: `<path>/<id>`, ephemeral, with the member's data, like Curator's GroupMember.
  *
@@ -48,7 +50,7 @@ export class Group {
       {
         join: { rejects: { id: childName, data: rules.optional(checks.data), options: WAIT } },
         members: ASKS,
-        changes: ITERATES_WITH_OPTIONS,
+        changes: FOLLOWS_WITH_OPTIONS,
       },
       (self) => self.#zk,
     )
@@ -72,10 +74,10 @@ export class Group {
   }
 
   /** Yields the current group, with all members in `joined`, and again after each change. Ends when the signal is aborted. */
-  async *changes(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<GroupView, void, undefined> {
+  async *changes(options: FollowOptions = {}): AsyncGenerator<GroupView, void, undefined> {
     await using cache = new ChildrenCache(this.#zk, this.path)
     let before: ReadonlyMap<string, NodeValue> = new Map()
-    for await (const { children, gap } of cache.changes(options.signal)) {
+    for await (const { children, gap } of cache.changes(options)) {
       yield compare(before, children, gap)
       before = children
     }

@@ -13,7 +13,7 @@ import { checkDirectory, rootOf } from '../line/directory.ts'
 import { createEphemeral } from '../line/ephemeral.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
 import { SameNode } from '../line/same-node.ts'
-import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { awaitCleanup, Cancellation, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { asUncertain } from '../session/changes.ts'
 import { idle, logEnd } from '../session/keep-running.ts'
 import { doubledMs, isSessionOver, persevere, untilConnected } from '../session/persevere.ts'
@@ -70,8 +70,9 @@ export type MaintainedState =
  *
  * **Failure modes.** While the connection is lost, others see the node until the session expires; after that they see none until
  * the next session. Without `renewSession`, maintenance ends with the session, and `states` reports `ended`. If another session
- * owns the node (for example a predecessor that has just died), the client waits until the node is gone. If the servers refuse
- * the first create, for example at a quota, maintenance ends. Later refusals are logged and retried, at least every two seconds.
+ * owns the node (for example a predecessor that has just died), the client warns and waits until the node is gone. If the
+ * servers refuse the first create, for example at a quota, maintenance ends. Later refusals are logged and retried, at least
+ * every two seconds.
  *
  * **Layout**: `<path>`, ephemeral; missing parents are created as containers.
  *
@@ -162,11 +163,11 @@ export class MaintainedNode implements AsyncDisposable {
    * Deletes the node and stops maintaining it. Without a connection it settles at the latest when the client must assume that the
    * session is lost; the deletion then continues. A refused deletion is logged, and also continues.
    */
-  async close(): Promise<void> {
+  async close(options?: CleanupOptions): Promise<void> {
     const closed = new ZooKeeperError('CLOSED', `${this.path} is not maintained any more`, { path: this.path })
     this.#ending.abort(closed)
     this.#waking.abort()
-    await this.#loop
+    await awaitCleanup(this.#zk, `the deletion of ${this.path}`, options, this.#loop)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -265,6 +266,7 @@ export class MaintainedNode implements AsyncDisposable {
       if (watched === null) return
       const { data, stat } = watched.value
       if (stat.ephemeralOwner !== this.#zk.sessionId) {
+        checks.warn(occupiedWarning(this.path, stat), this.#zk)
         this.#state.set({ type: 'occupied' })
         await unlessAborted(signal, watched.changed)
         return
@@ -353,6 +355,12 @@ export async function maintain(node: MaintainedNode, options: WaitOptions | unde
     void node.close()
     throw error
   }
+}
+
+function occupiedWarning(path: string, { ephemeralOwner }: Stat): string {
+  return ephemeralOwner === 0n
+    ? `${path} exists and is not ephemeral, so the client waits until it is deleted`
+    : `${path} belongs to another session, so the client waits; a dead predecessor keeps its node until its session expires`
 }
 
 /** Whether a request was refused, for example by an ACL, a quota, a full memory or the limit on its size. */

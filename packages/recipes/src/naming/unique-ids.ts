@@ -1,5 +1,5 @@
 import { type Acl, isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
-import { ACCESS, ASKS, checkRecipe, checks, namePrefix, rules, WAIT } from '../arguments.ts'
+import { ACCESS, ASKS, checkRecipe, checks, keptData, namePrefix, rules, WAIT } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pin } from '../line/directory.ts'
 import { createPersistent } from '../line/persistent.ts'
@@ -47,7 +47,7 @@ export class UniqueIds {
     checks.checkMethods(
       UniqueIds.prototype,
       'UniqueIds.',
-      { nextNumber: ASKS, nextName: { rejects: { prefix: namePrefix, data: rules.optional(checks.data), options: WAIT } } },
+      { nextNumber: ASKS, nextName: { rejects: { prefix: namePrefix, data: rules.optional(keptData), options: WAIT } } },
       (self) => self.#zk,
     )
   }

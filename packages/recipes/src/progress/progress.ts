@@ -1,21 +1,11 @@
 import { decodeJson, encodeJson, type NodeValue, type ZooKeeper } from '@tskeeper/client'
-import {
-  ACCESS,
-  ASKS,
-  CLOSES,
-  checkRecipe,
-  checks,
-  childName,
-  ITERATES_UNTIL_SIGNAL,
-  printable,
-  rules,
-  WAITS,
-} from '../arguments.ts'
+import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules, WAITS } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
+import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { MaintainedNode, startUpdate, type UpdateOutcome } from '../group/maintained-node.ts'
 import type { AccessOptions } from '../line/access.ts'
 import { checkDirectory, childPath } from '../line/directory.ts'
-import type { WaitOptions } from '../session/cancellation.ts'
+import type { CleanupOptions, WaitOptions } from '../session/cancellation.ts'
 
 /** The progress of a piece of work. */
 export interface Progress {
@@ -99,8 +89,8 @@ export class ProgressReporter implements AsyncDisposable {
   }
 
   /** Deletes the report. */
-  close(): Promise<void> {
-    return this.node.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.node.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -128,7 +118,7 @@ export class ProgressBoard implements AsyncDisposable {
     checks.checkMethods(
       ProgressBoard.prototype,
       'ProgressBoard.',
-      { ready: WAITS, changes: ITERATES_UNTIL_SIGNAL, close: CLOSES },
+      { ready: WAITS, changes: FOLLOWS, close: CLOSES },
       (self) => self.#zk,
     )
   }
@@ -156,12 +146,12 @@ export class ProgressBoard implements AsyncDisposable {
   }
 
   /** Yields the current reports, and again after each change. */
-  async *changes(signal?: AbortSignal): AsyncGenerator<ReadonlyMap<string, WorkerProgress>, void, undefined> {
-    for await (const { children } of this.#cache.changes(signal)) yield decodeAll(children)
+  async *changes(options?: AbortSignal | FollowOptions): AsyncGenerator<ReadonlyMap<string, WorkerProgress>, void, undefined> {
+    for await (const { children } of this.#cache.changes(options)) yield decodeAll(children)
   }
 
-  close(): Promise<void> {
-    return this.#cache.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#cache.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { ACCESS_TABLE, ASKS, CLOSES, checkRecipe, checks, type Instead, rules, WAIT, waitingWith } from '../arguments.ts'
 import type { AccessOptions } from '../line/access.ts'
-import { type WaitOptions, within } from '../session/cancellation.ts'
+import { type CleanupOptions, type WaitOptions, within } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, whole, wholeOrDigits } from './codec.ts'
 
@@ -90,8 +90,8 @@ export class AtomicCounter implements AsyncDisposable {
   }
 
   /** See `AtomicValue.close`. */
-  close(): Promise<void> {
-    return this.#value.close()
+  close(options?: CleanupOptions): Promise<void> {
+    return this.#value.close(options)
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -15,7 +15,14 @@ import { checkDirectory, childPath, isContainer, pin, readNode, rootOf } from '.
 import { createEphemeral } from '../line/ephemeral.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
-import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import {
+  awaitCleanup,
+  Cancellation,
+  type CleanupOptions,
+  unlessAborted,
+  type WaitOptions,
+  within,
+} from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
@@ -116,6 +123,8 @@ export class AtomicValue<T> implements AsyncDisposable {
   readonly #zk: ZooKeeper
   readonly #codec: Codec<T>
   readonly #initial: T
+  /** `initial` as it was at the construction. Null if the codec refused it, which is an error only if the value is needed. */
+  readonly #initialData: Uint8Array | null
   readonly #acl: readonly Acl[]
   readonly #marker: string
   readonly #pinner: ContainerPinner
@@ -150,6 +159,7 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#codec = options.codec
     // JavaScript callers may omit `initial`. With `textCodec`, that means an empty string, as in earlier releases.
     this.#initial = options.initial ?? (Object.is(options.codec, textCodec) ? ('' as T) : options.initial)
+    this.#initialData = checks.inspected(() => copyOf(options.codec.encode(this.#initial)), null)
     this.#acl = aclOf(options)
     this.#pinner = new ContainerPinner(zk, path, this.#acl)
     this.#marker = childPath(path, `${MARKER_PREFIX}${makeUuid(zk.runtime.random)}`)
@@ -162,7 +172,7 @@ export class AtomicValue<T> implements AsyncDisposable {
         const node = await readNode(this.#zk, this.path, signal)
         if (node !== null) {
           const hasNoValue = isBlank(node.stat) && (await this.#isDirectory(signal))
-          return versioned(this.#codec.decode(hasNoValue ? this.#codec.encode(this.#initial) : node.data), node.stat.version)
+          return versioned(this.#codec.decode(hasNoValue ? this.#encodeInitial() : node.data), node.stat.version)
         }
         await this.#createNode(signal)
       }
@@ -170,8 +180,9 @@ export class AtomicValue<T> implements AsyncDisposable {
   }
 
   /** Writes the value if the node has this version. Returns the new value and version, or null if the version differs. */
-  compareAndSet(version: number, value: T, options?: WaitOptions): Promise<Versioned<T> | null> {
-    return this.#enqueue(options, (signal, changes) => this.#write(version, value, signal, changes))
+  async compareAndSet(version: number, value: T, options?: WaitOptions): Promise<Versioned<T> | null> {
+    const data = encodeFor(this.#zk, this.path, this.#codec, value)
+    return await this.#enqueue(options, (signal, changes) => this.#write(version, value, data, signal, changes))
   }
 
   /**
@@ -188,7 +199,8 @@ export class AtomicValue<T> implements AsyncDisposable {
           changed = change(value)
         }
         if (rules.isPromise(changed)) throw asynchronousChange(this.path, changed)
-        const written = await this.#write(version, changed, signal, changes)
+        const data = encodeFor(this.#zk, this.path, this.#codec, changed)
+        const written = await this.#write(version, changed, data, signal, changes)
         if (written !== null) return written
         await recover(this.#zk, signal, Math.min(failures, 3))
       }
@@ -199,8 +211,9 @@ export class AtomicValue<T> implements AsyncDisposable {
    * Deletes the marker node once pending updates have finished. The value is kept. Resolves early if the session may have
    * expired.
    */
-  close(): Promise<void> {
-    return withinSession(this.#zk, this.#zk.sessionId, this.#deleteMarker())
+  close(options?: CleanupOptions): Promise<void> {
+    const deleting = withinSession(this.#zk, this.#zk.sessionId, this.#deleteMarker())
+    return awaitCleanup(this.#zk, `the deletion of ${this.#marker}`, options, deleting)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -243,8 +256,7 @@ export class AtomicValue<T> implements AsyncDisposable {
    * Writes the value. Returns null if the version does not match. If the server cannot report the node's type, pins the node if
    * it looks like a container.
    */
-  async #write(version: number, value: T, signal: AbortSignal, changes: Changes): Promise<Versioned<T> | null> {
-    const data = encodeFor(this.#zk, this.path, this.#codec, value)
+  async #write(version: number, value: T, data: Uint8Array, signal: AbortSignal, changes: Changes): Promise<Versioned<T> | null> {
     const isFirstValue = version === 0 && isBlank(await this.#stat(signal))
     try {
       return (await this.#commit(version, data, signal, changes)) ? versioned(value, (version + 1) | 0) : null
@@ -342,10 +354,21 @@ export class AtomicValue<T> implements AsyncDisposable {
     this.#wasDropped = false
   }
 
+  #encodeInitial(): Uint8Array {
+    return copyOf(this.#initialData ?? this.#codec.encode(this.#initial))
+  }
+
   async #createNode(signal: AbortSignal | null): Promise<void> {
-    const data = encodeFor(this.#zk, this.path, this.#codec, this.#initial)
+    // Encode in any case, because that reports a value which the codec cannot write or read.
+    const encoded = encodeFor(this.#zk, this.path, this.#codec, this.#initial)
+    const data = this.#initialData ?? encoded
     await createPersistent(this.#zk, { path: this.path, data, acl: this.#acl }, signal)
   }
+}
+
+/** A codec in JavaScript may also return text. */
+function copyOf(data: Uint8Array): Uint8Array {
+  return rules.isBytes(data) ? new Uint8Array(data) : data
 }
 
 /** The error for an async `change`. Awaiting it would block this object's other updates. */

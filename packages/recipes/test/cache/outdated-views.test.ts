@@ -126,3 +126,52 @@ test('a cache keeps its value and reports a withdrawn permission if exists needs
   await until(() => cache.failure !== null)
   expect([cache.children.size, cache.failure]).toMatchObject([1, NO_AUTH])
 })
+
+test('with waitForPermission, every iterator outlasts a missing permission, but not its session', async () => {
+  await using world = await World.start()
+  const [{ zk, error }, owner] = [await readerIn(world), await world.client()]
+  await owner.create('/top', '', { acl: UNREADABLE })
+  const options = { waitForPermission: true }
+  const { NodeCache, ChildrenCache, TreeCache, ProgressBoard, Group, LeaderObserver } = recipes
+  const iterables: AsyncIterable<unknown>[] = [
+    ...[NodeCache, ChildrenCache, TreeCache, ProgressBoard, Group, LeaderObserver].map((View) =>
+      new View(zk, '/top').changes(options),
+    ),
+    new recipes.ServiceProvider(zk, '/top', { payload: () => null }).changes(options),
+    new recipes.Configuration(zk, '/top', recipes.textCodec).subscribe().states(options),
+  ]
+  const served = new Set<unknown>()
+  const endings = Promise.allSettled(
+    iterables.map(async (iterable) => {
+      for await (const _ of iterable) served.add(iterable)
+    }),
+  )
+  for (const round of [1, 2]) {
+    await owner.setAcl('/top', UNREADABLE)
+    await until(() => error.mock.calls.length === round * iterables.length)
+    if (round === 1) expect(served.size).toBe(0)
+    else await owner.create('/top/lock-0000000000')
+    served.clear()
+    await owner.setAcl('/top', OPEN_ACL)
+    await until(() => served.size === iterables.length)
+  }
+  await world.expire(zk)
+  for (const ending of await endings) expect(ending).toMatchObject({ reason: { code: 'SESSION_EXPIRED' } })
+})
+
+test('an iterator that waits for its permission ends with its signal or its view', async () => {
+  await using world = await World.start()
+  const { zk, error } = await readerIn(world)
+  await zk.create('/top', '', { acl: UNREADABLE })
+  const [cache, stop] = [new recipes.NodeCache(zk, '/top'), new AbortController()]
+  const options = { waitForPermission: true, signal: stop.signal }
+  const waits = [
+    cache.changes({ waitForPermission: true })[Symbol.asyncIterator]().next(),
+    new recipes.Group(zk, '/top').changes(options).next(),
+    new recipes.LeaderObserver(zk, '/top').changes(options).next(),
+  ]
+  await until(() => error.mock.calls.length === waits.length)
+  stop.abort()
+  await cache.close()
+  expect((await Promise.all(waits)).map(({ done }) => done)).toEqual([true, true, true])
+})

@@ -1,4 +1,4 @@
-import { retries } from '@tskeeper/client'
+import { READ_ACL, retries } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { Configuration, jsonCodec, textCodec } from '../../src/index.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
@@ -165,4 +165,28 @@ test('a publish is repeated if the later one was refused', async () => {
   await expect(configuration.publish('x'.repeat(2 ** 21))).rejects.toMatchObject({ code: 'REQUEST_TOO_LARGE' })
   await publishing
   expect((await configuration.read())?.value).toBe('second')
+})
+
+test('of several first values one is written, and none replaces a value, not even an invalid or read-only one', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const publish = (perSecond: number) => new Configuration(zk, PATH, codec).publishIfAbsent({ perSecond })
+  const written = await Promise.all([0, 1, 2].map(publish))
+  expect(written.filter(Boolean)).toEqual([true])
+  expect((await zk.get(PATH)).json()).toEqual({ perSecond: written.indexOf(true) })
+  await zk.set(PATH, 'invalid')
+  await zk.setAcl('/config', READ_ACL)
+  expect([await publish(3), (await zk.get(PATH)).text()]).toEqual([false, 'invalid'])
+})
+
+test('a first value fills a directory or an unusable empty node, but leaves an empty text alone', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await new Configuration(zk, PATH, textCodec).publish('')
+  expect(await new Configuration(zk, PATH, textCodec).publishIfAbsent('first')).toBe(false)
+  expect(await new Configuration(zk, PATH, codec).publishIfAbsent({ perSecond: 1 })).toBe(true)
+  const directory = new Configuration(zk, '/config', textCodec)
+  expect(await Promise.all(['a', 'b'].map((text) => directory.publishIfAbsent(text)))).toEqual([true, false])
+  expect(await directory.read()).toEqual({ value: 'a', version: 1 })
+  expect(await zk.children('/config', { withPin: true })).toContain('_tskeeper_pin')
 })

@@ -29,7 +29,7 @@ const ADDRESS = `${serverAddress(1)}:${CLIENT_PORT}`
 const QUOTA = `/zookeeper/quota${TOP}`
 const PATIENCE_MS = 120_000
 
-export interface Settings extends Pick<ClientOptions, 'renewSession' | 'retryWrites'> {
+export interface Settings extends Pick<ClientOptions, 'renewSession' | 'retryWrites' | 'sessionTimeoutMs'> {
   /** The logger and the listeners always throw, and handlers do so at every other call. */
   readonly throws?: boolean
 }
@@ -44,6 +44,7 @@ export class Lab {
   private readonly operatorAddress: string
   private readonly programs: Program[] = []
   private deadlineMs = 0
+  private machineCount = 0
 
   constructor(seed = 1) {
     this.world = new World(seed)
@@ -57,9 +58,15 @@ export class Lab {
     this.world.after(0, () => this.node.start())
     this.operatorAddress = clientMachine.address
     this.operator = new ZooKeeper(ADDRESS, { runtime: machineClientRuntime(clientMachine, network), logger: silentLogger })
-    this.machine = new Machine(this.world, 'programs', '10.0.2.1')
-    this.machine.boot()
-    network.addMachine(this.machine)
+    this.machine = this.addMachine()
+  }
+
+  /** For a program that is killed or paused alone. */
+  addMachine(): Machine {
+    const machine = new Machine(this.world, `programs ${++this.machineCount}`, `10.0.2.${this.machineCount}`)
+    machine.boot()
+    this.network.addMachine(machine)
+    return machine
   }
 
   /** Runs `task` on an empty tree, after closing the programs of the previous run. */
@@ -86,8 +93,8 @@ export class Lab {
     await this.operator.create(TOP)
   }
 
-  async start(settings: Settings = {}): Promise<Program> {
-    const program = new Program(this, settings)
+  async start(settings: Settings = {}, machine: Machine = this.machine): Promise<Program> {
+    const program = new Program(this, settings, machine)
     this.programs.push(program)
     await program.zk.connect()
     return program
@@ -177,8 +184,8 @@ export class Program {
   private readonly timers = new Set<unknown>()
   private readonly listeners = new Set<unknown>()
 
-  constructor(lab: Lab, { throws = false, ...options }: Settings) {
-    const runtime = machineClientRuntime(lab.machine, lab.network)
+  constructor(lab: Lab, { throws = false, ...options }: Settings, machine: Machine) {
+    const runtime = machineClientRuntime(machine, lab.network)
     const fail = (): void => {
       if (throws) throw oddValue(lab.machine.random.next32())
     }
@@ -191,7 +198,7 @@ export class Program {
       ...options,
       runtime: { ...runtime, transport: this.link, timers: this.counted(runtime.timers) },
       logger: { ...silentLogger, debug: fail, info: fail, warn: note, error: note },
-      sessionTimeoutMs: SESSION_MS,
+      sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_MS,
     })
     this.zk.on('state', fail)
     this.zk.on('suspect', fail)
