@@ -44,7 +44,7 @@ function timeouts(testMinutes: number, hookMinutes = testMinutes): Settings {
 }
 
 const MAIN: Settings = {
-  include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts'],
+  include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts', 'examples/**/*.test.ts'],
   exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
   setupFiles: ['tests/support/before-each-file.ts'],
   execArgv: [
@@ -100,7 +100,7 @@ const test: TestUserConfig = {
       name,
       include: [`tests/${name}/**/*.test.ts`],
       globalSetup: [COMPILE],
-      server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } },
+      server: { deps: { external: [/\/packages\/[^/]+\/dist\//, /\/dist\/recipes\//] } },
       // Not threads: a process that another thread starts has, until it runs its program, all the ports that are open here, and a
       // server that a test starts again finds its own port taken.
       pool: 'forks',

@@ -1,0 +1,138 @@
+// One instance of a mail service. The leader plans mails, every instance sends some of them, and each inbox has one reader.
+// This file has the coordination, and main.ts has the process and the work.
+
+import { once } from 'node:events'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Logger, ZooKeeper } from 'tskeeper/client'
+import {
+  Configuration,
+  type ConfigurationSubscription,
+  FifoQueue,
+  type JobContext,
+  LeaderSelector,
+  Partitioner,
+  type Registration,
+  ServiceRegistry,
+  type ShardWork,
+  schemaCodec,
+} from 'tskeeper/recipes'
+import { z } from 'zod'
+
+const Settings = z.object({ sender: z.string(), planEveryMs: z.number().min(10).max(3_600_000) })
+const Mail = z.object({ id: z.string(), to: z.string() })
+export type Settings = z.infer<typeof Settings>
+export type Mail = z.infer<typeof Mail>
+
+const FIRST_SETTINGS: Settings = { sender: 'shop@example.com', planEveryMs: 1_000 }
+/** How long each of the two cleanups of a shutdown waits for the servers. */
+const CLEANUP_MS = 1_000
+
+export interface Work {
+  /** Returns the mails that are due. Only the leader calls it. */
+  readonly plan: (signal: AbortSignal) => Promise<readonly Mail[]>
+  /** May run twice for one mail. */
+  readonly send: (mail: Mail, settings: Settings, context: JobContext) => Promise<void>
+  readonly readInbox: ShardWork
+}
+
+export interface Options {
+  readonly servers: string
+  /** How long a dead instance keeps its jobs, its inboxes and the leadership. */
+  readonly sessionTimeoutMs: number
+  /** How long a shutdown waits for running work. */
+  readonly drainMs: number
+  readonly inboxes: readonly string[]
+  readonly logger: Logger
+}
+
+export class Service {
+  readonly #options: Options
+  readonly #work: Work
+  readonly #zk: ZooKeeper
+  readonly #configuration: Configuration<Settings>
+  readonly #subscription: ConfigurationSubscription<Settings>
+  #registration: Registration<null> | null = null
+
+  constructor(options: Options, work: Work) {
+    const { servers, sessionTimeoutMs, logger } = options
+    this.#options = options
+    this.#work = work
+    this.#zk = new ZooKeeper(servers, { sessionTimeoutMs, logger, renewSession: true, retryWrites: true })
+    this.#configuration = new Configuration(this.#zk, '/mailer/settings', schemaCodec(Settings))
+    this.#subscription = this.#configuration.subscribe()
+  }
+
+  /** The health check: empty if all is well. It sends no request, so it also answers during an outage. */
+  problems(): string[] {
+    const { failure, state } = this.#subscription
+    return [
+      this.#zk.state !== 'connected' && `the client is ${this.#zk.state}`,
+      this.#registration?.node.state.type !== 'present' && 'the instance is not registered',
+      failure instanceof Error && `the settings are outdated: ${failure.message}`,
+      state.problem instanceof Error && `the settings are invalid: ${state.problem.message}`,
+    ].filter((problem) => problem !== false)
+  }
+
+  /** Works until `shutdown` is aborted. If one part fails, shuts down the others, and rejects. */
+  async run(address: string, port: number, shutdown: AbortSignal): Promise<void> {
+    const failed = new AbortController()
+    const signal = AbortSignal.any([shutdown, failed.signal])
+    let parts: Promise<void>[] = []
+    try {
+      await this.#configuration.publishIfAbsent(FIRST_SETTINGS, { signal })
+      await this.#subscription.ready({ signal })
+      const registry = new ServiceRegistry(this.#zk, '/services')
+      this.#registration = await registry.register('mailer', { address, port, payload: null }, { signal })
+      parts = this.#startParts(signal).map((part) => part.catch((error: unknown) => failed.abort(error)))
+      if (!signal.aborted) await once(signal, 'abort')
+      failed.signal.throwIfAborted()
+    } catch (error) {
+      if (!shutdown.aborted) throw error
+    } finally {
+      await this.#shutDown(parts)
+    }
+  }
+
+  get #settings(): Settings {
+    return this.#subscription.value ?? FIRST_SETTINGS
+  }
+
+  #startParts(signal: AbortSignal): Promise<void>[] {
+    const zk = this.#zk
+    const { plan, send, readInbox } = this.#work
+    const { inboxes, logger } = this.#options
+    const mails = new FifoQueue(zk, '/mailer/mails', { codec: schemaCodec(Mail), attemptsMax: 5 })
+    const lead = async (term: AbortSignal): Promise<void> => {
+      while (!term.aborted) {
+        try {
+          for (const mail of await plan(term)) await mails.put(mail, { deduplicationKey: mail.id, signal: term })
+        } catch (error) {
+          // An error that escaped would end this leader, and probably each successor.
+          if (!term.aborted) logger.error('planning failed', { error })
+        }
+        await sleep(this.#settings.planEveryMs, undefined, { signal: term })
+      }
+    }
+    const logSettings = async (): Promise<void> => {
+      for await (const { good } of this.#subscription.states({ signal, waitForPermission: true }))
+        logger.info('settings', good?.value)
+    }
+    return [
+      new LeaderSelector(zk, '/mailer/leader').leadUntilStopped(lead, { signal }),
+      new Partitioner(zk, '/mailer/inboxes', inboxes, { onError: 'restart' }).run(readInbox, { signal }),
+      mails.process((mail, context) => send(mail, this.#settings, context), { concurrency: 4, timeoutMs: 30_000, signal }),
+      logSettings(),
+    ]
+  }
+
+  /** Every wait has a limit. What a step leaves behind disappears with the session. */
+  async #shutDown(parts: readonly Promise<void>[]): Promise<void> {
+    const { drainMs, logger } = this.#options
+    await this.#registration
+      ?.unregister({ deadlineMs: CLEANUP_MS })
+      .catch((error: unknown) => logger.warn('still registered', { error }))
+    const outcome = await Promise.race([Promise.all(parts), sleep(drainMs, 'late', { ref: false })])
+    if (outcome === 'late') logger.warn('the shutdown abandons unfinished work')
+    await this.#zk.close({ deadlineMs: CLEANUP_MS })
+  }
+}
