@@ -134,7 +134,8 @@ export const ROUTINES: Readonly<Record<string, Routine>> = {
     holds: () => true,
     async run({ zk, isNew, signal, handle }) {
       const round = await new recipes.DoubleBarrier(zk, PATH, { participants: 3, data: `${isNew}` }).enter({ signal })
-      await handle().finally(() => round.leave({ signal }))
+      await Promise.allSettled([handle()])
+      await round.leave({ signal })
     },
   },
   AtomicCounter: calling(({ zk, isNew, signal }) =>
