@@ -1,4 +1,4 @@
-// Measures the figures of the queue in docs/using/recipes.md. Each worker is a process that runs this file.
+// Measures the figures of the queue and the lock in docs/using/recipes.md. Each worker is a process that runs this file.
 
 import { type ChildProcess, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,17 +7,21 @@ import { loadavg } from 'node:os'
 import { join, resolve } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
-import { numberOption, readCommandLine, wholeFrom } from '../packages/bench/src/command-line.ts'
+import { numberOption, readCommandLine, UsageError, wholeFrom } from '../packages/bench/src/command-line.ts'
 import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
 import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import { printLockRates } from './measure-locks.ts'
 
 const USAGE = `usage: bench:queue [options]
 
 Starts one server that syncs its log, and measures a queue with jobs of 100 bytes, an empty handler and a concurrency of 32.
+Then it measures locks, on a new server.
 
+  --only PART        queue or locks
   --backlogs N,...   the numbers of waiting jobs (2000,100000)
   --repeat N         runs for each figure, of which the median counts (5)
-  --bullmq FOLDER    also measures BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server`
+  --bullmq FOLDER    also measures BullMQ, from a folder with the packages bullmq and ioredis; needs redis-server
+  --redis FOLDER     also measures Redis's lock, from a folder with redis-semaphore and ioredis; needs redis-server`
 
 const JOB = 'x'.repeat(100)
 const CONCURRENCY = 32
@@ -31,6 +35,10 @@ interface Place {
   readonly name: string
   /** The folder of BullMQ, or null for tskeeper. */
   readonly bullmq: string | null
+}
+
+interface Running extends AsyncDisposable {
+  readonly port: number
 }
 
 interface Bullmq {
@@ -135,11 +143,31 @@ async function ourRates(port: number, backlog: number, repeats: number): Promise
   return rates
 }
 
-async function bullmqRate(bullmq: string, backlog: number, repeats: number): Promise<number> {
-  const [place, directory] = [{ port: await freePort(), name: 'queue', bullmq }, createServerDirectory('redis')]
-  const settings = `--bind 127.0.0.1 --port ${place.port} --appendonly yes --appendfsync always`.split(' ')
+async function startOurs(): Promise<Running> {
+  const server = await startServer({ target: 'ours' })
+  const stop = async (): Promise<void> => {
+    await server.stop()
+    removeServerDirectory(server.directory)
+  }
+  return { port: server.port, [Symbol.asyncDispose]: stop }
+}
+
+async function startRedis(): Promise<Running> {
+  const [port, directory] = [await freePort(), createServerDirectory('redis')]
+  const settings = `--bind 127.0.0.1 --port ${port} --appendonly yes --appendfsync always`.split(' ')
   const redis = spawn('redis-server', [...settings, '--save', '', '--dir', directory], { stdio: ['ignore', 'pipe', 'inherit'] })
   await new Promise((ready) => redis.stdout.on('data', (text) => String(text).includes('Ready to accept') && ready(null)))
+  const stop = async (): Promise<void> => {
+    redis.kill()
+    await once(redis, 'exit')
+    removeServerDirectory(directory)
+  }
+  return { port, [Symbol.asyncDispose]: stop }
+}
+
+async function bullmqRate(bullmq: string, backlog: number, repeats: number): Promise<number> {
+  await using redis = await startRedis()
+  const place = { port: redis.port, name: 'queue', bullmq }
   const queue = new (loadBullmq(bullmq).Queue)(place.name, redisOf(place))
   const fill = (length: number) => queue.addBulk(Array.from({ length }, () => ({ name: 'job', data: JOB })))
   try {
@@ -147,24 +175,28 @@ async function bullmqRate(bullmq: string, backlog: number, repeats: number): Pro
     return await processRate(place, 1, repeats, fill)
   } finally {
     await queue.close()
-    redis.kill()
-    await once(redis, 'exit')
-    removeServerDirectory(directory)
   }
+}
+
+function partOf(only: string | undefined): string | undefined {
+  if (only === undefined || only === 'queue' || only === 'locks') return only
+  throw new UsageError(`--only is "${only}"; it must be queue or locks`)
 }
 
 if (process.send !== undefined) await work(JSON.parse(process.argv[2] ?? ''))
 const text = { type: 'string' } as const
-const options = { backlogs: text, repeat: text, bullmq: text }
-const { backlogs, repeats, bullmq } = readCommandLine(USAGE, { options }, ({ values }) => ({
+const options = { backlogs: text, repeat: text, bullmq: text, redis: text, only: text }
+const { backlogs, repeats, bullmq, folder, only } = readCommandLine(USAGE, { options }, ({ values }) => ({
   backlogs: (values.backlogs ?? '2000,100000')
     .split(',')
     .map((backlogs) => numberOption({ backlogs }, 'backlogs', 0, wholeFrom(1_000))),
   repeats: numberOption(values, 'repeat', 5, wholeFrom(1)),
   bullmq: values.bullmq,
+  folder: values.redis,
+  only: partOf(values.only),
 }))
-const server = await startServer({ target: 'ours' })
-try {
+if (only !== 'locks') {
+  await using server = await startOurs()
   const heads = ['waiting jobs', '`put`', '`put` with a key', '`process`', `${WORKERS} workers`, ...(bullmq ? ['BullMQ'] : [])]
   console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
   for (const backlog of backlogs) {
@@ -172,8 +204,11 @@ try {
     if (bullmq !== undefined) figures.push(await bullmqRate(bullmq, backlog, repeats))
     console.log(`| ${figures.map((figure) => Math.round(figure).toLocaleString('en')).join(' | ')} |`)
   }
-  console.log(`load average: ${loadavg()[0]}`)
-} finally {
-  await server.stop()
-  removeServerDirectory(server.directory)
+  console.log()
 }
+if (only !== 'queue') {
+  await using server = await startOurs()
+  await using peer = folder === undefined ? null : { ...(await startRedis()), folder }
+  await printLockRates(server.port, repeats, peer)
+}
+console.log(`load average: ${loadavg()[0]}`)

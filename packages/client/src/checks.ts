@@ -1,6 +1,6 @@
 // Argument validation that client and recipes share, built on the protocol package's `rules`.
 
-import { type Acl, Perm } from '@tskeeper/protocol'
+import { type Acl, OPEN_ACL, Perm } from '@tskeeper/protocol'
 import { rules } from '@tskeeper/protocol/basics'
 import { badArguments } from './operations/arguments.ts'
 import type { OperationOptions } from './options.ts'
@@ -91,8 +91,10 @@ const aclEntry = rules.options<Acl>(
   { example: ACL_ENTRY },
 )
 
+const aclList = rules.list(`an array such as OPEN_ACL or [${ACL_ENTRY}]`, aclEntry)
+
 export const acl: rules.Rule = rules.vital(
-  rules.byDefault(isOpenAcl, rules.list(`an array such as OPEN_ACL or [${ACL_ENTRY}]`, aclEntry)),
+  rules.byDefault(isOpenAcl, { check: (value, warning) => (value === OPEN_ACL ? value : aclList.check(value, warning)) }),
   (value) => Array.isArray(value) && !isOpenAcl(value),
 )
 

@@ -14,7 +14,7 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
     defer: (call) => session.deferred.add(call),
-    guard: (guard): RequestOptions => ({ [GUARD]: { ...guard, serverPath: chroot.toServer(guard.path) } }),
+    guard: (guard): RequestOptions => ({ [GUARD]: { serverPath: chroot.toServer(guard.path), ...guard } }),
     justRead: (path) => {
       const read = session.connection?.lastRead
       return read?.serverPath === chroot.toServer(path) ? read.stat : null

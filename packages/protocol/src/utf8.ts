@@ -11,8 +11,11 @@ declare class TextDecoder {
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-/** Longest ASCII string, in bytes, that is decoded by concatenation; beyond it the platform is faster. */
-const CONCAT_LENGTH_MAX = 64
+/** Longest ASCII string, in bytes, that is decoded here; beyond it the platform is faster. */
+const SHORT_LENGTH_MAX = 128
+
+/** A reusable array of character codes for each length. Appending characters instead would allocate a rope node for each. */
+const codesByLength: (number[] | undefined)[] = Array.from({ length: SHORT_LENGTH_MAX + 1 })
 
 /** Length in bytes of `text` as UTF-8. A lone surrogate counts as U+FFFD, three bytes. */
 export function utf8Length(text: string): number {
@@ -45,14 +48,17 @@ export function utf8Write(text: string, bytes: Uint8Array, offset: number): numb
  * encoded separately (CESU-8) is decoded as its character, because Apache's servers write it that way.
  */
 export function utf8Read(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > CONCAT_LENGTH_MAX) return decodeWithPlatform(bytes, start, end)
-  let text = ''
-  for (let i = start; i < end; i++) {
-    const byte = bytes[i] as number
-    if (byte >= 0x80) return decodeWithPlatform(bytes, start, end)
-    text += String.fromCharCode(byte)
+  const length = Math.max(0, end - start)
+  if (length > SHORT_LENGTH_MAX) return decodeWithPlatform(bytes, start, end)
+  codesByLength[length] ??= Array.from({ length }, () => 0)
+  const codes = codesByLength[length]
+  let bits = 0
+  for (let i = 0; i < length; i++) {
+    const byte = bytes[start + i] as number
+    bits |= byte
+    codes[i] = byte
   }
-  return text
+  return bits < 0x80 ? String.fromCharCode.apply(null, codes) : decodeWithPlatform(bytes, start, end)
 }
 
 /** `text` as a fresh array of UTF-8 bytes. */

@@ -7,6 +7,7 @@ import { ZooKeeperError } from '../errors.ts'
 import type { CreateMode } from '../options.ts'
 
 const TTL_MS_MAX = 1_099_511_627_775
+const NO_BYTES = new Uint8Array(0)
 
 /** The protocol flags for each create mode. */
 export const CREATE_FLAGS: Readonly<Record<CreateMode, number>> = {
@@ -54,6 +55,7 @@ export function deadlineOf(deadlineMs: number | null | undefined): number | null
 /** Returns a copy, because a call may send its data in a later request, after the caller has reused the array. */
 export function dataBytes(data: DataInput): Uint8Array | null {
   if (data === null) return null
+  if (data === '') return NO_BYTES
   return typeof data === 'string' ? encodeText(data) : new Uint8Array(data)
 }
 

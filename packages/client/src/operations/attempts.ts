@@ -61,7 +61,7 @@ export class Limits {
   readonly #runtime: ClientRuntime
   readonly #signal: AbortSignal | undefined
   readonly #guard: RequestGuard | undefined
-  readonly #deadlineAtMs: number
+  readonly #deadlineAtMs: number | null
   readonly #linearizable: boolean | undefined
 
   constructor(context: AttemptContext, options: RequestOptions | undefined) {
@@ -69,24 +69,25 @@ export class Limits {
     this.#runtime = context.runtime
     this.#signal = options?.signal
     this.#guard = options?.[GUARD]
-    const deadlineMs = deadlineOf(options?.deadlineMs ?? context.requestTimeoutMs) ?? Number.POSITIVE_INFINITY
-    this.#deadlineAtMs = context.runtime.clock.monotonicMs() + deadlineMs
+    const deadlineMs = deadlineOf(options?.deadlineMs ?? context.requestTimeoutMs)
+    this.#deadlineAtMs = deadlineMs === null ? null : context.runtime.clock.monotonicMs() + deadlineMs
   }
 
   /** Milliseconds until the deadline. */
   get remainingMs(): number {
-    return this.#deadlineAtMs - this.#runtime.clock.monotonicMs()
+    return this.#deadlineAtMs === null ? Number.POSITIVE_INFINITY : this.#deadlineAtMs - this.#runtime.clock.monotonicMs()
   }
 
   /** Returns the options for one request of the call: no retries, and the remaining time as deadline. */
   remaining(): RequestOptions {
-    return {
+    const options: { -readonly [Key in keyof RequestOptions]: RequestOptions[Key] } = {
       retry: retries.none,
-      ...(this.#signal === undefined ? {} : { signal: this.#signal }),
-      ...(this.#linearizable === undefined ? {} : { linearizable: this.#linearizable }),
-      ...(this.#guard === undefined ? {} : { [GUARD]: this.#guard }),
       deadlineMs: Math.max(0, this.remainingMs),
     }
+    if (this.#signal !== undefined) options.signal = this.#signal
+    if (this.#linearizable !== undefined) options.linearizable = this.#linearizable
+    if (this.#guard !== undefined) options[GUARD] = this.#guard
+    return options
   }
 }
 

@@ -1,4 +1,5 @@
 import { type ByteReader, type ByteWriter, CONTAINER_QUESTION, Op, PIN_NAME, readAcl } from '@tskeeper/protocol'
+import { decodeText } from '../data.ts'
 import { ReadValue } from '../readable-value.ts'
 import type { AclValue, ChildrenValue, Identity, ReadableValue } from '../results.ts'
 import type { Operation, RequestContent } from '../session/request.ts'
@@ -146,11 +147,40 @@ export function readChildren(input: ByteReader): string[] {
   return names
 }
 
-/** Reads a vector of strings. */
+/** Shorter lists are decoded name by name. */
+const BLOCKS_FROM_COUNT = 16
+/** Small, because a name that the program keeps also keeps the text of its block in memory. */
+const BLOCK_BYTES = 2_048
+
+/** Reads a vector of strings. A long list is decoded in blocks and then cut into names, which is several times faster. */
 function readStrings(input: ByteReader): string[] {
   const strings: string[] = []
-  for (let left = input.readCount(4); left > 0; left--) strings.push(input.readString() ?? '')
+  const count = input.readCount(4)
+  while (count - strings.length >= BLOCKS_FROM_COUNT && readAsciiBlock(input, strings, count));
+  while (strings.length < count) strings.push(input.readString() ?? '')
   return strings
+}
+
+/** Appends the next names, up to a total of `count`. Reads nothing and returns false unless they are short and ASCII. */
+function readAsciiBlock(input: ByteReader, strings: string[], count: number): boolean {
+  const { bytes, view, position: start } = input
+  const limit = start + Math.min(BLOCK_BYTES, input.remaining())
+  let end = start
+  for (let left = count - strings.length; left > 0 && end + 4 <= limit; left--) {
+    const next = end + 4 + view.getUint32(end)
+    if (next > limit) break
+    end = next
+  }
+  // The lengths are decoded, too. Any byte outside ASCII either shortens the text or becomes U+FFFD.
+  const text = decodeText(bytes.subarray(start, end))
+  if (end === start || text.length !== end - start || text.includes('\ufffd')) return false
+  for (let at = 0; at < text.length; ) {
+    const next = at + 4 + view.getUint32(start + at)
+    strings.push(text.slice(at + 4, next))
+    at = next
+  }
+  input.position = end
+  return true
 }
 
 function writePath(out: ByteWriter, request: RequestContent<undefined>): void {

@@ -97,7 +97,7 @@ export class Connection implements TransportHandler {
   readonly #owner: ConnectionOwner
   readonly #output = new OutputBuffer()
   readonly #splitter: FrameSplitter
-  readonly #order = new EventOrder((frame) => this.#receiveHeld(frame))
+  readonly #order = new EventOrder((...frame) => this.#receiveHeld(...frame))
   readonly #input: ByteReader = new ByteReader(new Uint8Array(0))
   readonly #sessionRequest: SessionRequest
   readonly #flushNow = (): void => this.#flush()
@@ -351,9 +351,9 @@ export class Connection implements TransportHandler {
     return this.isOpen
   }
 
-  #receiveHeld(frame: Uint8Array): void {
+  #receiveHeld(bytes: Uint8Array, view: DataView, start: number, end: number): void {
     try {
-      if (this.isOpen) this.#dispatch(frame, new DataView(frame.buffer), 0, frame.length)
+      if (this.isOpen) this.#dispatch(bytes, view, start, end)
     } catch (error) {
       this.#refuseInput(error)
     }

@@ -10,20 +10,31 @@ import { soonest } from '../runtime/soonest.ts'
 /** The client's longest chain of async functions needs about 10. The rest is for the program's own. */
 const WAIT_MICROTASKS = 32
 
+const STORE_BYTES = 4 * 1024
+
+type Receive = (bytes: Uint8Array, view: DataView, start: number, end: number) => void
+
 interface HeldFrame {
   readonly bytes: Uint8Array
+  readonly view: DataView
+  readonly start: number
+  readonly end: number
   readonly isEvent: boolean
 }
 
 export class EventOrder {
-  readonly #receive: (frame: Uint8Array) => void
+  readonly #receive: Receive
   /** Null unless an event waits. */
   #held: Ring<HeldFrame> | null = null
   /** Whether a reply has passed whose result may not have reached its caller yet. */
   #hasReplied = false
+  /** Held frames share this buffer, because an allocation for each costs more than handling the frame. */
+  #store = new Uint8Array(0)
+  #storeView = new DataView(this.#store.buffer)
+  #storeEnd = 0
 
   /** `receive` gets the held frames in their order. */
-  constructor(receive: (frame: Uint8Array) => void) {
+  constructor(receive: Receive) {
     this.#receive = receive
   }
 
@@ -39,13 +50,30 @@ export class EventOrder {
       this.#held = new Ring()
       this.#wait(WAIT_MICROTASKS)
     }
-    this.#held.push({ bytes: new Uint8Array(bytes.subarray(start, end)), isEvent })
+    this.#held.push(this.#copy(bytes.subarray(start, end), isEvent))
     return false
   }
 
   /** Passes on all held frames now, because the connection ends. */
   flush(): void {
-    for (let frame = this.#held?.shift(); frame; frame = this.#held?.shift()) this.#receive(frame.bytes)
+    for (let frame = this.#held?.shift(); frame; frame = this.#held?.shift())
+      this.#receive(frame.bytes, frame.view, frame.start, frame.end)
+  }
+
+  #copy(frame: Uint8Array, isEvent: boolean): HeldFrame {
+    if (frame.length > STORE_BYTES) {
+      const bytes = new Uint8Array(frame)
+      return { bytes, view: new DataView(bytes.buffer), start: 0, end: bytes.length, isEvent }
+    }
+    if (this.#storeEnd + frame.length > this.#store.length) {
+      this.#store = new Uint8Array(STORE_BYTES)
+      this.#storeView = new DataView(this.#store.buffer)
+      this.#storeEnd = 0
+    }
+    const start = this.#storeEnd
+    this.#store.set(frame, start)
+    this.#storeEnd += frame.length
+    return { bytes: this.#store, view: this.#storeView, start, end: this.#storeEnd, isEvent }
   }
 
   #passes(isEvent: boolean): boolean {
@@ -55,7 +83,9 @@ export class EventOrder {
   }
 
   #wait(count: number): void {
-    soonest(() => (count > 1 ? this.#wait(count - 1) : this.#release()))
+    let left = count
+    const step = (): void => (--left > 0 ? soonest(step) : this.#release())
+    soonest(step)
   }
 
   #release(): void {
@@ -63,7 +93,7 @@ export class EventOrder {
     for (let frame = this.#held?.peek(); frame; frame = this.#held?.peek()) {
       if (!this.#passes(frame.isEvent)) return this.#wait(WAIT_MICROTASKS)
       this.#held?.shift()
-      this.#receive(frame.bytes)
+      this.#receive(frame.bytes, frame.view, frame.start, frame.end)
     }
     this.#held = null
   }

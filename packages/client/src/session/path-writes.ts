@@ -1,6 +1,7 @@
 import { Op } from '@tskeeper/protocol'
 
 interface Count {
+  readonly path: string
   writes: number
   users: number
 }
@@ -31,12 +32,17 @@ export class PathWrites {
 
   /** Runs `work`, whose argument returns a number that grows with each write to one of these paths. */
   async track<T>(serverPaths: readonly string[], work: (writeCount: () => number) => Promise<T>): Promise<T> {
-    const counts = new Map(serverPaths.map((path) => [path, this.#counts.get(path) ?? { writes: 0, users: 0 }]))
-    for (const [path, count] of counts) if (count.users++ === 0) this.#counts.set(path, count)
+    const counts = serverPaths.map((path) => this.#use(path))
     try {
-      return await work(() => [...counts.values()].reduce((sum, { writes }) => sum + writes, 0))
+      return await work(() => counts.reduce((sum, { writes }) => sum + writes, 0))
     } finally {
-      for (const [path, count] of counts) if (--count.users === 0) this.#counts.delete(path)
+      for (const count of counts) if (--count.users === 0) this.#counts.delete(count.path)
     }
+  }
+
+  #use(path: string): Count {
+    const count = this.#counts.get(path) ?? { path, writes: 0, users: 0 }
+    if (count.users++ === 0) this.#counts.set(path, count)
+    return count
   }
 }

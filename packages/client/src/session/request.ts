@@ -84,6 +84,8 @@ export class Request<Body, Result> implements RequestContent<Body> {
   isLinearizable = false
   /** For a write whose node is checked before it is sent: see `WriteGuards`. */
   guard: RequestGuard | null = null
+  /** The `WriteGuards` of the connection that the write may use without a further check. */
+  passedGuards: object | null = null
   status: RequestStatus = RequestStatus.waiting
   /** Whether the request continues on the next connection if this one is lost: see `LostRequests`. */
   isRepeatable = false

@@ -17,7 +17,6 @@ import { type AnyRequest, type Operation, Request, type RequestGuard, RequestSta
 export class WriteGuards {
   readonly #connection: Connection
   readonly #onChecked: () => void
-  readonly #passed = new WeakSet<AnyRequest>()
   #pendingCount = 0
   /** The nodes that the held writes create, delete or give an ACL. Null once no further check may join the pending ones. */
   #changing: Set<string> | null = null
@@ -30,13 +29,13 @@ export class WriteGuards {
 
   /** Lets a write use this connection without a further check. */
   pass(request: AnyRequest): void {
-    this.#passed.add(request)
+    request.passedGuards = this
   }
 
   /** Returns whether the request may be sent now, and starts its check if it needs one. */
   admit(request: AnyRequest): boolean {
     const { guard } = request
-    const isDue = guard !== null && !this.#passed.has(request)
+    const isDue = guard !== null && request.passedGuards !== this
     if (this.#pendingCount === 0) {
       if (!isDue) return true
       this.#changing = new Set()

@@ -1,13 +1,18 @@
-import { bytesAsHex } from './hex.ts'
 import type { Random } from './random.ts'
 
 const BYTE_COUNT = 16
+const DIGITS = '0123456789abcdef'
+const DASH = 0x2d
 
 /** Creates a version 4 UUID from the caller's generator, so that simulations are reproducible. */
 export function makeUuid(random: Random): string {
-  const bytes = Uint8Array.from({ length: BYTE_COUNT }, () => random.below(256))
-  bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40
-  bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80
-  const hex = bytesAsHex(bytes)
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
+  const codes: number[] = []
+  for (let index = 0; index < BYTE_COUNT; index++) {
+    let byte = random.below(256)
+    if (index === 6) byte = (byte & 0x0f) | 0x40
+    if (index === 8) byte = (byte & 0x3f) | 0x80
+    if (index === 4 || index === 6 || index === 8 || index === 10) codes.push(DASH)
+    codes.push(DIGITS.charCodeAt((byte >> 4) & 0x0f), DIGITS.charCodeAt(byte & 0x0f))
+  }
+  return String.fromCharCode(...codes)
 }

@@ -1,4 +1,4 @@
-import { type Acl, isZooKeeperError, type NodeValue, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { type Acl, isZooKeeperError, type NodeValue, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { loggerOf } from '../arguments.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 
@@ -68,6 +68,45 @@ export async function inDirectory<T>(
       if (!isZooKeeperError(error, 'NO_NODE')) throw error
       await ensureDirectory(zk, directory, acl, signal)
     }
+  }
+}
+
+/** The directory that each client has last created in `inLineDirectory`. */
+const newestDirectories = new WeakMap<ZooKeeper, string>()
+
+/**
+ * Like `inDirectory`, for programs that take a lock for each order or request. After one missing directory the client expects its
+ * siblings to be missing, too, and sends their create ahead of the child's, which saves two round trips. A wrong guess costs one
+ * request, and ends the guessing.
+ */
+export async function inLineDirectory<T>(
+  zk: ZooKeeper,
+  directory: string,
+  acl: readonly Acl[],
+  create: () => Promise<T>,
+): Promise<T> {
+  const newest = newestDirectories.get(zk) ?? directory
+  const isExpectedMissing = newest !== directory && parentOf(newest) === parentOf(directory) && !clientsWithoutContainers.has(zk)
+  const guess = isExpectedMissing ? guessDirectory(zk, directory, acl) : null
+  let attempts = 0
+  const created = await inDirectory(zk, directory, acl, null, () => {
+    if (++attempts > 1) newestDirectories.set(zk, directory)
+    return create()
+  })
+  if (attempts === 1) void guess?.then((mayBeNew) => (mayBeNew ? pinIfWritten(zk, directory, acl) : undefined))
+  return created
+}
+
+/** Makes one attempt to create a container. Returns whether it may have succeeded. */
+async function guessDirectory(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<boolean> {
+  try {
+    // A retry could create the container after its last child is gone, and servers keep a container that never had a child.
+    await zk.create(path, '', { mode: 'container', acl, retry: retries.none })
+    newestDirectories.set(zk, path)
+    return true
+  } catch (error) {
+    newestDirectories.delete(zk)
+    return isZooKeeperError(error) && error.mayHaveBeenApplied
   }
 }
 

@@ -3,14 +3,14 @@
 // Locks, elections and semaphores are built on such lines. Each client watches only the nearest node that blocks it, so that a
 // release wakes one client and not all.
 
-import { type Acl, type DataInput, isZooKeeperError, ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, retries, ZooKeeper } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
-import { unlessAborted } from '../session/cancellation.ts'
+import { firstOf, unlessAborted } from '../session/cancellation.ts'
 import { isSessionOver, persevere } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
 import { childPath, listDirectory, nameOf } from './directory.ts'
 import { LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
-import { createProtected, deleteInSession } from './protected-create.ts'
+import { childrenOrNone, createProtected, deleteInSession } from './protected-create.ts'
 import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
 /** The directory of a line, and the node to create in it. */
@@ -26,8 +26,8 @@ export interface LineOptions {
   readonly recipe?: string
 }
 
-/** Finds the node that the node at `index` of a sorted line must wait for, or null if it need not wait. */
-export type Blocker = (line: readonly SequentialName[], index: number) => SequentialName | null
+/** Whether a place must wait for a node ahead of it that has this marker. */
+export type Blocker = (kind: string) => boolean
 
 /** One node in a line. */
 export interface Place {
@@ -39,6 +39,8 @@ export interface Place {
   readonly sessionId: bigint
   /** The zxid of the node's creation. It is greater than those of all earlier nodes. */
   readonly czxid: bigint
+  /** The list that `joinLine` has sent behind the create, until `findObstacle` takes it. Empty if the request failed. */
+  listing?: Promise<readonly string[]> | null
 }
 
 /** The client's node is gone, because its session ended or another client deleted it. The caller should line up again. */
@@ -52,11 +54,18 @@ export function isPlaceLost(error: unknown): boolean {
 }
 
 /** Joins the end of the line. If the signal is aborted, any node that the server still creates is deleted. */
-export async function takePlace(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<Place> {
+export async function takePlace(
+  zk: ZooKeeper,
+  options: LineOptions,
+  signal: AbortSignal | null,
+  onSent?: () => void,
+): Promise<Place> {
   signal?.throwIfAborted()
-  const creating = createProtected(zk, { ...options, mode: 'ephemeral-sequential' }).then(({ path, stat }): Place => {
-    const place = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid }
-    if (options.recipe !== undefined) ownRecipes(zk).set(place.name, options.recipe)
+  const { directory, kind, data, acl, recipe } = options
+  const create = { directory, kind, data, acl, mode: 'ephemeral-sequential', onSent } as const
+  const creating = createProtected(zk, create).then(({ path, stat }): Place => {
+    const place = { zk, path, name: nameOf(path), options, sessionId: stat.ephemeralOwner, czxid: stat.czxid, listing: null }
+    if (recipe !== undefined) ownNames(zk, recipe).add(place.name)
     return place
   })
   try {
@@ -67,9 +76,19 @@ export async function takePlace(zk: ZooKeeper, options: LineOptions, signal: Abo
   }
 }
 
+/** Like `takePlace`, and lists the line in the same round trip, for the first `findObstacle`. */
+export async function joinLine(zk: ZooKeeper, options: LineOptions, signal: AbortSignal | null): Promise<Place> {
+  let listing: Promise<readonly string[]> | null = null
+  const place = await takePlace(zk, options, signal, () => {
+    listing = zk.children(options.directory, { retry: retries.none }).catch(() => [])
+  })
+  place.listing = listing
+  return place
+}
+
 /** Drops the client's record of a node that is gone or going. */
 export function forgetPlace(place: Place): void {
-  ownRecipes(place.zk).delete(place.name)
+  if (place.options.recipe !== undefined) ownNames(place.zk, place.options.recipe).delete(place.name)
 }
 
 /** Deletes the node. Resolves when it is deleted or its session may have expired. */
@@ -97,44 +116,100 @@ export async function untilTurn(place: Place, blocker: Blocker, signal: AbortSig
     // If the session was renewed meanwhile, the place is gone. The watch would not report that, because it may belong to the new
     // session.
     if (place.zk.sessionId !== place.sessionId) throw new PlaceLostError(`${place.path} was deleted when its session ended`)
-    if (watched !== null) await unlessAborted(signal, watched.changed)
+    // Unlike a plain `await`, `firstOf` counts as a waiter, which keeps the shared watch from being swept.
+    if (watched !== null) await firstOf(signal, [watched.changed])
   }
 }
 
-/** The node that the place must wait for now; null if there is none. */
+/**
+ * The node that the place must wait for now; null if there is none.
+ *
+ * Each call needs a new list. A waiter cannot tell whether its predecessor held the lock or gave up, and a writer that becomes a
+ * reader adds a node ahead of it, under a name that Curator chooses at random.
+ */
 export async function findObstacle(place: Place, blocker: Blocker, signal: AbortSignal | null): Promise<SequentialName | null> {
-  const { zk, options } = place
-  const names = await persevere(zk, signal, () => zk.children(options.directory)).catch((error: unknown) => {
-    if (isZooKeeperError(error, 'NO_NODE')) throw new PlaceLostError(`${place.path} was deleted with its directory`)
-    throw error
-  })
-  const line = await sortLine(zk, options, names, signal)
-  const index = line.findIndex((entry) => entry.name === place.name)
-  if (index < 0) throw new PlaceLostError(`${place.path} was deleted`)
-  const obstacle = blocker(line, index)
-  if (obstacle !== null) warnOfOwnNode(place, line.slice(0, line.indexOf(obstacle) + 1))
-  if (obstacle === null && options.kinds === LINE_KINDS) {
-    const permits = names.includes(LEASES) ? await readableNames(zk, childPath(options.directory, LEASES), signal) : []
-    warnOfRivals(zk, options.directory, [...names, ...permits], [SOLE_LEASE])
+  const { zk, options, listing } = place
+  place.listing = null
+  // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
+  const early = listing ? surveyLine(place, await unlessAborted(signal, listing)) : null
+  const survey = early ?? surveyLine(place, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
+  if (survey === null) throw new PlaceLostError(`${place.path} was deleted`)
+  const { names, ahead, strangers } = survey
+  const before = ahead ?? (await sortedAhead(place, names, signal))
+  const obstacle = ahead === null ? (before.findLast(({ kind }) => blocker(kind)) ?? null) : nearest(ahead, blocker)
+  if (obstacle !== null) warnOfOwnNode(place, before, obstacle)
+  else if (options.kinds === LINE_KINDS && strangers.length > 0) {
+    const permits = strangers.includes(LEASES) ? await readableNames(zk, childPath(options.directory, LEASES), signal) : []
+    warnOfRivals(zk, options.directory, [...strangers, ...permits], [SOLE_LEASE])
   }
   return obstacle
 }
 
-/** The recipes of a client's nodes in shared lines, by node name. The names contain a UUID, so they are unique across paths. */
-const recipesByClient = new WeakMap<ZooKeeper, Map<string, string>>()
+interface Survey {
+  readonly names: readonly string[]
+  /** The nodes ahead of the place, in no order. Null if their numbers do not decide that: see `sortLine`. */
+  readonly ahead: readonly SequentialName[] | null
+  /** The names that do not belong to the line. */
+  readonly strangers: readonly string[]
+}
 
-function ownRecipes(zk: ZooKeeper): Map<string, string> {
+/** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
+function surveyLine(place: Place, names: readonly string[]): Survey | null {
+  const { kinds } = place.options
+  const own = parseSequentialName(place.name, kinds)?.sequence ?? SEQUENCE_MAX
+  const ahead: SequentialName[] = []
+  const strangers: string[] = []
+  let isThere = false
+  let isDecided = own >= 0 && own < SEQUENCE_MAX
+  for (const name of names) {
+    const entry = parseSequentialName(name, kinds)
+    if (entry === null) strangers.push(name)
+    else if (compareSequence(entry.sequence, own) < 0) ahead.push(entry)
+    else if (entry.sequence !== own) continue
+    else if (name === place.name) isThere = true
+    else isDecided = false
+  }
+  return isThere ? { names, ahead: isDecided ? ahead : null, strangers } : null
+}
+
+function nearest(ahead: readonly SequentialName[], blocker: Blocker): SequentialName | null {
+  let found: SequentialName | null = null
+  for (const entry of ahead) {
+    if ((found === null || compareSequence(entry.sequence, found.sequence) > 0) && blocker(entry.kind)) found = entry
+  }
+  return found
+}
+
+async function sortedAhead(place: Place, names: readonly string[], signal: AbortSignal | null): Promise<SequentialName[]> {
+  const line = await sortLine(place.zk, place.options, names, signal)
+  const index = line.findIndex((entry) => entry.name === place.name)
+  if (index < 0) throw new PlaceLostError(`${place.path} was deleted`)
+  return line.slice(0, index)
+}
+
+/** The names of a client's nodes in shared lines, by recipe. The names contain a UUID, so they are unique across paths. */
+const namesByClient = new WeakMap<ZooKeeper, Map<string, Set<string>>>()
+
+function ownRecipes(zk: ZooKeeper): Map<string, Set<string>> {
   if (zk.parent instanceof ZooKeeper) return ownRecipes(zk.parent)
-  const recipes = recipesByClient.get(zk) ?? new Map<string, string>()
-  recipesByClient.set(zk, recipes)
+  const recipes = namesByClient.get(zk) ?? new Map<string, Set<string>>()
+  if (recipes.size === 0) namesByClient.set(zk, recipes)
   return recipes
 }
 
+function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
+  const recipes = ownRecipes(zk)
+  const names = recipes.get(recipe) ?? new Set<string>()
+  recipes.set(recipe, names)
+  return names
+}
+
 /** Warns if the client stands behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
-function warnOfOwnNode({ zk, options }: Place, ahead: readonly SequentialName[]): void {
+function warnOfOwnNode({ zk, options }: Place, ahead: readonly SequentialName[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
-  const own = ownRecipes(zk)
-  const other = ahead.map(({ name }) => own.get(name)).find((recipe) => recipe !== undefined && recipe !== options.recipe)
+  const blocks = (names: ReadonlySet<string>): boolean =>
+    names.size > 0 && ahead.some(({ name, sequence }) => names.has(name) && compareSequence(sequence, obstacle.sequence) <= 0)
+  const other = [...ownRecipes(zk)].find(([recipe, names]) => recipe !== options.recipe && blocks(names))?.[0]
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
   checks.warn(message, zk)
@@ -208,4 +283,4 @@ async function sortByCreation(
 }
 
 /** The blocker of an exclusive line: each node waits for its predecessor. */
-export const blockedByPredecessor: Blocker = (line, index) => line[index - 1] ?? null
+export const blockedByPredecessor: Blocker = () => true

@@ -19,7 +19,7 @@ import {
   untilConnected,
 } from '../session/persevere.ts'
 import { watchSession, withinSession } from '../session/session-watch.ts'
-import { childPath, inDirectory } from './directory.ts'
+import { childPath, inDirectory, inLineDirectory } from './directory.ts'
 import { SameNode } from './same-node.ts'
 
 /** The modes that `createProtected` supports. */
@@ -35,6 +35,8 @@ export interface ProtectedCreate {
   readonly mode: ProtectedMode
   /** Records the create, if the caller's error must report it. */
   readonly changes?: Changes
+  /** Called directly after each attempt, so that a request of the caller shares its round trip. */
+  readonly onSent?: (() => void) | undefined
 }
 
 /** The delay after a refused delete. It doubles up to the maximum. */
@@ -49,16 +51,19 @@ const RETRY = retries.bounded({ repeatsAmbiguousWrites: true })
  * session. It cannot be cancelled, because the caller needs the result in order to clean up.
  */
 export async function createProtected(zk: ZooKeeper, create: ProtectedCreate): Promise<CreatedNode> {
-  const { directory, kind, data, acl, mode, changes } = create
+  const { directory, kind, data, acl, mode, changes, onSent } = create
   // Override the client's default deadline, which would otherwise cancel the create.
   const options = { mode, acl, protected: true, retry: RETRY, deadlineMs: Number.POSITIVE_INFINITY }
   const attempt = (): Promise<CreatedNode> => {
     const creating = zk.createWithStat(childPath(directory, kind), data, options)
+    onSent?.()
     return changes?.track(creating) ?? creating
   }
   for (let failures = 1; ; failures += 1) {
     try {
-      return await inDirectory(zk, directory, acl, null, attempt)
+      return await (onSent === undefined
+        ? inDirectory(zk, directory, acl, null, attempt)
+        : inLineDirectory(zk, directory, acl, attempt))
     } catch (error) {
       if (isSessionOver(error)) await untilConnected(zk, null)
       else if (isTransient(error)) await recover(zk, null, failures)
@@ -101,9 +106,9 @@ export async function deleteWithSession(
   czxid?: bigint,
   isAdopted?: () => boolean,
 ): Promise<void> {
-  const node = new SameNode(zk, { path, sessionId, ...(czxid !== undefined && { czxid }) })
+  const node = new SameNode(zk, { path, sessionId, czxid })
   const remove = (): Promise<boolean> =>
-    persevere(zk, null, () => node.attempt((once) => zk.delete(path, { ...once, missingOk: true })))
+    persevere(zk, null, () => node.attempt((once) => zk.delete(path, { missingOk: true, ...once })))
   try {
     await remove()
   } catch (error) {

@@ -14,7 +14,7 @@ export interface NodeIdentity {
   /** The owner: a session of this client. */
   readonly sessionId: bigint
   /** Needed if the same session may create the path again. */
-  readonly czxid?: bigint
+  readonly czxid?: bigint | undefined
 }
 
 /** The attempts at one write to an ephemeral node of this client. */
@@ -86,7 +86,7 @@ export function writeToCurrent<T>(
 }
 
 function guarded(zk: ZooKeeper, guard: checks.WriteGuard): OperationOptions {
-  return { ...checks.hooksOf(zk)?.guard(guard), retry: retries.none }
+  return { retry: retries.none, ...checks.hooksOf(zk)?.guard(guard) }
 }
 
 function deleted(path: string): ZooKeeperError {

@@ -11,6 +11,8 @@
 import { checks, rules } from '../arguments.ts'
 
 const SEQUENCE = rules.number('a number from parseSequence')
+const DIGIT_COUNT = 10
+const ZERO = 0x30
 const SUFFIX = /^(?:\d{10}|-\d{9,10})$/
 
 /** The largest sequence number. Once it is reached, all further nodes get the same number. */
@@ -41,6 +43,19 @@ export function parseSequence(name: string, kind: string): number | null {
   return sequence === (sequence | 0) ? sequence : null
 }
 
+/** The number if `name` ends with `kind` and ten digits, or else -1. Allocates nothing, because it runs for each node of a line. */
+function usualSequence(name: string, kind: string): number {
+  const start = name.length - DIGIT_COUNT
+  if (start < 0 || !name.endsWith(kind, start)) return -1
+  let sequence = 0
+  for (let index = start; index < name.length; index++) {
+    const digit = name.charCodeAt(index) - ZERO
+    if (digit < 0 || digit > 9) return -1
+    sequence = sequence * 10 + digit
+  }
+  return sequence <= SEQUENCE_MAX ? sequence : -1
+}
+
 /**
  * Negative if `left` was assigned before `right`, positive if after, and 0 if they are equal. The difference is taken modulo
  * 2^32, so that the order continues past 2147483647.
@@ -50,8 +65,12 @@ export function compareSequence(left: number, right: number): number {
   return (left - right) | 0
 }
 
-/** Parses `name` with the first of `kinds` that matches. Returns null if none does. */
+/** Parses `name` with the one of `kinds` that matches. Returns null if none does. */
 export function parseSequentialName(name: string, kinds: readonly string[]): SequentialName | null {
+  for (const kind of kinds) {
+    const sequence = usualSequence(name, kind)
+    if (sequence >= 0) return { name, kind, sequence }
+  }
   for (const kind of kinds) {
     const sequence = parseSequence(name, kind)
     if (sequence !== null) return { name, kind, sequence }

@@ -1,4 +1,4 @@
-import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
 import { checks, LEASE_METHODS } from '../arguments.ts'
 import { awaitCleanup, type CleanupOptions } from '../session/cancellation.ts'
 import { type Lease, leaseAsJson } from './lease.ts'
@@ -56,7 +56,7 @@ export class JointLease implements Lease {
 
   async #release(): Promise<void> {
     for (const stop of this.#stops) stop()
-    this.#loss.abort(new ZooKeeperError('ABORTED', `${this.path} was released`, { path: this.path }))
+    this.#loss.release(this.path)
     await releaseAll(this.leases)
   }
 }

@@ -1,13 +1,12 @@
 // Leases: the rights that locks, semaphores and elections grant.
 
-import { isZooKeeperError, retries, ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, type NodeValue, retries, ZooKeeperError } from '@tskeeper/client'
 import { checks, LEASE_METHODS } from '../arguments.ts'
 import { childPath } from '../line/directory.ts'
 import { forgetPlace, isPlaceLost, leavePlace, type Place } from '../line/place.ts'
 import { awaitCleanup, type CleanupOptions, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevere } from '../session/persevere.ts'
 import { type SessionWatch, watchSession, withinSession } from '../session/session-watch.ts'
-import { watchNode } from '../session/shared-watch.ts'
 import { LossSignal } from './loss-signal.ts'
 
 /**
@@ -137,9 +136,14 @@ export class NodeLease implements Lease {
     return this.#loss.signal
   }
 
+  /** The same as `signal.aborted`, without the cost of creating the signal. */
+  get isOver(): boolean {
+    return this.#loss.isAborted
+  }
+
   release(options?: CleanupOptions): Promise<void> {
     this.#session?.stop()
-    this.#loss.abort(new ZooKeeperError('ABORTED', `${this.path} was released`, { path: this.path }))
+    this.#loss.release(this.path)
     this.#released ??= this.#leave()
     return awaitCleanup(this.#place.zk, `the release of ${this.path}`, options, this.#released)
   }
@@ -208,14 +212,24 @@ export class NodeLease implements Lease {
   /** Watches the lease's node, because an operator may delete it. */
   async #guard(changed: Promise<void> | null): Promise<void> {
     if (changed !== null) await changed
-    while (!this.signal.aborted) {
+    const { zk, path, czxid } = this.#place
+    let wake = (): void => {}
+    const watch = (): void => wake()
+    const read = (): Promise<NodeValue | null> =>
+      this.isOver ? Promise.resolve(null) : zk.get(path, { watch }).catch(nullIfMissing)
+    while (!this.isOver) {
       // The event of the holder's own deletion precedes its reply. A read would wait for that reply, too.
       if (this.#deleting !== null && (await this.#deleting)) return
-      const watched = await watchNode(this.#place.zk, this.path, this.signal)
-      if (watched?.value.stat.czxid !== this.#place.czxid) {
+      const fired = new Promise<void>((resolve) => (wake = resolve))
+      const node = await persevere(zk, null, read)
+      if (node?.stat.czxid === czxid) await fired
+      else {
+        // The read has set a watch on a successor.
+        if (node !== null) checks.hooksOf(zk)?.forgetWatch(path, watch)
+        if (this.isOver) return
         this.noteDeleted()
         this.#lose(gone(this.#place))
-      } else await watched.changed
+      }
     }
   }
 
@@ -223,6 +237,11 @@ export class NodeLease implements Lease {
     this.#session?.stop()
     this.#loss.abort(reason)
   }
+}
+
+function nullIfMissing(error: unknown): null {
+  if (isZooKeeperError(error, 'NO_NODE')) return null
+  throw error
 }
 
 function asLoss(error: unknown, place: Place): unknown {

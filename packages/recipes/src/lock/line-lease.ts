@@ -3,14 +3,13 @@ import {
   type Blocker,
   findObstacle,
   isPlaceLost,
+  joinLine,
   type LineOptions,
   leaveLater,
   leavePlace,
-  type Place,
-  takePlace,
   untilTurn,
 } from '../line/place.ts'
-import { Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { cancellationOf, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
 import { NodeLease } from './lease.ts'
 
@@ -24,14 +23,15 @@ export async function acquireInLine(
   blocker: Blocker,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease> {
-  using cancellation = new Cancellation(zk, `waiting for ${options.directory}`, wait)
-  const { signal } = cancellation
+  using cancellation = cancellationOf(zk, `waiting for ${options.directory}`, wait)
+  const signal = cancellation?.signal ?? null
   for (;;) {
-    const place = await takePlaceInSomeSession(zk, options, signal)
+    await untilConnected(zk, signal)
+    const place = await joinLine(zk, options, signal)
     try {
       await untilTurn(place, blocker, signal)
       const lease = NodeLease.hold(place)
-      if (!lease.signal.aborted) return lease
+      if (!lease.isOver) return lease
       await unlessAborted(signal, lease.release())
     } catch (error) {
       leaveLater(place)
@@ -47,10 +47,11 @@ export async function tryAcquireInLine(
   blocker: Blocker,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease | null> {
-  using cancellation = new Cancellation(zk, `asking for ${options.directory}`, wait)
-  const { signal } = cancellation
+  using cancellation = cancellationOf(zk, `asking for ${options.directory}`, wait)
+  const signal = cancellation?.signal ?? null
   for (;;) {
-    const place = await takePlaceInSomeSession(zk, options, signal)
+    await untilConnected(zk, signal)
+    const place = await joinLine(zk, options, signal)
     try {
       const obstacle = await findObstacle(place, blocker, signal)
       if (obstacle !== null) {
@@ -58,7 +59,7 @@ export async function tryAcquireInLine(
         return null
       }
       const lease = NodeLease.hold(place)
-      if (!lease.signal.aborted) return lease
+      if (!lease.isOver) return lease
       await unlessAborted(signal, lease.release())
     } catch (error) {
       leaveLater(place)
@@ -66,9 +67,4 @@ export async function tryAcquireInLine(
       throw error
     }
   }
-}
-
-async function takePlaceInSomeSession(zk: ZooKeeper, options: LineOptions, signal: AbortSignal): Promise<Place> {
-  await untilConnected(zk, signal)
-  return takePlace(zk, options, signal)
 }

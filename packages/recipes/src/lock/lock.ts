@@ -69,7 +69,7 @@ export class Lock implements Acquirable {
     const kinds = kind === undefined ? exclusiveKinds(options, LOCK) : { kind, kinds: [kind] }
     this.#zk = zk
     this.path = checkDirectory(path)
-    this.#line = { ...kinds, recipe: 'Lock', directory: path, data, acl: aclOf(options) }
+    this.#line = { recipe: 'Lock', directory: path, data, acl: aclOf(options), ...kinds }
   }
 
   /** Waits for the lock. Rejects with `ABORTED`, `TIMEOUT`, `SESSION_EXPIRED` or `CLOSED`, or with the error of the server. */

@@ -1,5 +1,34 @@
-import { isZooKeeperError, whenAborted } from '@tskeeper/client'
+import { isZooKeeperError, whenAborted, ZooKeeperError } from '@tskeeper/client'
 import { checks } from '../arguments.ts'
+
+const LOOK = Symbol('look')
+
+type LookingSignal = AbortSignal & { [LOOK](): void }
+
+function looking(name: 'aborted' | 'reason'): PropertyDescriptor {
+  return {
+    configurable: true,
+    get(this: LookingSignal): unknown {
+      this[LOOK]()
+      return Reflect.get(AbortSignal.prototype, name, this)
+    },
+  }
+}
+
+/** All signals share these getters. With getters of its own, each signal would become a slow dictionary in V8. */
+const LOOKING: PropertyDescriptorMap = {
+  aborted: looking('aborted'),
+  reason: looking('reason'),
+  throwIfAborted: {
+    configurable: true,
+    // Bound, so that a program can pass it on as a callback.
+    get(this: LookingSignal): () => void {
+      return () => {
+        if (this.aborted) throw this.reason
+      }
+    },
+  },
+}
 
 /**
  * An abort signal that reports the loss of a lease.
@@ -9,46 +38,53 @@ import { checks } from '../arguments.ts'
  * `AbortSignal.any`, are otherwise notified when the timers run.
  */
 export class LossSignal {
-  readonly #controller = new AbortController()
   readonly #look: () => void
-  #isAborted = false
+  /** Created when the signal is first read. A signal and its reason cost more than a request, and many holders read neither. */
+  #controller: AbortController | null = null
+  #makeReason: (() => unknown) | null = null
 
   /** `look` checks for a loss and calls `abort` if it finds one. */
   constructor(look: () => void) {
     this.#look = look
-    const { signal } = this.#controller
-    const native = AbortSignal.prototype
-    const ask = (name: 'aborted' | 'reason'): PropertyDescriptor => ({
-      configurable: true,
-      get: () => {
-        this.#lookUnlessAborted()
-        return Reflect.get(native, name, signal)
-      },
-    })
-    const throwIfAborted = (): void => {
-      this.#lookUnlessAborted()
-      native.throwIfAborted.call(signal)
-    }
-    Object.defineProperties(signal, {
-      aborted: ask('aborted'),
-      reason: ask('reason'),
-      throwIfAborted: { configurable: true, value: throwIfAborted },
-    })
   }
 
   get signal(): AbortSignal {
+    this.#controller ??= this.#makeController()
     return this.#controller.signal
+  }
+
+  /** The same as `signal.aborted`. */
+  get isAborted(): boolean {
+    this.#lookUnlessAborted()
+    return this.#makeReason !== null
   }
 
   /** Only the first call has an effect. */
   abort(reason: unknown): void {
-    if (this.#isAborted) return
-    this.#isAborted = true
-    this.#controller.abort(reason)
+    this.#abort(() => reason)
+  }
+
+  /** Aborts with the reason that the lease at `path` was released. */
+  release(path: string): void {
+    this.#abort(() => new ZooKeeperError('ABORTED', `${path} was released`, { path }))
+  }
+
+  #abort(makeReason: () => unknown): void {
+    if (this.#makeReason !== null) return
+    this.#makeReason = makeReason
+    this.#controller?.abort(makeReason())
+  }
+
+  #makeController(): AbortController {
+    const controller = new AbortController()
+    if (this.#makeReason !== null) controller.abort(this.#makeReason())
+    else
+      Object.defineProperties(Object.defineProperty(controller.signal, LOOK, { value: () => this.#lookUnlessAborted() }), LOOKING)
+    return controller
   }
 
   #lookUnlessAborted(): void {
-    if (!this.#isAborted) this.#look()
+    if (this.#makeReason === null) this.#look()
   }
 }
 

@@ -113,8 +113,7 @@ export class ReadWriteLock {
 }
 
 /** A reader waits for the nearest writer before it. Other locks and election candidates count as writers. */
-const blockedByWriter: Blocker = (line, index) =>
-  line.slice(0, index).findLast(({ kind }) => kind !== READ && kind !== KAZOO_READ) ?? null
+const blockedByWriter: Blocker = (kind) => kind !== READ && kind !== KAZOO_READ
 
 class Side implements LockSide {
   readonly path: string

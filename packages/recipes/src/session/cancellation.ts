@@ -63,6 +63,15 @@ export class Cancellation implements Disposable {
   }
 }
 
+/** Null if the options cannot end the wait, which saves a signal and its listeners. */
+export function cancellationOf(zk: ZooKeeper, what: string, options: WaitOptions | undefined): Cancellation | null {
+  return isLimited(options) ? new Cancellation(zk, what, options) : null
+}
+
+function isLimited(options: WaitOptions | null | undefined): options is WaitOptions {
+  return options?.signal !== undefined || options?.deadlineMs !== undefined
+}
+
 interface Waiter {
   resolve(value: unknown): void
   reject(error: unknown): void
@@ -159,7 +168,6 @@ export async function within<T>(
  * the wait, a later failure of the cleanup is no unhandled rejection. `what` is for example "the release of /lock".
  */
 export function awaitCleanup(zk: ZooKeeper, what: string, options: CleanupOptions, cleanup: Promise<void>): Promise<void> {
-  const limits: WaitOptions = options ?? {}
-  if (limits.signal === undefined && limits.deadlineMs === undefined) return cleanup
-  return within(zk, `waiting for ${what}`, limits, (signal) => unlessAborted(signal, cleanup))
+  if (!isLimited(options)) return cleanup
+  return within(zk, `waiting for ${what}`, options, (signal) => unlessAborted(signal, cleanup))
 }

@@ -85,6 +85,7 @@ export async function recover(zk: ZooKeeper, signal: AbortSignal | null, failure
 
 /** Resolves when the client is connected. Rejects if its session has ended and is not renewed. */
 export async function untilConnected(zk: ZooKeeper, signal: AbortSignal | null): Promise<void> {
+  if (zk.state === 'connected') return signal?.throwIfAborted()
   await unlessAborted(signal, zk.connect(signal === null ? {} : { signal }))
 }
 

@@ -15,7 +15,7 @@ export interface SessionListener {
 export interface SessionWatch {
   /** Checks the session now, without waiting for a timer or event, and calls the listener if it may have expired or has ended. */
   look(): void
-  stop(): void
+  readonly stop: () => void
 }
 
 /** Watches the client's session `sessionId`. Calls the listener immediately if the session may already have expired. */
@@ -51,6 +51,7 @@ export function withinSession(zk: ZooKeeper, sessionId: bigint, work: Promise<un
     // Without a session there are no ephemeral nodes.
     if (sessionId === 0n) resolve()
     const watch = watchSession(zk, sessionId, { onDoubt: () => resolve(), onEnd: () => resolve() })
-    work.then(() => resolve(), reject).finally(() => watch.stop())
+    work.then(watch.stop, watch.stop)
+    work.then(() => resolve(), reject)
   })
 }

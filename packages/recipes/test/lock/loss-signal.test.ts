@@ -38,3 +38,10 @@ test('a lease is lost immediately after a process pause longer than the session 
   expect([joint.signal.aborted, lease.signal.aborted]).toEqual([true, true])
   expect(lease.signal.reason).toMatchObject({ code: 'CONNECTION_LOSS' })
 })
+
+test('a signal that is first read after the end has the first reason', () => {
+  const loss = new LossSignal(() => undefined)
+  loss.release('/lock/a')
+  loss.abort(new RangeError('later'))
+  expect([loss.signal.aborted, loss.signal.reason]).toMatchObject([true, { code: 'ABORTED', path: '/lock/a' }])
+})

@@ -1,0 +1,130 @@
+// The requests and round trips of a lock, and the cases in which its shortcuts must not count.
+
+import { nodeRuntime, OPEN_ACL, READ_ACL, type TracedRequest, type ZooKeeper } from '@tskeeper/client'
+import { expect, test } from 'vitest'
+import { Lock, ReadWriteLock } from '../../src/index.ts'
+import { Opcode, until, World } from '../support/test-world.ts'
+
+/** Groups a client's requests into round trips. A request that follows a reply begins a new one. */
+class Trips {
+  readonly isEnabled = true
+  list: string[][] = []
+  #hasReply = true
+
+  start({ operation }: TracedRequest): void {
+    if (this.#hasReply || this.list.length === 0) this.list.push([])
+    this.#hasReply = false
+    this.list.at(-1)?.push(operation)
+  }
+
+  end(): void {
+    this.#hasReply = true
+  }
+
+  async of(work: () => Promise<unknown>): Promise<string[]> {
+    this.list = []
+    await work()
+    return this.list.map((trip) => trip.join(' '))
+  }
+}
+
+async function traced(world: World): Promise<[ZooKeeper, Trips]> {
+  const tracing = new Trips()
+  return [await world.client({ runtime: { ...nodeRuntime(), tracing } }), tracing]
+}
+
+const use = (zk: ZooKeeper, path: string) => new Lock(zk, path).withLock(() => undefined)
+
+test('a free lock takes one round trip, and its release another', async () => {
+  await using world = await World.start({})
+  const [zk, trips] = await traced(world)
+  await zk.create('/lock')
+  expect(await trips.of(() => use(zk, '/lock'))).toEqual(['create getChildren', 'getData delete'])
+})
+
+test('after the first new name, the next ones take no more round trips than a free lock', async () => {
+  await using world = await World.start({})
+  const [zk, trips] = await traced(world)
+  await use(zk, '/orders/1')
+  const [first, ...rest] = await trips.of(() => use(zk, '/orders/2'))
+  // Nothing waits for the `exists`, which may leave before or after the list arrives.
+  expect([first, rest.join(' ')]).toEqual(['create create getChildren', 'exists getData delete'])
+  expect(await zk.isContainer('/orders/2')).toBe(true)
+  expect(await trips.of(() => use(zk, '/orders/1'))).toEqual(['create create getChildren', 'getData delete'])
+  expect(await trips.of(() => use(zk, '/orders/2'))).toEqual(['create getChildren', 'getData delete'])
+})
+
+test.each([10, 200])('a handover in a line of %i takes three requests', async (length) => {
+  await using world = await World.start({})
+  const [zk, trips] = await traced(world)
+  const held = await new Lock(await world.client(), '/lock').acquire()
+  const waiters = Array.from({ length }, () => use(zk, '/lock'))
+  await until(() => trips.list.flat().length === 3 * length)
+  await zk.sync()
+  const requests = await trips.of(() => Promise.all([held.release(), ...waiters]))
+  expect(requests).toEqual(waiters.flatMap(() => ['getChildren', 'getData delete']))
+})
+
+const CREATE_CONTAINER = 19
+const LOSSES = [CREATE_CONTAINER, Opcode.create2, Opcode.getChildren].flatMap((opcode) =>
+  (['loseRequest', 'loseReplyTo'] as const).map((lose) => ({ opcode, lose })),
+)
+
+test.each([false, true])(
+  'no loss within the first round trip grants a held lock or leaves a node (retryWrites: %s)',
+  async (retryWrites) => {
+    await using world = await World.start({})
+    const other = await world.client()
+    for (const { opcode, lose } of LOSSES) {
+      for (const isHeld of [false, true]) {
+        const [zk, path] = [await world.proxied({ retryWrites }), `/${opcode}-${lose}-${isHeld}`]
+        await use(zk, `${path}-sibling`)
+        const held = isHeld ? await new Lock(other, path).acquire() : null
+        const [, lease] = await Promise.all([world.proxy[lose](opcode), new Lock(zk, path).tryAcquire()])
+        expect(lease === null, path).toBe(isHeld)
+        expect((await other.children(path)).map((name) => `${path}/${name}`)).toEqual([(held ?? lease)?.path])
+      }
+    }
+  },
+)
+
+test('a new name works after its parent was deleted, and an old one where no directory may be created', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  await use(zk, '/orders/1')
+  await zk.delete('/orders', { recursive: true })
+  await use(zk, '/orders/2')
+  await zk.create('/orders/3', '', { acl: OPEN_ACL })
+  await zk.setAcl('/orders', READ_ACL)
+  expect(await new Lock(zk, '/orders/3').tryAcquire()).not.toBe(null)
+})
+
+test('a waiter lines up again behind the holder of a directory that was deleted and created again', async () => {
+  await using world = await World.start()
+  const [zk, other] = [await world.client(), await world.client()]
+  await new Lock(other, '/lock').acquire()
+  const waiting = new Lock(zk, '/lock').acquire()
+  await until(async () => (await zk.children('/lock')).length === 2)
+  const replace = other.transaction()
+  for (const name of await other.children('/lock')) replace.delete(`/lock/${name}`)
+  await replace.delete('/lock').create('/lock').create('/lock/lock-', '', { mode: 'ephemeral-sequential' }).commit()
+  await until(async () => (await zk.children('/lock')).length === 2)
+  await other.delete('/lock/lock-0000000000')
+  expect(await zk.exists((await waiting).path)).not.toBe(null)
+})
+
+test("a waiting writer notices a reader that has taken its predecessor's number under another name", async () => {
+  await using world = await World.start({})
+  const [[zk, trips], other] = [await traced(world), await world.client()]
+  const held = await new ReadWriteLock(other, '/lock').write.acquire()
+  const reads = (): number => trips.list.flat().filter((operation) => operation === 'getData').length
+  let isGranted = false
+  const waiting = new ReadWriteLock(zk, '/lock').write.withLock(() => (isGranted = true))
+  await until(() => reads() === 1)
+  const reader = await other.create('/lock/other-__READ__0000000000')
+  await held.release()
+  await until(() => reads() === 2)
+  expect(isGranted).toBe(false)
+  await other.delete(reader)
+  await waiting
+})

@@ -1,0 +1,121 @@
+// The rows of `bench:queue` for locks. Both libraries run in this process and take turns, so that they meet the same load.
+
+import { createRequire } from 'node:module'
+import { join, resolve } from 'node:path'
+import { connect, type ZooKeeper } from '@tskeeper/client'
+import { Lock } from '@tskeeper/recipes'
+import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
+
+const RUN_MS = 500
+const WARM_UP_RUNS = 4
+const VALUE = 'x'.repeat(100)
+
+interface Library {
+  set(name: string): Promise<unknown>
+  /** Takes and releases a lock. */
+  lock(name: string): Promise<unknown>
+}
+
+interface Row {
+  readonly title: string
+  readonly loops: number
+  readonly step: (library: Library, loop: number) => Promise<unknown>
+  /** Redis's lock has no line: its waiters poll. */
+  readonly isLine?: boolean
+}
+
+interface Run {
+  readonly rate: number
+  /** The processor time of this process for one step. */
+  readonly cpuUs: number
+}
+
+let orders = 0
+
+const ROWS: readonly Row[] = [
+  { title: 'plain `set`, 64 at once', loops: 64, step: (library) => library.set('/value') },
+  { title: 'one free lock, taken and released', loops: 1, step: (library) => library.lock('/locks/one') },
+  { title: '64 free locks at once', loops: 64, step: (library, loop) => library.lock(`/locks/${loop}`) },
+  { title: 'the same, with a new name each time', loops: 64, step: (library) => library.lock(`/orders/${orders++}`) },
+  // Each holder lines up again, so the line keeps its length.
+  { title: 'handovers in a line of 10', loops: 10, step: (library) => library.lock('/lines/short'), isLine: true },
+  { title: 'handovers in a line of 1,000', loops: 1_000, step: (library) => library.lock('/lines/long'), isLine: true },
+]
+
+/** A running Redis, and the folder with the packages redis-semaphore and ioredis. */
+interface Peer {
+  readonly port: number
+  readonly folder: string
+}
+
+export async function printLockRates(port: number, repeats: number, peer: Peer | null): Promise<void> {
+  await using zk = await connect(`127.0.0.1:${port}`)
+  await zk.put('/value', VALUE)
+  using redis = peer === null ? null : redisLibrary(peer)
+  const library = ourLibrary(zk)
+  const heads = ['a second', 'tskeeper', "client's µs", ...(redis === null ? [] : ['Redis', "client's µs", 'ratio'])]
+  console.log(`| ${heads.join(' | ')} |\n${'|---'.repeat(heads.length)}|`)
+  for (const row of ROWS) {
+    const [ours, theirs]: [Run[], Run[]] = [[], []]
+    for (let count = 0; count < WARM_UP_RUNS + repeats; count++) {
+      ours.push(await run(row, library))
+      if (redis !== null && row.isLine !== true) theirs.push(await run(row, redis))
+    }
+    const cells = [row.title, ...cellsOf(ours)]
+    if (theirs.length > 0) cells.push(...cellsOf(theirs), (median(ours, 'rate') / median(theirs, 'rate')).toFixed(2))
+    console.log(`| ${heads.map((_, index) => cells[index] ?? '').join(' | ')} |`)
+  }
+}
+
+/** The clock starts after as many steps as there are loops, and stops before the first loop ends. */
+async function run({ loops, step }: Row, library: Library): Promise<Run> {
+  let [steps, beganMs, beganCpu] = [-loops, Number.POSITIVE_INFINITY, process.cpuUsage()]
+  let result: Run | undefined
+  const repeat = async (loop: number): Promise<Run> => {
+    while (result === undefined) {
+      await step(library, loop)
+      if (++steps === 0) [beganMs, beganCpu] = [performance.now(), process.cpuUsage()]
+      const elapsedMs = performance.now() - beganMs
+      if (elapsedMs < RUN_MS) continue
+      const { user, system } = process.cpuUsage(beganCpu)
+      result ??= { rate: (steps * 1_000) / elapsedMs, cpuUs: (user + system) / steps }
+    }
+    return result
+  }
+  const running = Array.from({ length: loops }, (_, loop) => repeat(loop))
+  await Promise.all(running)
+  return Promise.race(running)
+}
+
+function median(runs: readonly Run[], figure: keyof Run): number {
+  return spreadOf(runs.slice(WARM_UP_RUNS).map((each) => each[figure]))?.median ?? 0
+}
+
+function cellsOf(runs: readonly Run[]): string[] {
+  return [median(runs, 'rate'), median(runs, 'cpuUs')].map((figure) => Math.round(figure).toLocaleString('en'))
+}
+
+function ourLibrary(zk: ZooKeeper): Library {
+  return {
+    set: (name) => zk.set(name, VALUE),
+    async lock(name) {
+      const lease = await new Lock(zk, name).acquire()
+      await lease.release()
+    },
+  }
+}
+
+function redisLibrary({ port, folder }: Peer): Library & Disposable {
+  const load = createRequire(join(resolve(folder), 'index.js'))
+  const [{ Redis }, { Mutex }] = [load('ioredis'), load('redis-semaphore')]
+  const redis = new Redis(port, '127.0.0.1')
+  return {
+    set: (name) => redis.set(name, VALUE),
+    async lock(name) {
+      const mutex = new Mutex(redis, name)
+      await mutex.acquire()
+      await mutex.release()
+    },
+    [Symbol.dispose]: () => redis.disconnect(),
+  }
+}
