@@ -3,11 +3,12 @@ import { DelayQueue, FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { UnreliableProxy } from '../../packages/recipes/test/support/unreliable-proxy.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 const LOGIN = 'app:secret'
 
-async function queueCommand(server: ServerFixture, line: string, variables = {}) {
+async function queueCommand(server: { readonly port: number }, line: string, variables = {}) {
   const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${server.port}`, ...variables })
   const code = await runCommand(['queue', ...line.split(' ')], environment)
   return { code, out: environment.stdout, error: environment.stderr }
@@ -53,6 +54,15 @@ test('queue requeues and discards one job or all, and names a job that it cannot
   await (await queue.take()).fail()
   expect((await queueCommand(server, '/mails --discard all --yes')).out).toBe('1 job discarded\n')
   expect([await queue.size(), await queue.failed.size()]).toEqual([34, 0])
+})
+
+test('queue requeues a job on a server that knows only the operations of ZooKeeper 3.4', async () => {
+  await using server = await ServerFixture.start()
+  await using proxy = await new UnreliableProxy(server.port).listen()
+  proxy.isUnknown = (opcode) => opcode > 14 && (opcode < 100 || opcode > 102)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  await failJobs(new FifoQueue(zk, '/mails'), 1)
+  expect(await queueCommand(proxy, '/mails --requeue all')).toEqual({ code: 0, out: '1 job requeued\n', error: '' })
 })
 
 test('queue obeys ACLs, and adds no open node to a protected queue', async () => {

@@ -1,6 +1,6 @@
 // `tskeeper queue`: shows a queue of the recipes, and requeues or discards its failed jobs.
 
-import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { isOpenAcl } from '@tskeeper/protocol'
 import { escapeControls, hexText, shownText, silentLogger } from '@tskeeper/protocol/basics'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
@@ -133,12 +133,15 @@ async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
   const claims = `${queue}/taken`
   const { acl } = await inheritedAcl(client, queue, {})
   const isNew = (await client.exists(claims)) === null
+  const createPersistent = (refusal: unknown): Promise<unknown> => {
+    if (!isZooKeeperError(refusal, 'UNIMPLEMENTED')) throw refusal
+    // ZooKeeper 3.4 has no containers. It closes the connection after its refusal, which loses the next request.
+    return client.create(claims, '', { retry: retries.bounded({ repeatsAmbiguousWrites: true }), ...(acl && { acl }) })
+  }
   try {
-    if (isNew) await client.create(claims, '', { mode: 'container', ...(acl && { acl }) })
+    if (isNew) await client.create(claims, '', { mode: 'container', ...(acl && { acl }) }).catch(createPersistent)
     await client.create(`${claims}/_tskeeper_command_${hexText(client.sessionId)}`, '', { mode: 'ephemeral' })
   } catch (error) {
-    // ZooKeeper 3.4 has no containers.
-    if (isZooKeeperError(error, 'UNIMPLEMENTED')) return void (await client.create(claims, '', acl && { acl }))
     if (isZooKeeperError(error, isNew ? 'NODE_EXISTS' : 'NO_NODE')) return closeClaims(client, queue)
     throw error
   }
