@@ -1,4 +1,4 @@
-import { compareEntries, type EntryName, keyMarkOf, parseEntryName } from './entry-name.ts'
+import { compareEntries, type EntryName, isRepeater, keyMarkOf, parseEntryName } from './entry-name.ts'
 import { SortedList } from './sorted-list.ts'
 
 /** The entries of a queue as a client knows them: by name, by key, and in the order in which consumers take them. */
@@ -10,7 +10,10 @@ export class Backlog {
   readonly #byKey = new Map<string, readonly string[]>()
   readonly #ready = new SortedList(compareEntries)
   /** Retries that were not due when a consumer last looked. They are apart, so that consumers need not step over them. */
-  readonly #retries = new SortedList<EntryName>((left, right) => left.retryAtMs - right.retryAtMs || compareEntries(left, right))
+  readonly #retries = new SortedList(compareRetries)
+  /** The repeaters that have been due, in both orders: all kinds of queue at a path share one backlog. */
+  readonly #repeatersByTime = new SortedList(compareRetries)
+  readonly #repeatersByRank = new SortedList<EntryName>((left, right) => left.rank - right.rank || compareRetries(left, right))
 
   get size(): number {
     return this.#byName.size
@@ -26,13 +29,16 @@ export class Backlog {
     return this.#byName.values()
   }
 
-  /** The entries in the order in which consumers take them, without the retries that have never been due. */
-  inOrder(nowMs: number): Iterable<EntryName> {
+  /**
+   * The entries in order, without the retries that have never been due. Repeaters of one priority come in the order in which they
+   * became due, so that they do not starve each other.
+   */
+  inOrder(nowMs: number, isRankTime: boolean): Record<'repeaters' | 'others', Iterable<EntryName>> {
     for (let retry = this.#retries.first; retry !== undefined && retry.retryAtMs <= nowMs; retry = this.#retries.first) {
       this.#retries.delete(retry)
-      this.#ready.add(retry)
+      for (const list of this.#listsWhenDue(retry)) list.add(retry)
     }
-    return this.#ready
+    return { repeaters: isRankTime ? this.#repeatersByTime : this.#repeatersByRank, others: this.#ready }
   }
 
   /** The name of an entry with this `keyMark`. */
@@ -63,11 +69,19 @@ export class Backlog {
     if (entry === undefined) return
     this.#byName.delete(name)
     this.nameLength -= name.length
-    if (!this.#ready.delete(entry)) this.#retries.delete(entry)
+    if (!this.#retries.delete(entry)) for (const list of this.#listsWhenDue(entry)) list.delete(entry)
     const key = keyMarkOf(name)
     if (key === null) return
     const others = this.#byKey.get(key)?.filter((other) => other !== name) ?? []
     if (others.length === 0) this.#byKey.delete(key)
     else this.#byKey.set(key, others)
   }
+
+  #listsWhenDue(entry: EntryName): SortedList<EntryName>[] {
+    return isRepeater(entry) ? [this.#repeatersByTime, this.#repeatersByRank] : [this.#ready]
+  }
+}
+
+function compareRetries(left: EntryName, right: EntryName): number {
+  return left.retryAtMs - right.retryAtMs || compareEntries(left, right)
 }

@@ -28,8 +28,6 @@ const REFUSALS_MAX = 6
 const unmarkedClaims = new WeakMap<ZooKeeper, Set<string>>()
 
 export class Claimer {
-  /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
-  readonly passedOver: Map<string, number> = new Map()
   readonly #zk: ZooKeeper
   readonly #queue: Origin
   readonly #entries: string
@@ -86,11 +84,8 @@ export class Claimer {
     return await this.stillHeld(others, signal)
   }
 
-  /**
-   * The number of the entry's next attempt, if the previous one had no result, as when the job crashes its process. Otherwise 0,
-   * and also if the entry has no attempt left.
-   */
-  async suspectAttempt({ name, attempts }: EntryName, signal: AbortSignal): Promise<number> {
+  /** How many attempts at the entry had no result, as when the job crashes its process. */
+  async interruptionsOf({ name }: EntryName, signal: AbortSignal): Promise<number> {
     // A claim reports a missing permission.
     const statOf = (directory: string) =>
       persevereAcrossSessions(this.#zk, signal, () => this.#zk.exists(childPath(directory, name))).catch((error: unknown) =>
@@ -100,15 +95,12 @@ export class Claimer {
     if (stat === null || claimsOf(stat) <= 0) return 0
     // Another consumer may have made that attempt just now.
     const [claim, entry] = await Promise.all([statOf(this.#claims), statOf(this.#entries)])
-    const attempt = attempts + claimsOf(stat) + 1
-    return claim === null && entry !== null && attempt <= this.#queue.attemptsMax ? attempt : 0
+    return claim === null && entry !== null ? claimsOf(entry) : 0
   }
 
   /** Releases an entry, and takes only others for a while. */
   passOver(entry: TakenEntry, delayMs: number): Promise<void> {
-    const nowMs = this.#zk.runtime.clock.nowMs()
-    for (const [name, untilMs] of this.passedOver) if (untilMs <= nowMs) this.passedOver.delete(name)
-    this.passedOver.set(nameOf(entry.path), nowMs + delayMs)
+    this.#queue.picker.passOver(nameOf(entry.path), delayMs)
     return entry.release()
   }
 

@@ -2,8 +2,7 @@
 
 import { isZooKeeperError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, loggerOf, type Rule, reasonOf, rules } from '../arguments.ts'
-import { nameOf, rootOf } from '../line/directory.ts'
-import { untilGivenBack } from '../lock/lease.ts'
+import { nameOf } from '../line/directory.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
 import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, keepRunning } from '../session/keep-running.ts'
@@ -11,8 +10,10 @@ import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 import { RANK_MAX } from './entry-name.ts'
+import { Isolation } from './isolation.ts'
 import { mayLackNodes } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
+import { settlesWithin } from './waiting-line.ts'
 
 /** One attempt at a job. */
 export interface JobContext extends Pick<TakenEntry, 'path' | 'attempt' | 'fencingToken'> {
@@ -28,10 +29,14 @@ export interface ProcessOptions {
   /**
    * How many jobs run at once. 1 by default.
    *
-   * If the queue has `attemptsMax`, a job is a suspect when its previous attempt had no result, as after a crash or a `release`.
-   * While a suspect runs, this call starts no other job, and the client's other calls start no suspect. A suspect also waits for
-   * this call's running jobs, if it or one of them is on its last attempt. Without `timeoutMs`, no job keeps others waiting
-   * beyond its first five minutes.
+   * With an `attemptsMax` of 2 or more, a job that crashes its process must not use up the attempts of others. So this applies
+   * to a job that was *interrupted*: an attempt had no result, as after a crash or a `release`.
+   *
+   * - It runs beside other jobs, but not beside a last attempt in any queue of the same client.
+   * - After its second interruption, and on its last attempt, it is isolated: this call starts no other job meanwhile, and the
+   *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs.
+   *
+   * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
   readonly concurrency?: number
   /**
@@ -51,23 +56,15 @@ export interface ProcessOptions {
 /** What a consumer can take at this moment. */
 export interface Slots {
   readonly free: number
-  /** Whether suspects run one at a time: the entries whose previous attempt may have crashed its process. */
-  readonly isolates: boolean
-  /** Whether the caller may claim a suspect for this attempt now, so that no crash costs an innocent job its last attempt. */
-  admits(attempt: number): boolean
-}
-
-/** Entries in the queue's order. A suspect is alone in its batch, and the batch is empty if the suspect cannot start yet. */
-export interface Batch {
-  readonly entries: readonly TakenEntry[]
-  readonly isSuspect: boolean
+  readonly isolation: Isolation | null
 }
 
 /** The queue of a consumer. */
 interface Source<T> {
   readonly path: string
   readonly attemptsMax: number
-  take(slots: Slots, signal: AbortSignal): Promise<Batch>
+  /** Waits for entries. Returns none if the first is a suspect that waits for the consumer's running jobs. */
+  take(slots: Slots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
   /** Releases an entry, and takes only others for a while. */
@@ -75,12 +72,8 @@ interface Source<T> {
   decode(data: Uint8Array): T
 }
 
-/** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
-const ALONE_MS_MAX = 300_000
 /** How often a consumer that waits to run a suspect checks whether another one has taken it. */
-const LOOK_AGAIN_MS = 1_000
-/** How long other queues wait for the claim of a suspect, which may fail. */
-const CLAIM_MS_MAX = 5_000
+const LOOK_AGAIN_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100
 
@@ -105,13 +98,12 @@ export const PROCESS_OPTIONS: Rule = rules.options<ProcessOptions>(
   },
 )
 
-type Tasks = Map<Promise<void>, { readonly startMs: number; readonly attempt: number }>
-
-/** For each client, the consumer that runs or is claiming a suspect. The suspects of other queues wait, because they share its fate. */
-const suspectRunners = new WeakMap<ZooKeeper, { readonly consumer: Slots; readonly untilMs: number }>()
+type Tasks = Set<Promise<void>>
 
 /** One call of `process`. */
 export class Consumer<T> implements Slots {
+  /** Null if a crash costs the other jobs nothing, or if no job runs twice. */
+  readonly isolation: Isolation | null
   readonly #zk: ZooKeeper
   readonly #source: Source<T>
   readonly #handler: JobHandler<T>
@@ -119,8 +111,8 @@ export class Consumer<T> implements Slots {
   /** Aborted when the consumer stops taking entries. */
   readonly #stop = new AbortController()
   /** The jobs that occupy a slot, and the entries that are held back. These promises never reject. */
-  readonly #running: Tasks = new Map()
-  readonly #held: Tasks = new Map()
+  readonly #running: Tasks = new Set()
+  readonly #held: Tasks = new Set()
   #onFreeSlot: () => void = () => {}
   #fatal: unknown = null
   /** The most jobs to start at once. It doubles while they do not block. */
@@ -131,6 +123,8 @@ export class Consumer<T> implements Slots {
     this.#source = source
     this.#handler = handler
     this.#options = options
+    const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
+    this.isolation = isolates ? new Isolation(zk, source.attemptsMax, Number.isFinite(options.timeoutMs)) : null
   }
 
   get free(): number {
@@ -142,32 +136,6 @@ export class Consumer<T> implements Slots {
     return (this.#options.concurrency ?? 1) - this.#running.size
   }
 
-  /** Without `attemptsMax`, a crash costs the other jobs nothing, and a suspect that ran alone would block them forever. */
-  get isolates(): boolean {
-    return Number.isFinite(this.#source.attemptsMax)
-  }
-
-  admits(attempt: number): boolean {
-    const isLast = (count: number): boolean => count >= this.#source.attemptsMax
-    const runner = suspectRunners.get(rootOf(this.#zk))
-    if (runner !== undefined && runner.consumer !== this && runner.untilMs > this.#zk.runtime.clock.monotonicMs()) return false
-    if ([...this.#running].some(([task, other]) => (isLast(attempt) || isLast(other.attempt)) && this.#isAwaited(task)))
-      return false
-    this.#keepOtherSuspectsOut(CLAIM_MS_MAX)
-    return true
-  }
-
-  #keepOtherSuspectsOut(forMs: number): void {
-    suspectRunners.set(rootOf(this.#zk), { consumer: this, untilMs: this.#zk.runtime.clock.monotonicMs() + forMs })
-  }
-
-  /** Whether a job runs, and can be expected to end. */
-  #isAwaited(task: Promise<void>): boolean {
-    const job = this.#running.get(task)
-    if (job === undefined) return false
-    return Number.isFinite(this.#options.timeoutMs) || this.#zk.runtime.clock.monotonicMs() - job.startMs < ALONE_MS_MAX
-  }
-
   async run(): Promise<void> {
     using shutdown = new Cancellation(this.#zk, `processing ${this.#source.path}`, this.#options)
     using stopping = eitherSignal(shutdown.signal, this.#stop.signal)
@@ -175,38 +143,33 @@ export class Consumer<T> implements Slots {
       await keepRunning(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      await Promise.all(this.#running.keys())
-      await Promise.all(this.#held.keys())
+      await Promise.all(this.#running)
+      await Promise.all(this.#held)
     }
     if (this.#fatal !== null) throw this.#fatal
   }
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
     while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
-    const { entries, isSuspect } = await this.#source.take(this, signal)
-    const [task] = await this.#start(entries, signal)
-    if (isSuspect) await (task === undefined ? this.#waitForJobs(signal) : this.#waitForSuspect(task))
+    while (this.isolation?.runsSuspect) await this.#waitForJobs(signal)
+    try {
+      const entries = await this.#source.take(this, signal)
+      await (entries.length === 0 ? this.#waitForJobs(signal) : this.#start(entries, signal))
+    } finally {
+      this.isolation?.withdraw()
+    }
     return true
   }
 
-  /** Ignores a shutdown, which waits for the job anyway. */
-  async #waitForSuspect(task: Promise<void>): Promise<void> {
-    this.#keepOtherSuspectsOut(Number.POSITIVE_INFINITY)
-    while (this.#isAwaited(task) && !this.#stop.signal.aborted) await this.#waitForJobs(this.#stop.signal)
-    if (suspectRunners.get(rootOf(this.#zk))?.consumer === this) suspectRunners.delete(rootOf(this.#zk))
-  }
-
-  async #start(entries: readonly TakenEntry[], signal: AbortSignal): Promise<Promise<void>[]> {
+  async #start(entries: readonly TakenEntry[], signal: AbortSignal): Promise<void> {
     const { clock, timers } = this.#zk.runtime
     const beganMs = clock.monotonicMs()
-    const tasks: Promise<void>[] = []
     let turnMs = beganMs
     for (const entry of entries) {
       if (clock.monotonicMs() - turnMs > BLOCKING_MS) turnMs = await pause(this.#zk, 1, null).then(() => clock.monotonicMs())
       const isStarted = !signal.aborted && !entry.signal.aborted
-      tasks.push(
-        this.#track(this.#running, entry, isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))),
-      )
+      const task = isStarted ? this.#work(entry) : this.#withinSession(this.#source.giveBack(entry))
+      this.#track(this.#running, task, this.isolation?.start(entry.path))
     }
     // A timer also measures the handlers that block only after an `await`.
     if ((this.#options.concurrency ?? 1) > 1) {
@@ -214,19 +177,17 @@ export class Consumer<T> implements Slots {
         this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
       })
     }
-    return tasks
   }
 
   async #waitForJobs(signal: AbortSignal): Promise<void> {
-    using patience = new Cancellation(this.#zk, 'waiting for the running jobs', { signal, deadlineMs: LOOK_AGAIN_MS })
-    await untilGivenBack(patience.signal, this.#untilJobEnds())
+    await settlesWithin(this.#zk, LOOK_AGAIN_MS, [this.#untilJobEnds()], signal)
   }
 
   #untilJobEnds(): Promise<void> {
     return new Promise((resolve) => (this.#onFreeSlot = resolve))
   }
 
-  #track(tasks: Tasks, { attempt }: TakenEntry, task: Promise<void>): Promise<void> {
+  #track(tasks: Tasks, task: Promise<void>, onEnd?: () => void): void {
     const tracked = task
       .catch((error: unknown) => {
         if (!isZooKeeperError(error, 'CLOSED')) this.#fatal ??= error
@@ -234,10 +195,10 @@ export class Consumer<T> implements Slots {
       })
       .finally(() => {
         tasks.delete(tracked)
+        onEnd?.()
         if (tasks === this.#running) this.#onFreeSlot()
       })
-    tasks.set(tracked, { startMs: this.#zk.runtime.clock.monotonicMs(), attempt })
-    return tracked
+    tasks.add(tracked)
   }
 
   /** Without servers, the work continues in the background, so that a shutdown does not wait for them forever. */
@@ -317,7 +278,7 @@ export class Consumer<T> implements Slots {
       // Near a count quota, other jobs need the room of the claim.
       const isCrowded = isOutOfRoom(error) && (await mayLackNodes(this.#zk, this.#source.path))
       if (isCrowded) await this.#source.passOver(entry, pauseMs)
-      else void this.#track(this.#held, entry, this.#holdBack(entry, pauseMs))
+      else this.#track(this.#held, this.#holdBack(entry, pauseMs))
     }
   }
 

@@ -19,7 +19,7 @@ export interface EntryName {
   readonly firstName: string
   /** Attempts under earlier names. */
   readonly attempts: number
-  /** The time of the next attempt, in milliseconds since 1970; 0 before the first retry. */
+  /** The time of the next attempt, in milliseconds since 1970; 0 before the first retry. See also `isDelayed`. */
   readonly retryAtMs: number
 }
 
@@ -53,12 +53,30 @@ const KIND = /^.*(entry-(\d{15}|\d{3})-)/s
 
 const RETRY = /^retry-(\d{1,15})-(\d{1,16})-/
 
+/** A smaller due time only makes a name unique: the entry was put back without a delay. */
+const DELAYED_FROM_MS = 1_000_000
+
 /**
  * The new name of a requeued entry. It differs from all of the entry's earlier names, so after a lost reply the client can check
- * whether the requeue succeeded.
+ * whether the requeue succeeded. `atMs` is 0 if there is no delay.
  */
-export function retryName(entry: Pick<EntryName, 'firstName' | 'retryAtMs'>, attempts: number, atMs: number): string {
-  return `retry-${attempts}-${Math.max(Math.ceil(atMs), entry.retryAtMs + 1)}-${entry.firstName}`
+export function retryName(
+  entry: Pick<EntryName, 'firstName' | 'attempts' | 'retryAtMs'>,
+  attempts: number,
+  atMs: number,
+): string {
+  const leastMs = attempts > entry.attempts ? 1 : entry.retryAtMs + 1
+  return `retry-${attempts}-${Math.max(Math.ceil(atMs), leastMs)}-${entry.firstName}`
+}
+
+/** Whether an entry was put back with a delay. Earlier releases mark all retries so. */
+export function isDelayed({ retryAtMs }: Pick<EntryName, 'retryAtMs'>): boolean {
+  return retryAtMs >= DELAYED_FROM_MS
+}
+
+/** Whether an entry is a *repeater*: a job that was put back with a delay after its second or a later attempt. */
+export function isRepeater(entry: Pick<EntryName, 'attempts' | 'retryAtMs'>): boolean {
+  return entry.attempts > 1 && isDelayed(entry)
 }
 
 /** Returns null if `name` is not an entry's name. */

@@ -1,25 +1,23 @@
 // The common part of the three queues. They differ in the rank of an entry, and in the time from which clients may take it.
 
-import { type Acl, type DataInput, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
+import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { checks, keptData } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, ensureDirectory, listDirectory } from '../line/directory.ts'
-import { forThisBlock } from '../lock/lease.ts'
-import { Lock } from '../lock/lock.ts'
-import { eitherSignal } from '../lock/loss-signal.ts'
-import { firstOf, pause, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { checkDirectory, ensureDirectory } from '../line/directory.ts'
+import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { recheckMs } from '../session/keep-running.ts'
-import { doubledMs, isOutOfRoom, isSessionOver, recover, untilConnected } from '../session/persevere.ts'
+import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
-import type { Backlog } from './backlog.ts'
 import { Claimer } from './claimer.ts'
-import { type Batch, Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
+import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
+import { type Look, Picker } from './picker.ts'
 import { readBacklog, watchBacklog } from './queue-view.ts'
 import { claimsAround, isNearlyFull } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
+import { settlesWithin, type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** The longest sleep while waiting for a delayed entry. The wall clock may be adjusted, so it is read again after this time. */
 const LOOK_AGAIN_MS = 60_000
@@ -27,20 +25,16 @@ const LOOK_AGAIN_MS = 60_000
 const STANDSTILLS_MAX = 3
 /** The most entries that a consumer claims in one round trip. */
 const BATCH_MAX = 64
-/** The longest pause of a worker that has lost all entries of a batch to others, the first time and at all. */
-const LOSS_MS = 10
-const LOSS_MS_MAX = 100
+/** Keeps the pause of a consumer that has no room for a place in line below a second. */
+const REFUSALS_COUNTED_MAX = 6
 
-const ONE_SLOT: Slots = { free: 1, isolates: false, admits: () => true }
+const ONE_SLOT: Slots = { free: 1, isolation: null }
 
-/** What to wait for before listing the entries again: any of the changes, or the end of the delay. */
-interface NextLook {
-  readonly changes: readonly Promise<void>[]
-  readonly delayMs: number | null
-}
+/** Claimed entries. There are none if the first is a suspect that waits for the consumer's running jobs. */
+type Batch = readonly TakenEntry[]
 
-/** The entries of a queue, and the names of the claimed ones. */
-export type Look = readonly [backlog: Backlog, claims: readonly string[]]
+/** The result of one try: a batch, the time at which the next entry is due, or null if another try may succeed. */
+type Outcome = Batch | number | null
 
 /** Options of a queue. */
 export interface QueueOptions<T = never> extends AccessOptions {
@@ -66,11 +60,11 @@ export type Job<T, Plain> = [T] extends [never] ? Plain : T
 export class EntryQueue<T = never> {
   readonly path: string
   readonly zk: ZooKeeper
-  readonly #isRankTime: boolean
+  readonly #picker: Picker
   readonly #attemptsMax: number
   readonly #entries: string
   readonly #claims: string
-  readonly #line: Lock
+  readonly #line: WaitingLine
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: Claimer
@@ -81,14 +75,14 @@ export class EntryQueue<T = never> {
   constructor(zk: ZooKeeper, path: string, options: QueueOptions<T>, isRankTime = false) {
     this.path = checkDirectory(path)
     this.zk = zk
-    this.#isRankTime = isRankTime
+    this.#picker = new Picker(zk, isRankTime)
     this.#attemptsMax = options.attemptsMax ?? Number.POSITIVE_INFINITY
     this.#entries = `${path}/entries`
     this.#claims = `${path}/taken`
     this.#acl = aclOf(options)
     this.#codec = options.codec
-    this.#line = new Lock(zk, `${path}/waiting`, { acl: this.#acl })
-    this.#claimer = new Claimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax })
+    this.#line = new WaitingLine(zk, `${path}/waiting`)
+    this.#claimer = new Claimer(zk, { path, acl: this.#acl, attemptsMax: this.#attemptsMax, picker: this.#picker })
   }
 
   /** The constructor arguments for the dead-letter queue `<path>/failed`. */
@@ -124,12 +118,17 @@ export class EntryQueue<T = never> {
   /** The first entry that may be taken; null if there is none. */
   poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return within(this.zk, what, options, async (signal) => (await this.#poll(ONE_SLOT, signal))?.entries[0] ?? null)
+    return within(this.zk, what, options, async (signal) => {
+      for (;;) {
+        const outcome = await this.#tryNow(ONE_SLOT, signal)
+        if (outcome !== null) return typeof outcome === 'number' ? null : (outcome[0] as TakenEntry)
+      }
+    })
   }
 
   take(options: WaitOptions | undefined): Promise<TakenEntry> {
     const what = `waiting for an entry of ${this.path}`
-    return within(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal)).entries[0] as TakenEntry)
+    return within(this.zk, what, options, async (signal) => (await this.#take(ONE_SLOT, signal))[0] as TakenEntry)
   }
 
   /** Takes one particular entry. Returns null if another client has it, or it is gone. */
@@ -146,7 +145,9 @@ export class EntryQueue<T = never> {
   async look(signal: AbortSignal): Promise<Look> {
     // Await both together. If both failed and were awaited in sequence, the second would be an unhandled rejection.
     const [claims, backlog] = await Promise.all([
-      listDirectory(this.zk, this.#claims, signal),
+      persevereAcrossSessions(this.zk, signal, () => this.zk.children(this.#claims)).catch((error: unknown) =>
+        isZooKeeperError(error, 'NO_NODE') ? null : Promise.reject(error),
+      ),
       readBacklog(this.zk, this.#entries, signal),
     ])
     return [backlog, claims]
@@ -154,38 +155,25 @@ export class EntryQueue<T = never> {
 
   /** The time from which consumers may take an entry. */
   dueMs(entry: EntryName): number {
-    return Math.max(entry.retryAtMs, this.#isRankTime ? entry.rank : 0)
+    return this.#picker.dueMs(entry)
   }
 
-  async #poll(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
-    for (;;) {
-      await untilConnected(this.zk, signal)
-      try {
-        const found = await this.#takeDue(await this.look(signal), slots, signal)
-        if (typeof found === 'number') return null
-        const batch = await this.#stillHeld(found, signal)
-        if (batch !== null) return batch
-      } catch (error) {
-        if (!isSessionOver(error)) throw error
-      }
-    }
-  }
-
-  /** Waits for entries. Waiting clients form a line and only the first waits for changes, so a new entry wakes one client. */
+  /** Waits for entries. Idle clients wait in line, so that a new entry wakes only one. So do the losers of a race for an entry. */
   async #take(slots: Slots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
       let hasPolled = false
       try {
-        const first = await this.#poll(slots, signal)
+        const outcome = this.#line.isCrowded ? 0 : await this.#tryNow(slots, signal)
+        if (outcome === null) continue
+        if (typeof outcome !== 'number') return outcome
         hasPolled = true
+        await untilConnected(this.zk, signal)
         // A place in line would take the room that other consumers need for their claims.
-        if (first === null && (await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
-          await recover(this.zk, signal, ++refusals)
+        if (!(await unlessAborted(signal, isNearlyFull(this.zk, this.path)))) {
+          const batch = await this.#tryInLine(slots, signal).catch(unlessSessionOver)
+          if (batch !== null) return batch
           continue
         }
-        const found = first ?? (await this.#takeInLine(slots, signal))
-        const batch = found === null ? null : await this.#stillHeld(found, signal)
-        if (batch !== null) return batch
       } catch (error) {
         if (!isOutOfRoom(error)) throw error
         // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
@@ -196,97 +184,96 @@ export class EntryQueue<T = never> {
           zxids = claims.zxids
           checks.warn(`${this.path} has no room for a claim, so consumers wait: raise the limit, or delete nodes`, this.zk)
         }
-        await recover(this.zk, signal, ++refusals)
       }
+      this.#line.isCrowded = false
+      await recover(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
     }
   }
 
-  /** Null if all claims of the batch are lost. */
-  async #stillHeld(batch: Batch, signal: AbortSignal): Promise<Batch | null> {
-    const entries = await this.#claimer.stillHeld(batch.entries, signal)
-    return entries.length === 0 && batch.entries.length > 0 ? null : { ...batch, entries }
+  async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
+    await untilConnected(this.zk, signal)
+    return await this.#claimDue(await this.look(signal), slots, null, signal).catch(unlessSessionOver)
   }
 
-  /** Waits in line for an entry. Returns null if the place in line was lost, and the caller must try again. */
-  async #takeInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
-    const turn = await this.#line.acquire({ signal })
-    await using _ = forThisBlock(turn, signal)
-    while (!turn.signal.aborted) {
-      try {
-        const step = await this.#takeOrWatch(slots, signal)
-        if ('entries' in step) return step
-        await this.#untilAny(step, turn.signal, signal)
-      } catch (error) {
-        if (signal.aborted || !(turn.signal.aborted || isSessionOver(error))) throw error
-      }
+  async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
+    const errand = { acl: this.#acl, readCount: slots.isolation === null ? 1 : 2, hasWork: this.#workProbe(slots, signal) }
+    using waiter = await this.#line.join(errand, signal)
+    for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
+      const outcome = await (turn === 'first'
+        ? this.#claimOrWatch(slots, waiter, signal)
+        : this.#claimDue(await this.look(signal), slots, waiter, signal))
+      if (typeof outcome !== 'number') return outcome
+      this.#line.isCrowded = false
     }
     return null
   }
 
-  /** Takes entries, or returns what to wait for before trying again. */
-  async #takeOrWatch(slots: Slots, signal: AbortSignal): Promise<Batch | NextLook> {
-    const claims = await watchChildren(this.zk, this.#claims, signal)
-    const entries = await watchBacklog(this.zk, this.#entries, signal)
+  /** Returns a cheap check whether an entry waits. It lists the queue only if that has more entries than claims, and has changed. */
+  #workProbe({ isolation }: Slots, signal: AbortSignal): () => Promise<boolean> {
+    const statOf = (path: string) => persevere(this.zk, signal, () => this.zk.exists(path))
+    let known = { zxids: '', nextMs: 0 }
+    const probe = async (): Promise<boolean> => {
+      const entries = await statOf(this.#entries)
+      if (entries === null || entries.numChildren === 0) return false
+      const claims = await statOf(this.#claims)
+      const zxids = `${entries.pzxid} ${claims?.pzxid}`
+      if (entries.numChildren === claims?.numChildren) return false
+      if (zxids === known.zxids && this.zk.runtime.clock.nowMs() < known.nextMs) return false
+      const { names, nextMs } = this.#picker.pick(await this.look(signal), 1, isolation)
+      if (names.length === 0) known = { zxids, nextMs }
+      return names.length > 0
+    }
+    // Only the first waiter fails if a permission is withdrawn for a while.
+    return () => probe().catch(() => false)
+  }
+
+  /** The turn of the first waiter. If no entry is due, it resolves when that may have changed. */
+  async #claimOrWatch(slots: Slots, waiter: Waiter, signal: AbortSignal): Promise<Outcome> {
+    const [claims, entries] = await Promise.all([
+      watchChildren(this.zk, this.#claims, signal),
+      watchBacklog(this.zk, this.#entries, signal),
+    ])
     if (claims === null || entries === null) {
       await ensureDirectory(this.zk, this.#claims, this.#acl, signal)
       await ensureDirectory(this.zk, this.#entries, this.#acl, signal)
-      return { changes: [Promise.resolve()], delayMs: null }
+      return 0
     }
-    const found = await this.#takeDue([entries.value, claims.value], slots, signal)
-    if (typeof found !== 'number') return found
-    const delayMs = Math.min(found - this.zk.runtime.clock.nowMs(), entries.mayMissChanges ? recheckMs(this.zk) : found)
-    const changes = [claims.changed, entries.changed]
-    return { changes, delayMs: Number.isFinite(delayMs) ? Math.min(LOOK_AGAIN_MS, Math.max(1, delayMs)) : null }
+    const outcome = await this.#claimDue([entries.value, claims.value], slots, waiter, signal)
+    if (typeof outcome !== 'number') return outcome
+    const waitMs = Math.min(outcome - this.zk.runtime.clock.nowMs(), entries.mayMissChanges ? recheckMs(this.zk) : outcome)
+    const delayMs = Number.isFinite(waitMs) ? Math.min(LOOK_AGAIN_MS, Math.max(1, waitMs)) : waitMs
+    await settlesWithin(this.zk, delayMs, [claims.changed, entries.changed], signal)
+    return outcome
   }
 
-  /** Waits for a change or the delay. Rejects if either signal is aborted. Always cancels its timer. */
-  async #untilAny(look: NextLook, turnSignal: AbortSignal, signal: AbortSignal): Promise<void> {
-    const timer = new AbortController()
-    const changes = [...look.changes]
-    if (look.delayMs !== null) changes.push(pause(this.zk, look.delayMs, timer.signal).catch(() => undefined))
-    using either = eitherSignal(signal, turnSignal)
+  /** Tries once to claim the first entries that are due. */
+  async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
+    const { names: due, nextMs } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
+    if (due.length === 0) return nextMs
+    // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
+    if (look[1] === null) await ensureDirectory(this.zk, this.#claims, this.#acl, signal).catch(() => signal.throwIfAborted())
+    const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
+    const names = isolation === null ? due : isolation.admit(due, await interruptions())
+    if (names === null) return []
+    if (names.length === 0) return null
+    let held: Batch = []
     try {
-      await firstOf(either.signal, changes)
-    } finally {
-      timer.abort()
-    }
-  }
-
-  /** Claims the first entries that are due and still exist. If there is none, returns when the next is due, or infinity. */
-  async #takeDue(first: Look, slots: Slots, signal: AbortSignal): Promise<Batch | number> {
-    const tried: string[] = []
-    let losses = 0
-    for (let [backlog, claims] = first; ; [backlog, claims] = await this.look(signal)) {
-      const { names, nextMs } = this.#firstDue(backlog, new Set([...claims, ...tried]), Math.min(slots.free, this.#batchMax))
-      if (names.length === 0) return nextMs
-      // This precedes the claim, because a claim counts as an attempt even while its job only waits for its turn.
-      const attempts = slots.isolates ? await Promise.all(names.map((name) => this.#claimer.suspectAttempt(name, signal))) : []
-      const firstSuspect = attempts.findIndex((attempt) => attempt > 0)
-      const isSuspect = firstSuspect === 0
-      if (isSuspect && !slots.admits(attempts[0] ?? 0)) return { entries: [], isSuspect }
-      if (firstSuspect >= 0) names.length = Math.max(1, firstSuspect)
-      const { entries, wonCount } = await this.#claimer.claimAll(names, signal)
+      const claiming = this.#claimer.claimAll(names, signal)
+      waiter?.leave()
+      const { entries, wonCount } = await claiming
       const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
-      if (entries.length > 0) return { entries, isSuspect }
-      tried.push(...names.map(({ name }) => name))
-      // Workers that try again at once would keep racing for the same entries.
-      if (slots !== ONE_SLOT && wonCount === 0)
-        await pause(this.zk, this.zk.runtime.random.next() * doubledMs(LOSS_MS, LOSS_MS_MAX, ++losses), signal)
+      if (wonCount === 0) this.#line.isCrowded = true
+      else this.#picker.noteClaim()
+      held = await this.#claimer.stillHeld(entries, signal)
+    } finally {
+      if (held.length === 0) isolation?.withdraw()
     }
+    return held.length === 0 ? null : held
   }
+}
 
-  #firstDue(backlog: Backlog, skipped: ReadonlySet<string>, count: number): { names: EntryName[]; nextMs: number } {
-    const nowMs = this.zk.runtime.clock.nowMs()
-    const names: EntryName[] = []
-    let nextMs = Number.POSITIVE_INFINITY
-    for (const entry of backlog.inOrder(nowMs)) {
-      if (skipped.has(entry.name)) continue
-      const dueMs = Math.max(this.dueMs(entry), this.#claimer.passedOver.get(entry.name) ?? 0)
-      if (dueMs <= nowMs) names.push(entry)
-      else nextMs = Math.min(nextMs, dueMs)
-      if (names.length === count || (this.#isRankTime && entry.rank > nowMs)) break
-    }
-    return { names, nextMs: Math.min(nextMs, backlog.nextRetryMs) }
-  }
+function unlessSessionOver(error: unknown): null {
+  if (isSessionOver(error)) return null
+  throw error
 }

@@ -8,7 +8,7 @@
 //
 // An entry with a deduplication key is added only if the queue's entries lack that key. The transaction raises the version of the
 // receipts' directory, so it fails if another client has added a key since they were read. The client's own receipt keeps that directory
-// from being deleted and created again with the same version.
+// from being deleted and created again with the same version. A producer that has lost this race takes its next turns in a line.
 
 import {
   type Acl,
@@ -29,6 +29,7 @@ import { asUncertain } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { readBacklog, warnIfTooLong } from './queue-view.ts'
 import { refusalOfPut, roomBelow, spareNodes } from './room.ts'
+import { type Waiter, WaitingLine } from './waiting-line.ts'
 
 /** A new entry. */
 export interface NewEntry {
@@ -86,6 +87,7 @@ export class EntryWriter {
   readonly #path: string
   readonly #entries: string
   readonly #receipts: string
+  readonly #line: WaitingLine
   readonly #pending: PendingEntry[] = []
   /** The room below a hard count quota when it was last read. Null if unknown. */
   #room: number | null = null
@@ -97,6 +99,7 @@ export class EntryWriter {
     this.#path = path
     this.#entries = `${path}/entries`
     this.#receipts = `${path}/receipts`
+    this.#line = new WaitingLine(zk, this.#receipts)
   }
 
   /** Returns the client's writer for a queue. All queue objects for the path share it, so there is only one receipt. */
@@ -148,6 +151,7 @@ export class EntryWriter {
       const countMax = Math.min(this.#pending.length, BATCH_ENTRIES_MAX)
       const reading = roomBelow(this.#zk, this.#path)
       const room = (this.#room ?? 0) < NEAR_QUOTA ? await reading : this.#room
+      this.#room = room
       const spare = spareNodes(room)
       const refusal = room !== null && spare < 0 ? await this.#refusal(room) : null
       const share = Math.max(1, Math.floor(spare / PRODUCERS_MAX))
@@ -205,10 +209,13 @@ export class EntryWriter {
         // Stop retrying if all callers have cancelled and the batch was certainly not added.
         if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
+        using waiter = this.#line.isCrowded && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
         try {
-          return pathsOf(batch, plan, plan.added.length === 0 ? [] : await this.#commit(plan, receipt))
+          const committing = plan.added.length === 0 ? [] : this.#commit(plan, receipt)
+          waiter?.leave()
+          return pathsOf(batch, plan, await committing)
         } catch (error) {
           isLost ||= isZooKeeperError(error) && error.mayHaveBeenApplied
           // The receipt has passed its check, so no earlier attempt was applied.
@@ -226,6 +233,17 @@ export class EntryWriter {
     }
   }
 
+  /** Lines up behind the other producers with keys. Without the room or the permissions for a place, it only pauses. */
+  async #untilTurn([first]: readonly PendingEntry[]): Promise<Waiter | null> {
+    if (first === undefined || first.key === null) return null
+    const errand = { acl: first.acl, readCount: 1, hasWork: async () => true }
+    const mayJoin = (this.#room ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
+    const waiter = mayJoin ? await this.#line.join(errand, null).catch(() => null) : null
+    this.#line.isCrowded = false
+    await (waiter?.next(null).catch(() => null) ?? pause(this.#zk, this.#zk.runtime.random.next() * OVERTAKEN_MS_MAX, null))
+    return waiter
+  }
+
   async #makeReceipt([first]: readonly PendingEntry[]): Promise<Receipt> {
     for (;;) {
       const create = { path: childPath(this.#receipts, makeUuid(this.#zk.runtime.random)), data: '', acl: first?.acl ?? [] }
@@ -240,10 +258,15 @@ export class EntryWriter {
   async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
     if (batch[0]?.key === null) return { added: batch, present: new Map(), keysVersion: null }
     // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
-    const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
-      Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
+    // The three requests must stay in this order, so they are repeated only together.
+    const once = { retry: retries.none }
+    const [, stat, backlog] = await persevereAcrossSessions(this.#zk, null, () =>
+      Promise.all([
+        this.#zk.sync(this.#receipts, once),
+        this.#zk.exists(this.#receipts, once),
+        readBacklog(this.#zk, this.#entries, null),
+      ]),
     )
-    const backlog = await readBacklog(this.#zk, this.#entries, null)
     const present = new Map<string | null, string>()
     for (const { key } of batch) {
       const name = backlog.withKey(key ?? '')
@@ -282,8 +305,7 @@ export class EntryWriter {
   async #prepareNextAttempt(batch: readonly PendingEntry[], error: unknown, failures: number): Promise<void> {
     const isDirectoryMissing = error instanceof TransactionError && error.code === 'NO_NODE' && error.failedIndex > 0
     if (isDirectoryMissing) await ensureDirectory(this.#zk, this.#entries, batch[0]?.acl ?? [], null)
-    else if (isOvertaken(error))
-      await pause(this.#zk, this.#zk.runtime.random.next() * Math.min(failures, OVERTAKEN_MS_MAX), null)
+    else if (isOvertaken(error)) this.#line.isCrowded = true
     else if (isTransient(error)) await recover(this.#zk, null, failures)
     else if (isSessionOver(error)) await untilConnected(this.#zk, null)
     else throw error

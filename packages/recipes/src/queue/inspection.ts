@@ -5,7 +5,7 @@ import { childPath, readNode } from '../line/directory.ts'
 import { forThisBlock } from '../lock/lease.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
-import { compareEntries, type EntryName } from './entry-name.ts'
+import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
 import { EntryQueue } from './entry-queue.ts'
 import { type Failure, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
 import { readBacklog } from './queue-view.ts'
@@ -59,6 +59,7 @@ export async function countJobs<T>(queue: EntryQueue<T>, signal: AbortSignal): P
   const ages = await Promise.all([
     ageOf(least(waiting, (entry) => (entry.retryAtMs === 0 ? entry.sequence : Number.POSITIVE_INFINITY))),
     ageOf(least(waiting, (entry) => queue.dueMs(entry) || Number.POSITIVE_INFINITY)),
+    ageOf(least(waiting.filter(isDelayed), (entry) => entry.retryAtMs)),
   ])
   return { ...counts, failed: failed.size, oldestWaitingMs: ages.flat().length === 0 ? null : Math.max(...ages.flat()) }
 }

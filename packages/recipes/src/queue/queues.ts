@@ -179,8 +179,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * **Guarantees.** `put` adds an entry exactly once, also when its answer was lost and another client has taken and finished the
  * entry since. Clients take each entry at least once: it disappears only when its consumer acknowledges it, and returns to its
  * old place if the consumer releases it or loses its session first. At any moment at most one living session has it. Clients get
- * the entries in the order in which the servers received them. Waiting consumers form a line, and a new entry wakes the first
- * one, although a newly arriving consumer may take the entry first.
+ * the entries in the order in which the servers received them, except that jobs that keep failing take turns with the others (see
+ * `TakenEntry.retry`). Waiting consumers form a line, and a new entry wakes the first one, although a newly arriving consumer may
+ * take the entry first. A place in that line holds nothing back: if the first consumers are dead or frozen, another one takes the
+ * entry after at most 1.2 s and a few round trips.
  *
  * **Failure modes.** When the session expires before the answer to `put` arrives, and the entry is not there, the client cannot
  * know whether another client finished it or it was never added: `put` rejects with `mayHaveBeenApplied` (and `SESSION_EXPIRED`,
@@ -210,7 +212,10 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * 2. If that is not enough, they wait for the running jobs of this queue and its siblings.
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
- * **Traffic.** A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
+ * **Traffic.** A waiting consumer that is not first checks the queue once a second, with one small request if the queue is empty.
+ * Consumers that lose a race for an entry take turns in the same line, and producers with keys do so in a line of their own.
+ *
+ * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
  * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
  * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
  * It frees the memory, too, when it finds the queue empty or has not used it for four minutes. Servers before ZooKeeper 3.6 have
@@ -218,8 +223,8 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * `CONNECTION_LOSS`. Each call then lists the queue.
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
- * while a client works on it; `<path>/waiting/...`, a lock, for waiting clients; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
+ * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a client
+ * that has put an entry, beside such nodes for producers. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
  * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
  *
  * ```ts

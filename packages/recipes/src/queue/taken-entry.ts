@@ -8,8 +8,9 @@ import { asUncertain, Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevere, recover } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
-import { type EntryName, entryKind, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
+import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
+import type { Picker } from './picker.ts'
 import { hasRoomForReason, makeRoom, mayLackNodes, withRemedy } from './room.ts'
 
 /** The queue of an entry. */
@@ -17,6 +18,7 @@ export interface Origin {
   readonly path: string
   readonly acl: readonly Acl[]
   readonly attemptsMax: number
+  readonly picker: Picker
 }
 
 /** The node that replaces an entry after `retry`, `fail` or `requeue`. */
@@ -82,6 +84,7 @@ export class TakenEntry implements AsyncDisposable {
   readonly #queue: Origin
   readonly #name: EntryName
   readonly #undoAttempt: Attempt['undo']
+  readonly #takenMs: number
   readonly #endings = new Map<Ending, Promise<void>>()
 
   static {
@@ -119,6 +122,7 @@ export class TakenEntry implements AsyncDisposable {
     this.#undoAttempt = entry.undo
     this.#queue = queue
     this.#claim = claim
+    this.#takenMs = zk.runtime.clock.monotonicMs()
   }
 
   /**
@@ -152,11 +156,18 @@ export class TakenEntry implements AsyncDisposable {
    * Puts the entry back, to be taken again after `delayMs`. Consumers take the entries behind it meanwhile. After the last attempt
    * that `attemptsMax` allows, it does the same as `fail`. It rejects as `acknowledge` does, and the entry is never lost or doubled.
    *
+   * The entry returns to its old place. But jobs that keep failing must not starve the others: if a second or later attempt is put
+   * back with a delay, this queue object prefers other entries of the same priority for as long as that attempt took, and for at
+   * least one claim. Among themselves, such jobs run in the order in which they became due.
+   *
    * The delay depends on the consumers' clocks. kazoo's `LockingQueue` ignores delays and `attemptsMax`.
    */
   async retry(options: WaitOptions & { readonly delayMs: number; readonly reason?: unknown }): Promise<void> {
     const isLast = this.attempt >= this.#queue.attemptsMax
-    await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, options.delayMs))
+    const { clock } = this.#zk.runtime
+    const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
+    if (isRepeater({ attempts: this.attempt, retryAtMs })) this.#queue.picker.noteRepeat(clock.monotonicMs() - this.#takenMs)
+    await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 
   /**
@@ -177,7 +188,7 @@ export class TakenEntry implements AsyncDisposable {
       const message = `${this.path} has not failed: requeue is for the entries of queue.failed, and retry for others`
       throw new ZooKeeperError('BAD_ARGUMENTS', message, { path: this.path })
     }
-    const name = retryName({ firstName, retryAtMs: 0 }, 0, 0)
+    const name = retryName({ firstName, attempts: 0, retryAtMs: 0 }, 0, 0)
     await this.#end('requeuing', options, { path: `${parentOf(this.#queue.path)}/entries/${name}`, mode: 'persistent' })
   }
 
@@ -339,8 +350,8 @@ export class TakenEntry implements AsyncDisposable {
     throw new ZooKeeperError('NO_AUTH', message, { path })
   }
 
-  #putBack(attempts: number, delayMs: number): Successor {
-    const name = retryName(this.#name, attempts, this.#zk.runtime.clock.nowMs() + delayMs)
+  #putBack(attempts: number, atMs: number): Successor {
+    const name = retryName(this.#name, attempts, atMs)
     return { path: childPath(parentOf(this.path), name), mode: 'persistent' }
   }
 

@@ -1,0 +1,172 @@
+// The line in which a queue's clients take turns: idle consumers, and consumers or producers that have lost a race.
+//
+// Its nodes are those of a `Lock`, as in earlier releases. But the line only saves requests: claims and versions keep the queue
+// correct whoever acts when. So a waiter does not rely on the clients ahead of it, which may be dead, frozen or far away. If work
+// waits for too long, it passes all places that are in the line at that moment, and does not wait for them again.
+
+import type { Acl, TimerHandle, ZooKeeper } from '@tskeeper/client'
+import { childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
+import { LOCK } from '../line/layout.ts'
+import { leavePlace, type Place, sortLine, takePlace } from '../line/place.ts'
+import type { SequentialName } from '../line/sequence.ts'
+import { firstOf } from '../session/cancellation.ts'
+import { watchNode } from '../session/shared-watch.ts'
+
+/** How often a waiter checks whether work is waiting. */
+const POLL_MS = 1_000
+/** The time that the first waiter gets for work that a poll has found, because that work may be brand new. */
+const GRACE_MS = 200
+/** After a lost race, each place ahead gets this multiple of the time that it took to join: a turn has about as many round trips. */
+const TURN_FACTOR = 3
+
+/**
+ * In a crowded line, a waiter leaves this share of a round trip before its write. Its successor needs a whole round trip to learn
+ * that and to read, so it still sees the write. Without this overlap, turns on long links would take twice as long as races.
+ */
+const OVERLAP = 0.85
+
+/** What a waiter wants to do in its turn. */
+export interface Errand {
+  readonly acl: readonly Acl[]
+  /** The round trips before its write. */
+  readonly readCount: number
+  /** Whether it would find something to do. Never rejects. */
+  hasWork(): Promise<boolean>
+}
+
+/** A client's view of one line. */
+export class WaitingLine {
+  /** Whether this client should line up before it tries. Its owner sets this after a lost race, and an empty line clears it. */
+  isCrowded = false
+  /** Whether the servers have refused to delete a place, which then stays until the session ends. */
+  hasLeftovers = false
+  /** The names of the places that this client no longer waits for. */
+  passed: ReadonlySet<string> = new Set()
+  readonly #zk: ZooKeeper
+  readonly #directory: string
+  #hasJoined = false
+
+  constructor(zk: ZooKeeper, directory: string) {
+    this.#zk = zk
+    this.#directory = directory
+  }
+
+  async join(errand: Errand, signal: AbortSignal | null): Promise<Waiter> {
+    const crowdedSinceMs = this.isCrowded ? this.#zk.runtime.clock.monotonicMs() : null
+    this.isCrowded = false
+    // A fleet that starts on a backlog finds no directory. This costs each loser one failed write instead of two.
+    if (crowdedSinceMs !== null && !this.#hasJoined)
+      await ensureDirectory(this.#zk, this.#directory, errand.acl, signal).catch(() => undefined)
+    this.#hasJoined = true
+    const options = { directory: this.#directory, kind: LOCK, kinds: [LOCK], data: '', acl: errand.acl }
+    return new Waiter(this, await takePlace(this.#zk, options, signal), errand, crowdedSinceMs)
+  }
+}
+
+/** One place in the line. */
+export class Waiter implements Disposable {
+  readonly #line: WaitingLine
+  readonly #place: Place
+  readonly #errand: Errand
+  /** When the client began to join a crowded line. Null for an idle waiter. */
+  #crowdedSinceMs: number | null
+  #state: 'behind' | 'first' | 'gone' = 'behind'
+  #leaving: TimerHandle | null = null
+
+  constructor(line: WaitingLine, place: Place, errand: Errand, crowdedSinceMs: number | null) {
+    this.#line = line
+    this.#place = place
+    this.#errand = errand
+    this.#crowdedSinceMs = crowdedSinceMs
+  }
+
+  /**
+   * Resolves with `first` at once if nobody is ahead, and with `gone` if the place is lost. Otherwise waits until the predecessor
+   * has left or is passed, and resolves with `called`: the caller may then try its work, although others may still be ahead.
+   */
+  async next(signal: AbortSignal | null): Promise<'first' | 'called' | 'gone'> {
+    const { zk, options, sessionId, name: own } = this.#place
+    const { clock, timers } = zk.runtime
+    this.#leaving?.cancel()
+    if (this.#state !== 'behind') return zk.sessionId === sessionId ? this.#state : 'gone'
+    const listedMs = clock.monotonicMs()
+    const all = await listDirectory(zk, options.directory, signal)
+    const [nowMs, sinceMs] = [clock.monotonicMs(), this.#crowdedSinceMs]
+    const line = await sortLine(
+      zk,
+      options,
+      all.filter((name) => name === own || !this.#line.passed.has(name)),
+      signal,
+    )
+    const index = line.findIndex(({ name }) => name === own)
+    const predecessor = line[index - 1]
+    if (predecessor === undefined) return index === 0 ? (this.#state = 'first') : 'gone'
+    const watched = await watchNode(zk, childPath(options.directory, predecessor.name), signal)
+    if (zk.sessionId !== sessionId) return 'gone'
+    const turnMs = TURN_FACTOR * (nowMs - (sinceMs ?? nowMs))
+    if (watched !== null) await this.#waitOrPass(watched.changed, line.slice(0, index), turnMs, signal)
+    if (this.#crowdedSinceMs !== null) {
+      this.#crowdedSinceMs = null
+      this.#line.isCrowded = true
+      this.#leaving = timers.after((this.#errand.readCount - OVERLAP) * (nowMs - listedMs), () => this.leave())
+    }
+    return 'called'
+  }
+
+  /** Deletes the place in the background. A write that was sent before is applied before the next waiter wakes. */
+  leave(): void {
+    this.#leaving?.cancel()
+    if (this.#state !== 'gone') leavePlace(this.#place).catch(() => (this.#line.hasLeftovers = true))
+    this.#state = 'gone'
+  }
+
+  [Symbol.dispose](): void {
+    this.leave()
+  }
+
+  async #waitOrPass(
+    left: Promise<void>,
+    places: readonly SequentialName[],
+    turnMs: number,
+    signal: AbortSignal | null,
+  ): Promise<void> {
+    for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
+      const present = new Set(await listDirectory(this.#place.zk, this.#place.options.directory, signal))
+      const rest = ahead.filter(({ name }) => present.has(name))
+      // Nothing is gained by passing a long line that moves at full speed.
+      const isMoving = this.#crowdedSinceMs !== null && (ahead.length - rest.length) * turnMs >= POLL_MS
+      if (!isMoving) return void (this.#line.passed = present)
+      ahead = rest
+    }
+  }
+
+  /** Resolves with false when the predecessor has left, or with true when work has waited too long for that. */
+  async #isOverdue(left: Promise<void>, expectedMs: number, signal: AbortSignal | null): Promise<boolean> {
+    let graceMs = this.#crowdedSinceMs === null ? null : Math.min(POLL_MS, expectedMs)
+    while (!(await settlesWithin(this.#place.zk, graceMs ?? POLL_MS, [left], signal))) {
+      const hasWork = await firstOf<unknown>(signal, [left, this.#errand.hasWork()])
+      if (hasWork === undefined) break
+      if (hasWork && graceMs !== null) return true
+      graceMs = hasWork ? GRACE_MS : null
+      this.#crowdedSinceMs = null
+    }
+    return false
+  }
+}
+
+/** Whether one of the promises resolves before the delay, which may be infinite, is over. Leaves no timer behind. */
+export async function settlesWithin(
+  zk: ZooKeeper,
+  delayMs: number,
+  promises: readonly Promise<void>[],
+  signal: AbortSignal | null,
+): Promise<boolean> {
+  let expire = (): void => {}
+  const expired = new Promise<'expired'>((resolve) => (expire = () => resolve('expired')))
+  const timer = Number.isFinite(delayMs) ? zk.runtime.timers.after(delayMs, expire) : null
+  try {
+    return (await firstOf<unknown>(signal, [...promises, expired])) !== 'expired'
+  } finally {
+    timer?.cancel()
+  }
+}

@@ -1,0 +1,93 @@
+// What a job costs the servers as the fleet grows, counted on the wire in virtual time.
+
+import { FifoQueue } from '@tskeeper/recipes'
+import { expect, test } from 'vitest'
+import { serverAddress } from '../../src/world/server-node.ts'
+import { Fleet, sleep } from './fleet.ts'
+
+const [PING, MULTI, EVENT] = [11, 14, -1]
+
+/** Splits a stream into the frames that follow the handshake. */
+function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void {
+  let [rest, count] = [Buffer.alloc(0), 0]
+  return (bytes) => {
+    rest = Buffer.concat([rest, bytes])
+    for (; rest.length >= 4 && rest.length - 4 >= rest.readInt32BE(); rest = rest.subarray(4 + rest.readInt32BE()))
+      if (count++ > 0) onFrame(rest.subarray(4))
+  }
+}
+
+/** Counts the traffic of the clients that connect from now on. */
+function countTraffic({ site }: Fleet) {
+  const counts = { requests: 0, transactions: 0, events: 0 }
+  const ignore = () => {}
+  site.network.tap = () => ({
+    clientSent: framesOf((frame) => {
+      if (frame.readInt32BE(4) !== PING) counts.requests += 1
+      if (frame.readInt32BE(4) === MULTI) counts.transactions += 1
+    }),
+    serverSent: framesOf((frame) => {
+      if (frame.readInt32BE() === EVENT) counts.events += 1
+    }),
+    ...{ clientReceived: ignore, clientClosed: ignore, serverCloses: ignore, serverClosed: ignore },
+  })
+  return counts
+}
+
+/** Returns the traffic, and the time in which the workers finish the jobs. `delaysMs` has each worker's distance from the servers. */
+async function drain(jobCount: number, delaysMs: readonly number[]) {
+  const fleet = await Fleet.start(1)
+  for (let count = 0; count < jobCount + 100; count++) fleet.put(String(count))
+  await fleet.site.pass(1_000)
+  const [counts, beganMs] = [countTraffic(fleet), fleet.nowMs]
+  for (const delayMs of delaysMs) {
+    const { machine } = fleet.addWorker(() => sleep(machine, 20))
+    for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), delayMs)
+  }
+  await fleet.until(() => fleet.done.size >= jobCount, 60_000, 'the jobs are not done')
+  return { ...counts, durationMs: fleet.nowMs - beganMs }
+}
+
+test.each([
+  { workers: 1, requestsMax: 6.1, failuresMax: 0.05 },
+  { workers: 50, requestsMax: 20, failuresMax: 1 },
+])('a job from a backlog costs few requests and failed transactions: %o', async ({ workers, requestsMax, failuresMax }) => {
+  const { requests, transactions } = await drain(200, Array(workers).fill(0))
+  expect(requests / 200).toBeLessThan(requestsMax)
+  // The claim and the acknowledgement succeed.
+  expect(transactions / 200 - 2).toBeLessThan(failuresMax)
+})
+
+test('a distant worker does not set the pace of the line', async () => {
+  const near = Array(8).fill(0)
+  const [without, beside] = [await drain(200, near), await drain(200, [150, ...near])]
+  expect(beside.durationMs / without.durationMs).toBeLessThan(1.3)
+})
+
+test('an idle worker sends one request a second, and a job wakes few of them', async () => {
+  const fleet = await Fleet.start(1)
+  await fleet.site.pass(1_000)
+  const counts = countTraffic(fleet)
+  for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
+  await fleet.site.pass(1_500)
+  Object.assign(counts, { requests: 0, events: 0 })
+  await fleet.site.pass(3_000)
+  expect(counts.requests).toBeLessThanOrEqual(30 * 3)
+  for (let count = 0; count < 20; count++, await fleet.site.pass(130)) fleet.put(String(count))
+  expect([fleet.done.size, counts.transactions]).toEqual([20, 40])
+  expect(counts.events / 20).toBeLessThan(8)
+})
+
+test('a put with a key costs few requests and failed transactions among 50 producers', async () => {
+  const fleet = await Fleet.start(1)
+  await fleet.site.pass(1_000)
+  const [counts, paths] = [countTraffic(fleet), new Set<unknown>()]
+  for (let producer = 0; producer < 50; producer++) {
+    fleet.site.boot(fleet.site.addMachine(), async (zk) => {
+      for (const job of 'abcd') paths.add(await new FifoQueue(zk, '/jobs').put(job, { deduplicationKey: job + producer }))
+    })
+  }
+  await fleet.until(() => paths.size === 200, 60_000, 'the jobs are not put')
+  expect(counts.requests / 200).toBeLessThan(25)
+  expect(counts.transactions / 200 - 1).toBeLessThan(4)
+})

@@ -1,0 +1,137 @@
+// A worker that dies or freezes delays only the jobs that it holds, and failing jobs starve no others.
+// TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
+
+import { once } from 'node:events'
+import type { JobContext } from '@tskeeper/recipes'
+import { expect, test } from 'vitest'
+import type { Machine } from '../../src/world/machine.ts'
+import { Fleet, KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker } from './fleet.ts'
+
+const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
+const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_JOB_RUNS'] ?? 2) }, (_, index) => FIRST_SEED + index)
+const KIND_NAMES = Object.keys(KINDS) as Kind[]
+
+const MISHAPS: Readonly<Record<string, (fleet: Fleet, victim: Worker, replace: () => void) => void>> = {
+  'a power failure': (_, { machine }) => machine.kill(),
+  'an exit without close': ({ site }, { machine }) => site.kill(machine),
+  'a blocked event loop': (fleet, victim) => {
+    victim.machine.pause()
+    fleet.site.world.after(fleet.upTo(1.5 * LONG_SESSION_MS), () => {
+      victim.freeSinceMs = Math.max(victim.freeSinceMs, fleet.nowMs)
+      victim.machine.resume()
+    })
+  },
+  'a rolling deploy with other options': (fleet, { machine, stop }, replace) => {
+    if (fleet.oneOf(true, false)) stop.abort()
+    else fleet.site.kill(machine)
+    replace()
+  },
+}
+
+/** Does what the job's text says. */
+async function work(job: string, { signal, attempt }: JobContext, machine: Machine): Promise<void> {
+  const [kind, durationMs] = job.split(' ')
+  await (kind === 'hangs' ? once(signal, 'abort') : sleep(machine, Number(durationMs)))
+  if (kind === 'fails' || (kind === 'stumbles' && attempt <= 2)) throw new Error(job)
+}
+
+test.each(SEEDS.flatMap((seed) => Object.keys(MISHAPS).map((mishap, index) => [mishap, 4 * seed + index] as const)))(
+  'after %s, no job waits beside a free slot, and none starves: seed %i',
+  async (mishap, seed) => {
+    const fleet = await Fleet.start(seed, KIND_NAMES[seed % 3])
+    const attemptsMax = fleet.oneOf(5, 1_000, Number.POSITIVE_INFINITY)
+    const add = () => fleet.addWorker(work, { attemptsMax, concurrency: fleet.oneOf(1, 4, 8), timeoutMs: 3_000, backoff: 300 })
+    const victims = Array.from({ length: fleet.oneOf(3, 6, 16) }, add)
+    for (let count = fleet.oneOf(1, 2); count > 0; count--) victims.splice(fleet.upTo(victims.length), 1)
+    await fleet.site.pass(500)
+    fleet.checkWaits()
+    // No job reaches its last attempt or a second interruption here, so none is isolated.
+    for (let count = attemptsMax > 5 ? fleet.oneOf(0, 3) : 0; count > 0; count--) fleet.put(fleet.oneOf('hangs', 'fails 400'))
+    const spreadMs = fleet.oneOf(0, 4_000)
+    for (const victim of victims)
+      fleet.site.world.after(1_000 + fleet.upTo(spreadMs), () => MISHAPS[mishap]?.(fleet, victim, add))
+    let jobCount = 0
+    for (let round = 0; round < 6; round++) {
+      for (let count = fleet.oneOf(0, 1, 1, 12); count > 0; count--) {
+        const job = `${fleet.oneOf('works', 'works', 'works', 'stumbles')} ${fleet.oneOf(0, 20, 20, 2_500)} ${jobCount++}`
+        fleet.put(job, { delayMs: fleet.oneOf(0, 1_500) })
+      }
+      await fleet.site.pass(fleet.upTo(4_000))
+    }
+    await fleet.until(() => fleet.done.size === jobCount, 400_000, 'a job starves')
+    expect(fleet.done.size).toBe(jobCount)
+  },
+)
+
+test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a backlog and with later retries', async (kind) => {
+  const fleet = await Fleet.start(FIRST_SEED, kind)
+  for (let count = 0; count < 4; count++) fleet.put('hangs')
+  fleet.put('stumbles 0')
+  for (let count = 0; count < 200; count++) fleet.put(`works 20 ${count}`)
+  fleet.addWorker(work, { timeoutMs: 300, backoff: 600 })
+  await fleet.until(() => fleet.done.has('stumbles 0'), 10_000, 'a retry starves')
+  expect(fleet.done.size).toBeLessThan(150)
+  await fleet.until(() => fleet.done.size === 201, 12_000, 'first attempts starve')
+})
+
+test('workers that exit after each job do not starve first attempts either', async () => {
+  const fleet = await Fleet.start(FIRST_SEED)
+  for (const job of ['fails 50', 'fails 50', 'works 0']) fleet.put(job)
+  for (let count = 0; count < 40 && fleet.done.size === 0; count++) {
+    const { stop } = fleet.addWorker((...given) => work(...given).finally(() => stop.abort()), { backoff: 1 })
+    await fleet.site.pass(200)
+  }
+  expect([...fleet.done]).toEqual(['works 0'])
+})
+
+test('urgent jobs that keep failing still precede less urgent ones', async () => {
+  const fleet = await Fleet.start(FIRST_SEED, 'PriorityQueue')
+  for (const job of ['fails 100', 'fails 100']) fleet.put(job, { priority: 1 })
+  fleet.put('works 0', { priority: 2 })
+  await fleet.site.pass(200)
+  fleet.addWorker(work, { backoff: 10 })
+  await fleet.site.pass(2_000)
+  expect([fleet.done.size, fleet.site.errors.length > 10]).toEqual([0, true])
+})
+
+test("a killed worker's jobs run side by side, also if they wait for jobs of this and another queue", async () => {
+  const fleet = await Fleet.start(FIRST_SEED, 'FifoQueue', 1_000)
+  const options = { attemptsMax: 5, concurrency: 4, paths: ['/a', '/b'] }
+  for (const path of options.paths) for (const number of [1, 2, 3]) fleet.put(`${path} ${number}`, { path })
+  const victim = fleet.addWorker(() => new Promise(() => {}), options)
+  await fleet.site.pass(1_000)
+  fleet.site.kill(victim.machine)
+  const attempts: number[] = []
+  fleet.addWorker(async (_, { attempt }, machine) => {
+    for (attempts.push(attempt); attempts.length < 6; ) await sleep(machine, 50)
+  }, options)
+  await fleet.until(() => fleet.done.size === 6, 4_000, 'the jobs wait for each other')
+  expect(attempts).toEqual([2, 2, 2, 2, 2, 2])
+})
+
+test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, seed] as const)))(
+  'with %i attempts, a job that has crashed a worker costs no neighbour its last one: seed %i',
+  async (attemptsMax, seed) => {
+    const fleet = await Fleet.start(seed, 'FifoQueue', 1_000)
+    const options = { attemptsMax, concurrency: fleet.oneOf(2, 6), paths: ['/a', '/b'], backoff: () => fleet.upTo(600) }
+    let crashCount = 0
+    const handler = async (job: string, { attempt }: JobContext, machine: Machine): Promise<void> => {
+      // Nothing predicts the first crash, so it precedes all last attempts.
+      await sleep(machine, job === 'crashes' && attempt === 1 ? 100 : 200 + fleet.upTo(300))
+      if (job.startsWith('needs all') && attempt < attemptsMax) throw new Error(job)
+      if (job !== 'crashes') return
+      crashCount += 1
+      fleet.site.kill(machine)
+      fleet.site.world.after(100, () => fleet.addWorker(handler, options))
+      await new Promise(() => {})
+    }
+    fleet.put('crashes', { path: '/a' })
+    for (let count = 0; count < 16; count++)
+      fleet.put(`${fleet.oneOf('needs all', 'works')} ${count}`, { path: fleet.oneOf(...options.paths) })
+    await fleet.site.pass(200)
+    for (let count = fleet.oneOf(1, 2); count > 0; count--) fleet.addWorker(handler, options)
+    const moved = () => fleet.site.errors.filter((message) => message.includes('has moved'))
+    await fleet.until(() => fleet.done.size + moved().length === 17, 90_000, 'a job starves')
+    expect([fleet.done.size, crashCount]).toEqual([16, attemptsMax])
+  },
+)
