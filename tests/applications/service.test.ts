@@ -15,7 +15,7 @@ import { until } from '../support/waiting.ts'
 import { connectStringOf } from './troubled-ensemble.ts'
 
 const MAIN = fileURLToPath(new URL('../../examples/service/main.ts', import.meta.url))
-const [SESSION_MS, TICK_MS, PUT_EVERY_MS] = [10_000, 2_000, 100]
+const [SESSION_MS, TICK_MS, PUT_EVERY_MS] = [10_000, 2_000, 125]
 const FREE_WAIT_MS_MAX = 2_000
 const HELD_WAIT_MS_MAX = SESSION_MS + TICK_MS + FREE_WAIT_MS_MAX
 const [OLD_INBOXES, NEW_INBOXES] = ['a,b,c,d,e,f', 'a,b,c,d,e,f,g,h']
@@ -35,6 +35,7 @@ type Instance = ReturnType<typeof spawn>
 class Drill {
   readonly log: Entry[] = []
   readonly instances = new Set<Instance>()
+  isProducing = true
   private readonly servers: string
 
   constructor(servers: string) {
@@ -61,9 +62,13 @@ class Drill {
   /** Strikes the instance that has just begun a job. */
   async strike(signal: NodeJS.Signals): Promise<Instance> {
     const instance = await this.next('sending')
+    this.signal(instance, signal)
+    return instance
+  }
+
+  signal(instance: Instance, signal: NodeJS.Signals): void {
     instance.kill(signal)
     this.log.push({ instance, time: Date.now(), msg: 'struck' })
-    return instance
   }
 
   /** From each `put` to the start of the job's last attempt. Only a job that the victim held needs a second one. */
@@ -106,6 +111,19 @@ const EVENTS: readonly [name: string, hasVictim: boolean, event: (drill: Drill) 
     },
   ],
   [
+    'a kill of two idle instances',
+    true,
+    async (drill) => {
+      // In a quiet time the workers wait in line, and the one that has just had a job is the last.
+      drill.isProducing = false
+      await sleep(FREE_WAIT_MS_MAX)
+      const survivor = await drill.next('sent')
+      for (const instance of drill.instances) if (instance !== survivor) drill.signal(instance, 'SIGKILL')
+      drill.isProducing = true
+      await sleep(HELD_WAIT_MS_MAX)
+    },
+  ],
+  [
     'a freeze',
     true,
     async (drill) => {
@@ -142,6 +160,7 @@ test.each(EVENTS)('the example service keeps working through %s', async (name, h
   let isOver = false
   const produce = async (): Promise<void> => {
     while (!isOver) {
+      await until(() => drill.isProducing || isOver, 'the quiet time is over', 60_000)
       const id = `job ${putMs.size}`
       putMs.set(id, Date.now())
       await Promise.all([mails.put(JSON.stringify({ id, to: 'customer@example.com' })), sleep(PUT_EVERY_MS)])
@@ -166,6 +185,6 @@ test.each(EVENTS)('the example service keeps working through %s', async (name, h
   expect(longest(jobs, false)).toBeLessThanOrEqual(FREE_WAIT_MS_MAX)
   expect(longest(jobs, true)).toBeLessThanOrEqual(hasVictim ? HELD_WAIT_MS_MAX : 0)
   expect(longest(shards, true)).toBeLessThanOrEqual(HELD_WAIT_MS_MAX)
-  // A dead member counts until its session expires, so a restart can assign it another member's shard.
-  expect(longest(shards, false)).toBeLessThanOrEqual(name.includes('restart') ? HELD_WAIT_MS_MAX : FREE_WAIT_MS_MAX)
+  // A dead member counts until its session expires, so a restart or another expiry can assign it a survivor's shard.
+  expect(longest(shards, false)).toBeLessThanOrEqual(name.includes('kill') ? HELD_WAIT_MS_MAX : FREE_WAIT_MS_MAX)
 })
