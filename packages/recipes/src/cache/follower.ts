@@ -25,8 +25,7 @@ const OPTIONS = rules.options<FollowOptions>({ signal: checks.signal, waitForPer
 /** All iterators also accept a bare signal, because an ignored signal would make a loop endless. */
 const SIGNAL_OR_OPTIONS: Rule = { check: (value, warn) => (isSignal(value) ? { signal: value } : OPTIONS.check(value, warn)) }
 
-export const FOLLOWS: { readonly throws: checks.rules.Signature } = { throws: { signal: SIGNAL_OR_OPTIONS } }
-export const FOLLOWS_WITH_OPTIONS: typeof FOLLOWS = { throws: { options: SIGNAL_OR_OPTIONS } }
+export const FOLLOWS: { readonly throws: checks.rules.Signature } = { throws: { options: SIGNAL_OR_OPTIONS } }
 
 function isSignal(value: unknown): value is AbortSignal {
   return typeof Reflect.get(Object(value), 'addEventListener') === 'function'

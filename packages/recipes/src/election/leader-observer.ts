@@ -1,6 +1,6 @@
 import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper } from '@tskeeper/client'
 import { ACCESS, ASKS, checkRecipe, checks } from '../arguments.ts'
-import { FOLLOWS_WITH_OPTIONS, type FollowOptions } from '../cache/follower.ts'
+import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, ensureDirectory, listDirectory, readNode } from '../line/directory.ts'
 import { KAZOO_READ, LINE_KINDS, READ } from '../line/layout.ts'
@@ -36,12 +36,7 @@ export class LeaderObserver {
   readonly #acl: readonly Acl[] | null
 
   static {
-    checks.checkMethods(
-      LeaderObserver.prototype,
-      'LeaderObserver.',
-      { leader: ASKS, changes: FOLLOWS_WITH_OPTIONS },
-      (self) => self.#zk,
-    )
+    checks.checkMethods(LeaderObserver.prototype, 'LeaderObserver.', { leader: ASKS, changes: FOLLOWS }, (self) => self.#zk)
   }
 
   /** With `acl`, `changes` creates a missing directory of the candidates, if the servers allow that. */

@@ -1,7 +1,7 @@
 import type { DataInput, NodeValue, ZooKeeper } from '@tskeeper/client'
 import { ACCESS, ASKS, checkRecipe, checks, childName, rules, WAIT } from '../arguments.ts'
 import { ChildrenCache } from '../cache/children-cache.ts'
-import { FOLLOWS_WITH_OPTIONS, type FollowOptions } from '../cache/follower.ts'
+import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { type WaitOptions, within } from '../session/cancellation.ts'
@@ -50,7 +50,7 @@ export class Group {
       {
         join: { rejects: { id: childName, data: rules.optional(checks.data), options: WAIT } },
         members: ASKS,
-        changes: FOLLOWS_WITH_OPTIONS,
+        changes: FOLLOWS,
       },
       (self) => self.#zk,
     )
