@@ -1,22 +1,25 @@
-// Uses the servers, recipes and shell of a release (0.4.0 or later) to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of a release (0.5.0 or later) to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
-import { execFileSync } from 'node:child_process'
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawn } from 'node:child_process'
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { ZooKeeper } from '@tskeeper/client'
-import { ProcessEnsemble } from '../tests/support/process-ensemble.ts'
+import { ProcessEnsemble, SUPER_IDENTITY } from '../tests/support/process-ensemble.ts'
 import { RawClient, RawCreateMode } from '../tests/support/raw-client.ts'
 import { keeperOps, RawKeeper } from '../tests/support/raw-keeper.ts'
-import { createServerDirectory, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import { type ProxyLink, TcpProxy } from '../tests/support/tcp-proxy.ts'
+import { until } from '../tests/support/waiting.ts'
 
 const [path, version] = process.argv.slice(2)
 if (path === undefined || version === undefined) throw new Error('usage: generate-data-fixtures.ts BUILT_CHECKOUT VERSION')
 const checkout = resolve(path)
+const program = join(checkout, 'packages/cli/dist/bundle/main.js')
 const load = createRequire(join(checkout, 'package.json'))
 const { CREATOR_ALL_ACL, connect } = load('tskeeper/client') as typeof import('@tskeeper/client')
 const { AtomicCounter, Barrier, Configuration, FifoQueue, ScheduledJob, textCodec } = load(
@@ -31,7 +34,9 @@ const config = {
   forceSnapshotSync: 'true',
   'keeper.extensions': 'true',
   maxSessionTimeout: 40_000,
+  enforceQuota: 'true',
 }
+const MEMBERS = [{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }] as const
 /** The longest that the protocol allows: 34 years. */
 const TTL_MS = 2 ** 40 - 1
 /** Servers update `tskeeper.alive` once a second. */
@@ -111,23 +116,106 @@ async function moveSession(fromPort: number, toPort: number): Promise<void> {
   moved.destroy()
 }
 
+/** Passes on requests up to the first one with a temporary ACL entry. */
+class StoppingProxy extends TcpProxy {
+  protected override relay({ client, server }: ProxyLink): void {
+    server.pipe(client)
+    client.on('data', (chunk: Buffer) => {
+      server.write(chunk)
+      if (chunk.includes('0001001e', 0, 'hex')) client.pause()
+    })
+  }
+}
+
+/** Kills a `create -p` while the new parent still has its temporary ACL entry. */
+async function interruptShell(port: number): Promise<void> {
+  await using proxy = await new StoppingProxy(port).listen()
+  const words = ['shell', '-server', proxy.address, 'create', '-p', '/unfinished/child', 'text', 'world:anyone:r']
+  const shell = spawn(process.execPath, [program, ...words], { stdio: 'inherit' })
+  await withClient(port, (zk) => until(async () => (await zk.exists('/unfinished')) !== null))
+  shell.kill('SIGKILL')
+}
+
+/** Under a full quota on bytes, a claim has no data. It lasts as long as the returned client. */
+async function claimAtQuota(port: number): Promise<ZooKeeper> {
+  const zk = await connect(`127.0.0.1:${port}`, { sessionTimeoutMs: 40_000 })
+  const queue = new FifoQueue(zk, '/full')
+  for (const text of ['claimed', 'free']) await queue.put(text)
+  execFileSync(process.execPath, [program, 'shell', '-server', `127.0.0.1:${port}`, 'setquota', '-B', '20', '/full'])
+  await queue.take()
+  return zk
+}
+
+/** The second server has lost the data of the first, so its backup marks the first backup to be kept. */
+async function backUpAcrossLoss(): Promise<void> {
+  mkdirSync(join(target, 'backups'))
+  for (const work of [fill, async () => {}]) {
+    const port = await freePort()
+    const admin = { 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1', 'admin.serverPort': port }
+    const server = await startServer({ target: 'ours', checkout, config: { ...config, ...admin } })
+    await withClient(server.port, work)
+    const words = ['backup', 'backups', '--keep', '1', '--admin', `127.0.0.1:${port}`, '--auth', 'digest user:secret']
+    execFileSync(process.execPath, [program, ...words], { cwd: target })
+    await server.stop()
+    removeServerDirectory(server.directory)
+  }
+}
+
+/** Member 1 starts without its logs and without a leader, and so records that its disk belongs to no member. */
+async function loseLogs(ensemble: ProcessEnsemble): Promise<void> {
+  const data = join(ensemble.serverDirectory(1), 'data')
+  for (const name of readdirSync(join(data, 'version-2'))) if (name.startsWith('log.')) rmSync(join(data, 'version-2', name))
+  const member = await ensemble.launch(1)
+  await until(() => member.log().includes('the logs were deleted'), 'a snapshot has the last write, so run the script again')
+  await ensemble.stop(1)
+  cpSync(data, join(target, 'disowned-1'), { recursive: true })
+}
+
+/** Member 1 becomes the only member, while a directory is in the way of its new configuration file. */
+async function shrinkWithoutConfiguration(): Promise<void> {
+  await using ensemble = await ProcessEnsemble.plan(MEMBERS, {
+    config: { ...config, reconfigEnabled: 'true', standaloneEnabled: 'false' },
+    checkout: () => checkout,
+  })
+  mkdirSync(join(ensemble.serverDirectory(1), 'zoo.cfg.tmp/obstacle'), { recursive: true })
+  await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
+  await ensemble.whenServing()
+  await withClient(ensemble.portsOf(1).client, async (zk) => {
+    await zk.addAuth('digest', SUPER_IDENTITY)
+    await zk.reconfig({ leaving: [2, 3] })
+  })
+  await until(async () => (await ensemble.mode(1)) === 'leader')
+  await ensemble.stop(1)
+  cpSync(join(ensemble.serverDirectory(1), 'data'), join(target, 'shrunk-1'), { recursive: true })
+}
+
 rmSync(target, { recursive: true, force: true })
 mkdirSync(target)
 const server = await startServer({ target: 'ours', checkout, config })
 await withClient(server.port, fill)
 await useKeeper(server.port)
-const program = join(checkout, 'packages/cli/dist/bundle/main.js')
 const shell = [program, 'shell', '-server', `127.0.0.1:${server.port}`]
 writeFileSync(join(target, 'numbered.jsonl'), execFileSync(process.execPath, [...shell, 'export', '/numbered']))
+execFileSync(process.execPath, [
+  program,
+  'lock',
+  '/hourly',
+  '--server',
+  `127.0.0.1:${server.port}`,
+  '--once-per',
+  '1h',
+  '--',
+  'true',
+])
+await interruptShell(server.port)
+const consumer = await claimAtQuota(server.port)
 await sleep(HEARTBEATS_MS)
 await server.stop()
+await consumer.close()
 cpSync(join(server.directory, 'data'), join(target, 'alone'), { recursive: true })
 removeServerDirectory(server.directory)
 
-const ensemble = await ProcessEnsemble.start([{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }], {
-  config,
-  checkout: () => checkout,
-})
+const ensemble = await ProcessEnsemble.start(MEMBERS, { config, checkout: () => checkout })
 const first = await ensemble.whenServing()
 await withClient(ensemble.portsOf(first).client, fill)
 await ensemble.stop(first)
@@ -140,7 +228,11 @@ await sleep(HEARTBEATS_MS)
 await Promise.all(ensemble.ids.map((id) => ensemble.stop(id)))
 for (const id of ensemble.ids)
   cpSync(join(ensemble.serverDirectory(id), 'data'), join(target, `member-${id}`), { recursive: true })
+await loseLogs(ensemble)
 await ensemble[Symbol.asyncDispose]()
+
+await shrinkWithoutConfiguration()
+await backUpAcrossLoss()
 
 const site = createServerDirectory('init')
 const members = [1, 2, 3].map((id) => `127.0.0.${id}`).join()

@@ -1,26 +1,33 @@
 // Checks that this version reads the data of released versions. There is one directory for each release, written by
 // its server (`format-1` is from between the first two): `alone` by a standalone server, `member-1` to `member-3` by an ensemble that
-// changed its leader once, and `init` by the command of that name.
+// changed its leader once, and `init` by the command of that name. `scripts/generate-data-fixtures.ts` describes the others.
 
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { connect, decodeText } from '@tskeeper/client'
-import { AtomicCounter, Barrier, Configuration, FifoQueue, ScheduledJob, textCodec } from '@tskeeper/recipes'
+import { connect, decodeText, READ_ACL } from '@tskeeper/client'
+import { AtomicCounter, Barrier, Configuration, FifoQueue, Lock, ScheduledJob, textCodec } from '@tskeeper/recipes'
 import { NodeDisk } from '@tskeeper/server/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { rotate } from '../../packages/cli/src/backup/backup-files.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { readJournals } from '../../packages/history/src/journal-reader.ts'
+import { isFromElsewhere } from '../../packages/storage/src/directory/disk-owner.ts'
+import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import type { RawClient } from '../support/raw-client.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
 import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
+/** These add what mishaps leave behind, and the records of `lock --once-per`. */
+const WITH_MISHAPS = ['0.5.0']
+/** These add schedules, deduplication keys, resumptions, Keeper's writes and `init`. */
+const WITH_SCHEDULES = ['0.4.0', ...WITH_MISHAPS]
 /** These add the heartbeat, the nodes of recipes and an export. */
-const WITH_RECIPES = ['0.3.0', '0.4.0']
+const WITH_RECIPES = ['0.3.0', ...WITH_SCHEDULES]
 /** These add the journal, `memberId` and `set-aside`. */
 const WITH_JOURNAL = ['0.2.0', ...WITH_RECIPES]
 const FORMATS = ['0.1.0', 'format-1', ...WITH_JOURNAL]
@@ -43,10 +50,10 @@ async function expectWhole(client: RawClient): Promise<void> {
   expect(await text('/closed')).toBe('private')
 }
 
-async function startOn(format: string): Promise<ServerFixture> {
+async function startOn(format: string, more: Readonly<Record<string, string>> = {}): Promise<ServerFixture> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
   cpSync(join(GOLDEN, format, 'alone'), join(directory, 'data'), { recursive: true })
-  return await ServerFixture.start(PROPERTIES, { directory })
+  return await ServerFixture.start({ ...PROPERTIES, ...more }, { directory })
 }
 
 for (const format of FORMATS) {
@@ -157,8 +164,8 @@ test.each(WITH_RECIPES)('the import of an export of %s continues its sequence co
   expect(await zk.create('/copy/job-', '', { mode: 'persistent-sequential' })).toBe('/copy/job-0000000003')
 })
 
-test('a queue of 0.4.0 keeps its keys, and the reasons of its failed entries', async () => {
-  await using server = await startOn('0.4.0')
+test.each(WITH_SCHEDULES)('a queue of %s keeps its keys, and the reasons of its failed entries', async (format) => {
+  await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   const orders = new FifoQueue(zk, '/orders')
   await orders.put('again', { deduplicationKey: 'order waiting' })
@@ -170,8 +177,8 @@ test('a queue of 0.4.0 keeps its keys, and the reasons of its failed entries', a
   expect(entries.map(({ data }) => decodeText(data))).toEqual(['refused', 'waiting'])
 })
 
-test('a scheduled job continues after the period that 0.4.0 has recorded', async () => {
-  await using server = await startOn('0.4.0')
+test.each(WITH_SCHEDULES)('a scheduled job continues after the period that %s has recorded', async (format) => {
+  await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   const { timeMs } = JSON.parse((await zk.get('/reports/record')).text())
   const { now } = Date
@@ -184,9 +191,9 @@ test('a scheduled job continues after the period that 0.4.0 has recorded', async
   expect(shutdown.signal.reason).toEqual(new Date(timeMs + 1000))
 })
 
-test('a session whose resumption 0.4.0 has logged keeps its node, and can be resumed again', async () => {
+test.each(WITH_SCHEDULES)('a session whose resumption %s has logged keeps its node, and can be resumed again', async (format) => {
   await using ensemble = await EnsembleFixture.prepare(3, { properties: PROPERTIES })
-  for (const id of ensemble.ids) cpSync(join(GOLDEN, '0.4.0', `member-${id}`), ensemble.dataDirectory(id), { recursive: true })
+  for (const id of ensemble.ids) cpSync(join(GOLDEN, format, `member-${id}`), ensemble.dataDirectory(id), { recursive: true })
   await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
   await ensemble.whenServing()
   const reader = await ensemble.connect(3)
@@ -196,24 +203,27 @@ test('a session whose resumption 0.4.0 has logged keeps its node, and can be res
   expect(await reader.exists('/held')).toBeNull()
 })
 
-test("the checks that 0.4.0 has logged for Keeper's writes change nothing, and the history omits them", async () => {
-  const data = join(GOLDEN, '0.4.0/alone')
-  const lines = (await printed('history', '/table', '--json', '--data', data)).trim().split('\n')
-  expect(lines.flatMap((line) => JSON.parse(line).change?.data ?? [])).toEqual(['second', 'first'])
+test.each(WITH_SCHEDULES)(
+  "the checks that %s has logged for Keeper's writes change nothing, and the history omits them",
+  async (format) => {
+    const data = join(GOLDEN, format, 'alone')
+    const lines = (await printed('history', '/table', '--json', '--data', data)).trim().split('\n')
+    expect(lines.flatMap((line) => JSON.parse(line).change?.data ?? [])).toEqual(['second', 'first'])
 
-  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
-  // With only the first snapshot, the server replays every log.
-  cpSync(data, join(directory, 'data'), { recursive: true, filter: (path) => !/snapshot\.(?!0$)\w+$/.test(path) })
-  await using server = await ServerFixture.start(PROPERTIES, { directory })
-  const client = await server.connect()
-  expect(await client.getText('/table')).toBe('second')
-  expect([(await client.exists('/table'))?.version, await client.exists('/absent')]).toEqual([1, null])
-})
+    const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
+    // With only the first snapshot, the server replays every log.
+    cpSync(data, join(directory, 'data'), { recursive: true, filter: (path) => !/snapshot\.(?!0$)\w+$/.test(path) })
+    await using server = await ServerFixture.start(PROPERTIES, { directory })
+    const client = await server.connect()
+    expect(await client.getText('/table')).toBe('second')
+    expect([(await client.exists('/table'))?.version, await client.exists('/absent')]).toEqual([1, null])
+  },
+)
 
-test('the journal of 0.4.0 shows whether another server has written a log since the stop', () => {
+test.each(WITH_SCHEDULES)('the journal of %s shows whether another server has written a log since the stop', (format) => {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
-  cpSync(join(GOLDEN, '0.4.0/alone/version-2'), directory, { recursive: true })
+  cpSync(join(GOLDEN, format, 'alone/version-2'), directory, { recursive: true })
   const stops = (): boolean[] =>
     readJournals(new NodeDisk(), [directory], new Set())
       .filter(({ event }) => event === 'stop')
@@ -223,11 +233,77 @@ test('the journal of 0.4.0 shows whether another server has written a log since 
   expect(stops()).toEqual([true])
 })
 
-test('the snapshot from `init` of 0.4.0 closes the root of a new ensemble', async () => {
+test.each(WITH_SCHEDULES)('the snapshot from `init` of %s closes the root of a new ensemble', async (format) => {
   await using ensemble = await EnsembleFixture.prepare(3)
-  for (const id of ensemble.ids) cpSync(join(GOLDEN, '0.4.0/init'), ensemble.dataDirectory(id), { recursive: true })
+  for (const id of ensemble.ids) cpSync(join(GOLDEN, format, 'init'), ensemble.dataDirectory(id), { recursive: true })
   await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
   await ensemble.whenServing()
   for (const id of ensemble.ids)
     expect((await (await ensemble.connect(id)).getAcl('/')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 1 }])
+})
+
+test.each(WITH_MISHAPS)('the members that %s has stored in membership.json overrule the configuration', async (format) => {
+  await using ensemble = await ProcessEnsemble.plan([{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }], {
+    config: { reconfigEnabled: 'true', standaloneEnabled: 'false' },
+  })
+  const data = join(ensemble.serverDirectory(1), 'data')
+  cpSync(join(GOLDEN, format, 'shrunk-1'), data, { recursive: true })
+  // The recorded ports may be in use.
+  const file = join(data, 'membership.json')
+  const withFreePorts = (_: string, id: string): string => `server.${id}=${ensemble.memberText(Number(id))}`
+  writeFileSync(file, readFileSync(file, 'utf8').replace(/server\.(\d)=[\w.:;]+/g, withFreePorts))
+  await ensemble.launch(1)
+  expect(await ensemble.whenServing()).toBe(1)
+})
+
+test.each(WITH_MISHAPS)('a disk that %s has disowned counts as new until a leader has synchronised it', async (format) => {
+  await using ensemble = await EnsembleFixture.prepare(3, { properties: PROPERTIES })
+  for (const id of ensemble.ids)
+    cpSync(join(GOLDEN, format, id === 1 ? 'disowned-1' : `member-${id}`), ensemble.dataDirectory(id), { recursive: true })
+  const directory = join(ensemble.dataDirectory(1), 'version-2')
+  const owner = (): unknown => [readFileSync(join(directory, 'memberId'), 'utf8'), isFromElsewhere(new NodeDisk(), directory, 1)]
+  expect(owner()).toEqual(['-1\n', true])
+  await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
+  expect(await ensemble.whenServing()).not.toBe(1)
+  await expectWhole(await ensemble.connect(1))
+  expect(owner()).toEqual(['1\n', false])
+})
+
+test.each(WITH_MISHAPS)('no child inherits the temporary ACL entry that a shell of %s has left', async (format) => {
+  await using server = await startOn(format, { 'acl.inherit': '/unfinished' })
+  await using zk = await connect(`${HOST}:${server.port}`)
+  expect((await zk.getAcl('/unfinished')).acl).toEqual([...READ_ACL, { scheme: 'ip', id: HOST, perms: 0x1_001e }])
+  expect((await zk.getAcl(await zk.create('/unfinished/child', ''))).acl).toEqual(READ_ACL)
+})
+
+test.each(WITH_MISHAPS)('a run that `lock --once-per` of %s has recorded uses up its period, and no other', async (format) => {
+  await using server = await startOn(format)
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const { timeMs, nextMs } = JSON.parse((await zk.get('/hourly/record')).text())
+  await using lease = await new Lock(zk, '/hourly').acquire()
+  const lengthMs = 3_600_000
+  const claim = (startMs: number) => ScheduledJob.claim(zk, '/hourly', { startMs, lengthMs }, { lease, signal: lease.signal })
+  expect([await claim(nextMs - lengthMs), await claim(nextMs)]).toEqual([new Date(timeMs), null])
+})
+
+test.each(WITH_MISHAPS)('an empty claim of %s holds its job until it is gone', async (format) => {
+  await using server = await startOn(format)
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const claim = `/full/taken/${await zk.children('/full/taken')}`
+  expect((await zk.get(claim)).text()).toBe('')
+  const queue = new FifoQueue(zk, '/full')
+  expect(decodeText((await queue.take()).data)).toBe('free')
+  await zk.delete(claim)
+  const { data, attempt } = await queue.take()
+  expect([decodeText(data), attempt]).toEqual(['claimed', 2])
+})
+
+test.each(WITH_MISHAPS)('a backup that %s has marked stays out of the rotation, and can be read', async (format) => {
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  cpSync(join(GOLDEN, format, 'backups'), directory, { recursive: true })
+  const [kept = ''] = readdirSync(directory).sort()
+  expect(rotate(join(directory, kept.replace(/\d{4}/, '9999')), 1)).toHaveLength(1)
+  expect(readdirSync(directory).sort()).toEqual([kept, `${kept}.keep`])
+  expect(await printed('snapshot', join(directory, kept))).toContain('/plain/child')
 })

@@ -194,7 +194,10 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'git dependencies', command: 'TSKEEPER_GIT_DEPENDENCIES=1 npm run test:release -- package-managers' },
   { name: 'other installs', command: `npm run test:release -- repository -t '${OTHER_INSTALLS}'` },
   { name: 'whole integration with threads', node: 'threads', command: 'npx vitest run tests/integration' },
-  { name: 'jobs and schedules', command: 'TSKEEPER_JOB_RUNS=100 npx vitest run packages/simulator/test/jobs' },
+  {
+    name: 'jobs and schedules',
+    command: 'TSKEEPER_JOB_RUNS=100 TSKEEPER_OWNER_SEEDS=30 npx vitest run packages/simulator/test/jobs',
+  },
   {
     name: 'recipes in trouble',
     command: 'TSKEEPER_RECIPE_SEEDS=3 TSKEEPER_RECIPE_CYCLES=1000 npx vitest run packages/simulator/test/recipes',

@@ -27,7 +27,7 @@ const JAVA_FLAGS = ['-Xmx256m', ...SHORT_LIVED_JAVA_FLAGS, '-Dznode.container.ch
 
 /** `super:test`, the administrator of these ensembles. */
 export const SUPER_IDENTITY = 'super:test'
-const SUPER_DIGEST = 'super:D/InIHSb7yEEbrWz8b9l71RjZJU='
+export const SUPER_DIGEST = 'super:D/InIHSb7yEEbrWz8b9l71RjZJU='
 
 const DEFAULTS: ServerConfig = {
   tickTime: 500,

@@ -3,6 +3,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -11,6 +12,7 @@ export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The newest comes first. `reports` is the version that the release's servers report. */
 export const RELEASES = [
+  { version: '0.5.0', reports: '0.5.0', commit: '3e6a64bbbe30351bf343375fbbf761309474c825' },
   { version: '0.4.0', reports: '0.4.0', commit: '2da8a673dbc0246a0682277f6aaf109c18abcce4' },
   { version: '0.3.0', reports: '0.3.0', commit: '333b060280c786d036f92accc478f827b81bd1b1' },
   { version: '0.2.0', reports: '0.1.0', commit: '327d08fd74f17106b43fb6971182bc321ddf3980' },
@@ -40,6 +42,14 @@ export function checkoutOf(version: Version): string {
   execFileSync('npm', ['run', 'build'], { cwd, stdio: 'inherit' })
   writeFileSync(marker, '')
   return cwd
+}
+
+export type Libraries = typeof import('@tskeeper/client') & typeof import('@tskeeper/recipes')
+
+/** The client and the recipes of a built checkout. */
+export function librariesOf(checkout: string): Libraries {
+  const load = createRequire(join(checkout, 'package.json'))
+  return { ...load('tskeeper/client'), ...load('tskeeper/recipes') }
 }
 
 /** Vitest's global setup: all test files share one directory of builds. */

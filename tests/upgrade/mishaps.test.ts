@@ -1,0 +1,283 @@
+// Runs the programs of a release's manual through mishaps, on that release and on the next, and compares the outcomes. A
+// release's own tests miss changes that show only then.
+//
+// Both releases take each step together, each with its own server and libraries. A difference counts only if it lasts, because
+// one release may just be slower. All trials run at once, each in its own chroot.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Acl, OPEN_ACL, Perm, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { expect, onTestFinished, test } from 'vitest'
+import { SUPER_DIGEST, SUPER_IDENTITY } from '../support/process-ensemble.ts'
+import { removeServerDirectory, startServer } from '../support/server-process.ts'
+import { TcpProxy } from '../support/tcp-proxy.ts'
+import { until } from '../support/waiting.ts'
+import { compile, Instance, PROGRAMS, type Program } from './manual-programs.ts'
+import { checkoutOf, type Libraries, librariesOf, RELEASES, REPOSITORY } from './releases.ts'
+
+/** The allowed differences between the previous release and today's, as the test prints them. */
+const IMPROVEMENTS: readonly string[] = [
+  // A job runs alone only after its second interruption.
+  "queue, a lost worker, the survivor's tasks: 1, now 4",
+]
+
+const AFTER_0_4_0: readonly string[] = [
+  // A break: each interrupted job ran alone.
+  "queue, a lost worker, the survivor's tasks: 4, now 1",
+  // A break: views throw where they waited.
+  'configuration, no permission to read, the instances after their tasks: running and NO_AUTH, now NO_AUTH and NO_AUTH',
+  'configuration, no permission to read, the instances: running and NO_AUTH, now NO_AUTH and NO_AUTH',
+  'configuration, no permission to read, work goes on afterwards: true, now false',
+  'group, no permission to read, the instances after their tasks: running and NO_AUTH, now NO_AUTH and NO_AUTH',
+  'group, no permission to read, the instances: running and NO_AUTH, now NO_AUTH and NO_AUTH',
+  'group, no permission to read, work goes on afterwards: true, now false',
+  'services, no permission to read, the instances after their tasks: returned and running, now returned and NO_AUTH',
+  'services, no permission to read, the instances: running and running, now running and NO_AUTH',
+  'shards, no permission to read, the instances after their tasks: running and running, now NO_AUTH and NO_AUTH',
+  'shards, no permission to read, the instances: running and running, now NO_AUTH and NO_AUTH',
+  'shards, no permission to read, work goes on afterwards: true, now false',
+  // An improvement: consumers go on at a quota.
+  'queue, a backlog that fills a quota, the instances after their tasks: running and QUOTA_EXCEEDED, now running and running',
+  'queue, a backlog that fills a quota, the instances: running and QUOTA_EXCEEDED, now running and running',
+  'queue, a full quota, the instances after their tasks: QUOTA_EXCEEDED and QUOTA_EXCEEDED, now running and running',
+  'queue, a full quota, the instances: running and QUOTA_EXCEEDED, now running and running',
+  'queue, a full quota, work goes on afterwards: false, now true',
+]
+
+const SESSION_MS = 6_000
+/** Recipes notice a changed ACL within a third of the session timeout. */
+const NOTICE_MS = SESSION_MS / 2
+/** How long a step may take, and a difference must last. The manual's jobs time out after 30 s. */
+const PATIENCE_MS = 20_000
+
+interface Side {
+  readonly libraries: Libraries
+  readonly port: number
+}
+
+/** One program on one release. */
+class Deployment {
+  readonly instances: Instance[] = []
+  private readonly side: Side
+  private readonly program: Program
+  private readonly code: string
+  private readonly root = `/${crypto.randomUUID()}`
+  private readonly clients: ZooKeeper[] = []
+  private readonly shutdown = new AbortController()
+  private readonly operator: ZooKeeper
+  /** The first instance connects through it. */
+  readonly proxy: TcpProxy
+
+  constructor(side: Side, program: Program, code: string) {
+    this.side = side
+    this.program = program
+    this.code = code
+    this.proxy = new TcpProxy(side.port)
+    this.operator = this.connect(`127.0.0.1:${side.port}`)
+  }
+
+  get states(): string {
+    return this.instances.map(({ state }) => state).join(' and ')
+  }
+
+  get isWorking(): boolean {
+    return this.instances.some(({ tasks }) => tasks.size > 0)
+  }
+
+  tasksOf(index: number): number {
+    return this.instances[index]?.tasks.size ?? 0
+  }
+
+  /** Starts the first instance, and waits until it is fully occupied. */
+  async open(): Promise<void> {
+    await this.proxy.listen()
+    await this.operator.addAuth('digest', SUPER_IDENTITY)
+    await this.operator.create(this.root, '')
+    await this.feed()
+    this.start(this.proxy.port)
+    await until(
+      () => this.tasksOf(0) === (this.program.slots ?? 1),
+      () => `the start of ${this.program.block} (${this.states})`,
+      PATIENCE_MS,
+    )
+  }
+
+  start(port: number = this.side.port): void {
+    const zk = this.connect(`127.0.0.1:${port}${this.root}`)
+    this.instances.push(new Instance(this.code, this.side.libraries, zk, this.shutdown.signal))
+  }
+
+  async feed(): Promise<void> {
+    await this.program.feed?.(this.operator.at(this.root), this.side.libraries)
+  }
+
+  finish(): void {
+    for (const instance of this.instances) instance.finish()
+  }
+
+  async setAcls(acl: readonly Acl[], path: string = this.root): Promise<void> {
+    const children = await this.operator
+      .setAcl(path, acl)
+      .then(() => this.operator.children(path))
+      .catch(ignoring('NO_NODE'))
+    for (const child of children ?? []) await this.setAcls(acl, `${path}/${child}`)
+  }
+
+  async setQuota(count: number): Promise<void> {
+    await this.operator.put(`/zookeeper/quota${this.root}/zookeeper_limits`, `count=-1,bytes=-1=;countHardLimit=${count}`, {
+      withParents: true,
+    })
+    await this.operator.create(`/zookeeper/quota${this.root}/zookeeper_stats`, 'count=0,bytes=0').catch(ignoring('NODE_EXISTS'))
+  }
+
+  /** Lets a backlog grow until a quota refuses it. */
+  async fillQuota(): Promise<void> {
+    const count = 30
+    await this.setQuota(count)
+    const flood = async (): Promise<void> => {
+      for (let round = 0; round < count; round++) await this.feed()
+    }
+    await expect(flood()).rejects.toMatchObject({ code: 'QUOTA_EXCEEDED' })
+  }
+
+  async close(): Promise<void> {
+    this.shutdown.abort()
+    this.finish()
+    this.proxy.unblock()
+    await Promise.all(this.clients.map((zk) => zk.close()))
+    await this.proxy.close()
+  }
+
+  private connect(address: string): ZooKeeper {
+    const zk = new this.side.libraries.ZooKeeper(address, {
+      sessionTimeoutMs: SESSION_MS,
+      renewSession: true,
+      logger: silentLogger,
+    })
+    this.clients.push(zk)
+    return zk
+  }
+}
+
+function ignoring(code: string): (error: { readonly code?: string }) => undefined {
+  return (error) => {
+    if (error.code !== code) throw error
+  }
+}
+
+interface Trial {
+  /** Takes a step on both releases. */
+  readonly both: (step: (deployment: Deployment) => unknown) => Promise<unknown>
+  readonly compare: (outcome: string, read: (deployment: Deployment) => unknown) => Promise<void>
+}
+
+/** The servers refuse requests for a while. Meanwhile a second instance starts, and the first finishes its tasks. */
+function refusal(begin: (deployment: Deployment) => Promise<void>, end: typeof begin) {
+  return async ({ both, compare }: Trial): Promise<void> => {
+    await both(begin)
+    await both((each) => each.start())
+    await sleep(NOTICE_MS)
+    await compare('the instances', (each) => each.states)
+    await both((each) => each.finish())
+    await sleep(NOTICE_MS / 2)
+    await compare('the instances after their tasks', (each) => each.states)
+    await both(end)
+    await both((each) => each.feed())
+    await sleep(NOTICE_MS)
+    await compare('work goes on afterwards', (each) => each.isWorking)
+  }
+}
+
+function withdrawal(perms: number): (trial: Trial) => Promise<void> {
+  return refusal(
+    (each) => each.setAcls([{ scheme: 'world', id: 'anyone', perms: Perm.all & ~perms }]),
+    (each) => each.setAcls(OPEN_ACL),
+  )
+}
+
+const MISHAPS: Readonly<Record<string, (trial: Trial) => Promise<void>>> = {
+  'a lost worker': async ({ both, compare }) => {
+    await both((each) => each.proxy.block())
+    await both((each) => each.start())
+    await sleep(SESSION_MS + 1_000)
+    await both((each) =>
+      until(
+        () => each.tasksOf(1) > 0,
+        () => `the takeover (${each.states})`,
+        PATIENCE_MS,
+      ),
+    )
+    await compare("the survivor's tasks", (each) => each.tasksOf(1))
+    await compare("the lost worker's tasks", (each) => each.tasksOf(0))
+    await compare('the instances', (each) => each.states)
+  },
+  'no permission to read': withdrawal(Perm.read),
+  'no permission to write': withdrawal(Perm.write | Perm.create),
+  'a full quota': refusal(
+    (each) => each.setQuota(1),
+    (each) => each.setQuota(1_000),
+  ),
+}
+
+const BACKLOG_MISHAPS: typeof MISHAPS = {
+  ...MISHAPS,
+  'a backlog that fills a quota': refusal(
+    (each) => each.fillQuota(),
+    (each) => each.setQuota(1_000),
+  ),
+}
+
+async function startSide(checkout: string): Promise<Side> {
+  const config = { enforceQuota: 'true', 'DigestAuthenticationProvider.superDigest': SUPER_DIGEST }
+  const server = await startServer({ target: 'ours', checkout, config })
+  onTestFinished(async () => {
+    await server.stop()
+    removeServerDirectory(server.directory)
+  })
+  return { libraries: librariesOf(checkout), port: server.port }
+}
+
+/** Returns the differences. It does not wait for a `known` one to pass. */
+async function differences(older: string, newer: string, known: readonly string[]): Promise<string[]> {
+  const sides = await Promise.all([older, newer].map(startSide))
+  const found: string[] = []
+  const run = async (name: string, pair: readonly Deployment[], mishap: (trial: Trial) => Promise<void>): Promise<void> => {
+    const both: Trial['both'] = (step) => Promise.all(pair.map(step))
+    const compare: Trial['compare'] = async (outcome, read) => {
+      for (const endMs = performance.now() + PATIENCE_MS; ; await sleep(50)) {
+        const [before, after] = pair.map(read)
+        const difference = `${name}, ${outcome}: ${before}, now ${after}`
+        if (before === after) return
+        if (known.includes(difference) || performance.now() > endMs) return void found.push(difference)
+      }
+    }
+    try {
+      await both((each) => each.open())
+      await mishap({ both, compare })
+    } catch (error) {
+      found.push(`${name}: ${error}`)
+    } finally {
+      await both((each) => each.close())
+    }
+  }
+  const trials = Object.entries(PROGRAMS).flatMap(([name, program]) => {
+    const code = compile(older, program)
+    const deploy = (side: Side): Deployment => new Deployment(side, program, code)
+    return Object.entries(program.hasBacklog ? BACKLOG_MISHAPS : MISHAPS).map(([title, mishap]) =>
+      run(`${name}, ${title}`, sides.map(deploy), mishap),
+    )
+  })
+  await Promise.all(trials)
+  return found.sort()
+}
+
+test(`the programs in the manual of ${RELEASES[0].version} fare as they did in mishaps, or better`, async () => {
+  const found = await differences(checkoutOf(RELEASES[0].version), REPOSITORY, IMPROVEMENTS)
+  expect(
+    found.filter((line) => !IMPROVEMENTS.includes(line)),
+    'fix the regression, or add it to IMPROVEMENTS with a reason',
+  ).toEqual([])
+})
+
+test('the comparison finds the changes that broke programs of 0.4.0 in the next release', async () => {
+  expect(await differences(checkoutOf('0.4.0'), checkoutOf('0.5.0'), AFTER_0_4_0)).toEqual(AFTER_0_4_0.toSorted())
+})
