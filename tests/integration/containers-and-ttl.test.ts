@@ -1,8 +1,11 @@
 // Tests nodes that the server deletes by itself. The server's clock is real here. So the tests check that a node stays, but never
 // wait for a fixed time.
 
+import { connect } from '@tskeeper/client'
 import { expect, test } from 'vitest'
 import { RawCreateMode } from '../support/raw-client.ts'
+import { until } from '../support/waiting.ts'
+import { EnsembleFixture } from './ensemble-fixture.ts'
 import { eventTexts, outcome } from './outcomes.ts'
 import { errorName } from './raw-session.ts'
 import { ServerFixture } from './server-fixture.ts'
@@ -176,4 +179,15 @@ test('after a restart without extended types, a TTL node counts as an ephemeral 
   const later = await server.connect()
   expect((await later.getChildren('/')).toSorted()).toEqual(['c', 'p', 'zookeeper'])
   expect(server.logger.linesWith('which no longer exists')).toHaveLength(1)
+})
+
+test('by default, an ensemble deletes thousands of nodes at once, and logs one line for them', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: CHECKED })
+  const leader = await ensemble.whenServing()
+  await using zk = await connect(`127.0.0.1:${ensemble.clientPort((leader % 3) + 1)}`)
+  const transaction = zk.transaction().create('/many', '')
+  for (let index = 0; index < 3_000; index++) transaction.create(`/many/${index}`, '', { mode: 'ttl', ttlMs: 500 })
+  await transaction.commit()
+  await until(async () => (await zk.exists('/many'))?.numChildren === 0, 'the deletion', 15_000)
+  await expect.poll(() => ensemble.logger(leader).linesWith('expired TTL nodes')).toEqual([expect.stringContaining(': 3000 in')])
 })

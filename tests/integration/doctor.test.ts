@@ -149,3 +149,18 @@ test('the log and the report name a list that is too long for the Java client, u
   await client.delete(child(0))
   expect(await problems()).toEqual([])
 })
+
+test('the report names a backlog of TTL nodes, and the limit that causes it', async () => {
+  const slow = { extendedTypesEnabled: true, 'znode.container.checkIntervalMs': 50, 'znode.container.maxPerMinute': 1 }
+  await using server = await ServerFixture.start({ ...ADMIN, ...slow })
+  await using client = await connect(`127.0.0.1:${server.port}`)
+  const findings = async (): Promise<unknown> =>
+    (await examine('--admin', server.adminUrl)).report.findings.filter(({ check }) => check === 'containers and TTL nodes')
+  expect(await findings()).toEqual([])
+  const transaction = client.transaction()
+  for (let index = 0; index < 5; index++) transaction.create(`/brief-${index}`, '', { mode: 'ttl', ttlMs: 1 })
+  await transaction.commit()
+  await expect
+    .poll(findings, { timeout: 10_000 })
+    .toMatchObject([{ problem: expect.stringMatching(/^5 empty/), remedy: expect.stringContaining('maxPerMinute, which is 1,') }])
+})

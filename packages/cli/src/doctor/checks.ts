@@ -13,7 +13,7 @@ import { checkListedPorts, checkMembership } from './checks/membership.ts'
 import { checkPorts } from './checks/ports.ts'
 import { checkPurging } from './checks/purging.ts'
 import { checkQuorum } from './checks/quorum.ts'
-import { checkConnections, checkResources } from './checks/resources.ts'
+import { checkConnections, checkContainers, checkResources, isBacklogKnown } from './checks/resources.ts'
 import { checkSequences } from './checks/sequences.ts'
 import { checkSetAside } from './checks/set-aside.ts'
 import { checkSideJobs } from './checks/side-jobs.ts'
@@ -40,6 +40,7 @@ export const CHECKS: readonly Check[] = [
   { name: 'connections', needsDiagnosis: true, run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
   { name: 'long lists', needsDiagnosis: true, run: checkLongLists },
+  { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isBacklogKnown, run: checkContainers },
   { name: 'limits', needsDiagnosis: true, run: checkLimits },
   { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isInheritanceUsed, run: checkInheritance },
   { name: 'clocks', needsDiagnosis: true, run: checkClocks },

@@ -96,6 +96,9 @@ export interface Diagnosis {
   /** Counters that have used more than half of their range. Missing in earlier releases. */
   readonly sequence_counters?: readonly { readonly path: string; readonly counter: number }[]
   readonly oversized_lists?: readonly { readonly path: string; readonly children: number; readonly bytes: number }[]
+  /** Containers and TTL nodes whose deletion is behind, and its limit if there is one. Missing in earlier releases. */
+  readonly container_backlog?: number
+  readonly container_max_per_minute?: number | null
   readonly data_bytes: number
   readonly memory_used_bytes: number
   readonly memory_max_bytes: number

@@ -193,7 +193,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     isExtendedTypesEnabled: areExtendedTypesEnabled,
     emulate353TtlNodes: settings.boolean('emulate353TTLNodes'),
     containerCheckIntervalMs: settings.long('znode.container.checkIntervalMs'),
-    containerMaxPerMinute: settings.integer('znode.container.maxPerMinute'),
+    containerMaxPerMinute: settings.optionalInteger('znode.container.maxPerMinute') ?? Number.POSITIVE_INFINITY,
     containerMaxNeverUsedIntervalMs: settings.long('znode.container.maxNeverUsedIntervalMs'),
     fourLetterWordWhitelist: settings.list('4lw.commands.whitelist'),
     skipAcl: settings.yesNo('skipACL'),

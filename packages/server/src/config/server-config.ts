@@ -122,6 +122,7 @@ export interface ServerConfig {
   readonly isExtendedTypesEnabled: boolean
   readonly emulate353TtlNodes: boolean
   readonly containerCheckIntervalMs: number
+  /** `Infinity` unless it is set. */
   readonly containerMaxPerMinute: number
   /** 0 keeps containers that never had a child. */
   readonly containerMaxNeverUsedIntervalMs: number

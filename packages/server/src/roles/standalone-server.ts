@@ -128,7 +128,7 @@ class StandaloneServer implements RunningServer {
           onFailure: (error) => this.fail(error),
         }),
     })
-    const reaper = new ContainerReaper({ database, writes: stack.writes, runtime, logger, config })
+    const reaper = new ContainerReaper({ database, writes: stack.writes, runtime, logger, metrics, config })
     return { stack, reaper }
   }
 

@@ -1,16 +1,21 @@
-// Deletes containers that have lost their last child, and expired TTL nodes. It searches the tree periodically and submits the
-// deletes at a limited rate. The pipeline checks again that each node has no children.
+// Deletes containers that have lost their last child, and expired TTL nodes. Each pass searches the tree, and then deletes the
+// nodes that are still due. The pipeline checks again that each node has no children.
+//
+// The deletes go out in batches, each when the one before is applied. A batch is small, because clients' writes wait behind it. It
+// grows with the number of such nodes that clients have created meanwhile, so that they cannot outrun the reaper.
 
-import { type Database, type DataTree, NodeField } from '@tskeeper/core'
+import { type Database, type DataTree, NodeField, NodeSet } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { ownerTtlMs, utf8Bytes } from '@tskeeper/protocol/server'
 import type { ServerConfig } from '../config/server-config.ts'
 import { type EventLoop, Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
+import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 
 /** The part of the write pipeline that the reaper uses. */
 export interface ContainerDeletions {
   /** Deletes the node only if its last change still has the zxid `mzxid`. */
   submitDeleteContainer(path: Uint8Array, mzxid: number, timeMs: number, arrivedMs: number): void
+  whenApplied(done: () => void): void
 }
 
 export interface ContainerReaperParts {
@@ -18,20 +23,35 @@ export interface ContainerReaperParts {
   readonly writes: ContainerDeletions
   readonly runtime: EventLoop
   readonly logger: Logger
+  readonly metrics: Pick<ServerMetrics, 'containerBacklog'>
   readonly config: Pick<ServerConfig, 'containerCheckIntervalMs' | 'containerMaxPerMinute' | 'containerMaxNeverUsedIntervalMs'>
 }
 
-/** A node that was due for deletion at the time of the search. It has no path, because thousands of long ones could fill the heap. */
-interface Candidate {
-  readonly node: number
-  readonly mzxid: number
+type Work<Result> = Generator<number | undefined, Result, boolean>
+
+/** Deletes that are submitted, and not known to be applied. */
+interface Batch {
+  readonly countMax: number
+  /** The number of containers and TTL nodes when the batch began. */
+  readonly population: number
+  count: number
+  bytes: number
 }
 
 const MINUTE_MS = 60_000
 /** The number of nodes to examine in one step, which takes about a millisecond. */
 const NODES_PER_STEP = 5000
-/** A search may always collect this many candidates, however low the deletion rate is. */
-const DUE_MIN = 10_000
+/** A busy server gives the reaper one step per turn, so the steps must grow with the batch. */
+const STEPS_PER_BATCH = 4
+/** The size of a batch while clients create no such nodes. */
+const BATCH_MIN = 128
+const BATCH_MAX = 16_384
+/** Limits the paths of a batch, because thousands of long ones could fill the heap. */
+const BATCH_BYTES_MAX = 4 * 1024 * 1024
+/** Timers are too coarse for shorter sleeps, so under a high `maxPerMinute` several deletes share one. */
+const SLEEP_MS_MIN = 5
+/** The shortest time between two counts of the backlog during a pass. */
+const RECOUNT_MS_MIN = 1_000
 
 export class ContainerReaper {
   private readonly parts: ContainerReaperParts
@@ -47,49 +67,111 @@ export class ContainerReaper {
 
   stop(): void {
     this.task?.cancel()
+    this.parts.metrics.containerBacklog = 0
   }
 
   private *reap(): TaskSteps {
-    const { config, database, logger, runtime, writes } = this.parts
-    const { clock } = runtime
+    const { config, logger, metrics, runtime } = this.parts
     yield config.containerCheckIntervalMs
     for (;;) {
-      const beganMs = clock.monotonicMs()
-      for (const candidate of yield* this.search()) {
-        if (!this.isStillDue(candidate)) continue
-        const path = database.tree.path(candidate.node)
-        logger.info(`Attempting to delete candidate container: ${path}`)
-        writes.submitDeleteContainer(utf8Bytes(path), candidate.mzxid, clock.nowMs(), clock.monotonicMs())
-        yield MINUTE_MS / Math.max(config.containerMaxPerMinute, 1)
-      }
-      yield Math.max(beganMs + config.containerCheckIntervalMs - clock.monotonicMs(), 1)
+      const beganMs = runtime.clock.monotonicMs()
+      const count = yield* this.pass(beganMs)
+      const tookMs = runtime.clock.monotonicMs() - beganMs
+      metrics.containerBacklog = 0
+      if (count > 0)
+        logger.info(`Submitted the deletion of empty containers and expired TTL nodes: ${count} in ${Math.round(tookMs)} ms`)
+      yield Math.max(config.containerCheckIntervalMs - tookMs, 1)
     }
+  }
+
+  /** Returns the number of submitted deletes. */
+  private *pass(beganMs: number): Work<number> {
+    const { config, database, runtime } = this.parts
+    const { clock } = runtime
+    const due = yield* this.search(beganMs)
+    const searchedZxid = database.lastZxid
+    let recountMs = this.recountTime(beganMs)
+    let batch: Batch = { countMax: BATCH_MIN, population: populationOf(database.tree), count: 0, bytes: 0 }
+    let [count, sleepMs] = [0, 0]
+    let examined = 0
+    for (const node of due) {
+      if (++examined > batch.countMax / STEPS_PER_BATCH) {
+        examined = 1
+        yield
+      }
+      if (!this.isStillDue(node, searchedZxid)) continue
+      this.submit(node, batch)
+      count++
+      sleepMs += MINUTE_MS / Math.max(config.containerMaxPerMinute, 1)
+      if (sleepMs >= SLEEP_MS_MIN) {
+        yield Math.ceil(sleepMs)
+        sleepMs = 0
+      }
+      if (batch.count >= batch.countMax || batch.bytes >= BATCH_BYTES_MAX) batch = yield* this.batchAfter(batch)
+      const nowMs = clock.monotonicMs()
+      if (nowMs < recountMs) continue
+      // This search only counts the backlog. A pass that started over might never reach its last nodes.
+      yield* this.search(beganMs)
+      recountMs = this.recountTime(nowMs)
+    }
+    // The next search must not find the same nodes.
+    if (batch.count > 0) yield* this.untilApplied()
+    return count
+  }
+
+  /** When to count the backlog again, after a search from `searchMs` until now. Counting gets a tenth of the time at most. */
+  private recountTime(searchMs: number): number {
+    const nowMs = this.parts.runtime.clock.monotonicMs()
+    return nowMs + Math.max(this.parts.config.containerCheckIntervalMs, RECOUNT_MS_MIN, 10 * (nowMs - searchMs))
+  }
+
+  private submit(node: number, batch: Batch): void {
+    const { database, runtime, writes } = this.parts
+    const path = utf8Bytes(database.tree.path(node))
+    const mzxid = database.tree.nodes.getNumber(node, NodeField.MZXID)
+    writes.submitDeleteContainer(path, mzxid, runtime.clock.nowMs(), runtime.clock.monotonicMs())
+    batch.count++
+    batch.bytes += path.length
+  }
+
+  private *batchAfter(batch: Batch): Work<Batch> {
+    yield* this.untilApplied()
+    const population = populationOf(this.parts.database.tree)
+    const createdCount = Math.max(0, population - batch.population + batch.count)
+    return { countMax: Math.min(BATCH_MIN + 2 * createdCount, BATCH_MAX), population, count: 0, bytes: 0 }
+  }
+
+  private *untilApplied(): Work<void> {
+    let isApplied = false
+    this.parts.writes.whenApplied(() => (isApplied = true))
+    while (!isApplied) yield 1
   }
 
   /**
-   * Searches in steps, because there may be millions of nodes. Stops when it has found as many as can be deleted before the next
-   * search.
+   * Searches in steps, because there may be millions of nodes. The due nodes are a backlog if the pass that began at `beganMs` cannot
+   * delete them within its interval, or within a minute if that is longer.
    */
-  private *search(): Generator<undefined, Candidate[], boolean> {
-    const { config, database, runtime } = this.parts
-    const { tree } = database
-    const dueMax = Math.max(DUE_MIN, (config.containerMaxPerMinute * config.containerCheckIntervalMs) / MINUTE_MS)
-    const due: Candidate[] = []
+  private *search(beganMs: number): Work<NodeSet> {
+    const { config, database, metrics, runtime } = this.parts
+    const due = new NodeSet()
     const nowMs = runtime.clock.nowMs()
     let count = 0
-    for (const node of reapableNodes(tree)) {
-      if (this.isDue(node, nowMs)) due.push({ node, mzxid: tree.nodes.getNumber(node, NodeField.MZXID) })
-      if (due.length >= dueMax) break
+    for (const node of reapableNodes(database.tree)) {
+      if (this.isDue(node, nowMs)) due.add(node)
       if (++count % NODES_PER_STEP === 0) yield
     }
+    const passMs = runtime.clock.monotonicMs() - beganMs + (due.size * MINUTE_MS) / config.containerMaxPerMinute
+    metrics.containerBacklog = passMs > Math.max(config.containerCheckIntervalMs, MINUTE_MS) ? due.size : 0
     return due
   }
 
-  /** Clients may have used, changed or deleted the node since the search. */
-  private isStillDue({ node, mzxid }: Candidate): boolean {
+  /** Clients may have used, changed or deleted the node since the search, and another node may have its number. */
+  private isStillDue(node: number, searchedZxid: number): boolean {
     const { tree } = this.parts.database
     const isKnown = tree.containers.has(node) || tree.ttlNodes.has(node)
-    return isKnown && tree.nodes.getNumber(node, NodeField.MZXID) === mzxid && this.isDue(node, this.parts.runtime.clock.nowMs())
+    return (
+      isKnown && tree.nodes.getNumber(node, NodeField.MZXID) <= searchedZxid && this.isDue(node, this.parts.runtime.clock.nowMs())
+    )
   }
 
   private isDue(node: number, nowMs: number): boolean {
@@ -106,6 +188,10 @@ export class ContainerReaper {
     const neverUsedIntervalMs = this.parts.config.containerMaxNeverUsedIntervalMs
     return neverUsedIntervalMs !== 0 && nowMs - nodes.getNumber(node, NodeField.MTIME) > neverUsedIntervalMs
   }
+}
+
+function populationOf({ containers, ttlNodes }: DataTree): number {
+  return containers.size + ttlNodes.size
 }
 
 /** Yields the containers, then the TTL nodes. Clients may create and delete nodes during the iteration. */

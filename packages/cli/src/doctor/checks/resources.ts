@@ -56,3 +56,22 @@ export function checkConnections(facts: EnsembleFacts): readonly Finding[] {
 function percent(share: number): string {
   return `${Math.round(share * 100)} %`
 }
+
+/** Only a leader or a standalone server deletes such nodes, so at most one member has a backlog. */
+export function checkContainers(facts: EnsembleFacts): readonly Finding[] {
+  return diagnosed(facts)
+    .filter(({ diagnosis }) => (diagnosis.container_backlog ?? 0) > 0)
+    .map(({ diagnosis: { container_backlog: count, container_max_per_minute: limit = null } }) => ({
+      severity: 'warning',
+      problem: `${count} empty containers and expired TTL nodes wait for their deletion.`,
+      meaning: 'They use memory, and TTL nodes outlive their time. Each lock with a new name leaves a container.',
+      remedy:
+        limit === null
+          ? 'Check the speed of the disks, and find the clients that create them with tskeeper top.'
+          : `Remove or raise znode.container.maxPerMinute, which is ${limit}, on all members.`,
+    }))
+}
+
+export function isBacklogKnown(facts: EnsembleFacts): boolean {
+  return diagnosed(facts).every(({ diagnosis }) => diagnosis.container_backlog !== undefined)
+}

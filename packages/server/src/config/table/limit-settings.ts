@@ -205,10 +205,10 @@ export const limitSettings: ConfigSection = {
     setting(
       'znode.container.maxPerMinute',
       'integer',
-      'Maximum number of containers and TTL nodes that the server deletes per minute.',
+      'Maximum number of containers and TTL nodes that the server [deletes](limits.md#containers-and-ttl-nodes) per minute.',
       {
         property: 'znode.container.maxPerMinute',
-        default: '10000',
+        defaultNote: 'no limit',
         unit: 'znodes',
         min: 1,
         importance: 'must',

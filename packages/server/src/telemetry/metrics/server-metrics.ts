@@ -308,6 +308,8 @@ export class ServerMetrics {
   readonly stateObserver: StateObserver | null
   /** Null unless `top` is measuring. */
   pathSampler: PathSampler | null = null
+  /** The containers and TTL nodes that were due at the last count, or 0 if their deletion keeps up. */
+  containerBacklog = 0
 
   constructor(slowRequests: SlowRequests | null = null, runtime: ObservedRuntime | null = null) {
     this.slowRequests = slowRequests

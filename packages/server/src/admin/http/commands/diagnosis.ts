@@ -66,6 +66,8 @@ export const diagnosis: Command = defineCommand(
       children: childCount,
       bytes: replyBytes,
     })),
+    container_backlog: view.metrics.containerBacklog,
+    container_max_per_minute: Number.isFinite(config.containerMaxPerMinute) ? config.containerMaxPerMinute : null,
     ...usageOf(view),
   }),
   { isAlwaysReady: true },

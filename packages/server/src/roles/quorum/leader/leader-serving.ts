@@ -111,7 +111,14 @@ export class LeaderServing {
         config.quorum.areLocalSessionsEnabled && BigInt.asUintN(64, sessionId) >> 56n !== BigInt(idByteOf(parts.serverId)),
       onTouched: () => stack.sessions.reschedule(),
     })
-    this.reaper = new ContainerReaper({ database: replica.database, writes: pipeline, runtime, logger: parts.logger, config })
+    this.reaper = new ContainerReaper({
+      database: replica.database,
+      writes: pipeline,
+      runtime,
+      logger: parts.logger,
+      metrics,
+      config,
+    })
   }
 
   /** Applies and answers all transactions up to `zxid`. */
