@@ -289,7 +289,7 @@ test.each(WITH_MISHAPS)('a run that `lock --once-per` of %s has recorded uses up
 test.each(WITH_MISHAPS)('an empty claim of %s holds its job until it is gone', async (format) => {
   await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
-  const claim = `/full/taken/${await zk.children('/full/taken')}`
+  const claim = `/full/taken/${(await zk.children('/full/taken')).join()}`
   expect((await zk.get(claim)).text()).toBe('')
   const queue = new FifoQueue(zk, '/full')
   expect(decodeText((await queue.take()).data)).toBe('free')

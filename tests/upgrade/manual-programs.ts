@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { compileFunction } from 'node:vm'
 import type { ZooKeeper } from '@tskeeper/client'
 import { transformSync } from 'esbuild'
 import type { Libraries } from './releases.ts'
@@ -94,7 +95,10 @@ export class Instance {
       zk,
       shutdown,
     }
-    new Function(...Object.keys(scope), code)(...Object.values(scope)).then(
+    compileFunction(
+      code,
+      Object.keys(scope),
+    )(...Object.values(scope)).then(
       () => (this.state = 'returned'),
       (error: unknown) => (this.state = Object(error).code ?? String(error)),
     )

@@ -96,7 +96,7 @@ class Deployment {
     this.start(this.proxy.port)
     await until(
       () => this.tasksOf(0) === (this.program.slots ?? 1),
-      () => `the start of ${this.program.block} (${this.states})`,
+      () => `the start of ${this.program.block[1]} (${this.states})`,
       PATIENCE_MS,
     )
   }
@@ -167,7 +167,7 @@ function ignoring(code: string): (error: { readonly code?: string }) => undefine
 interface Trial {
   /** Takes a step on both releases. */
   readonly both: (step: (deployment: Deployment) => unknown) => Promise<unknown>
-  readonly compare: (outcome: string, read: (deployment: Deployment) => unknown) => Promise<void>
+  readonly compare: (outcome: string, read: (deployment: Deployment) => string | number | boolean) => Promise<void>
 }
 
 /** The servers refuse requests for a while. Meanwhile a second instance starts, and the first finishes its tasks. */
@@ -254,7 +254,7 @@ async function differences(older: string, newer: string, known: readonly string[
       await both((each) => each.open())
       await mishap({ both, compare })
     } catch (error) {
-      found.push(`${name}: ${error}`)
+      found.push(`${name}: ${String(error)}`)
     } finally {
       await both((each) => each.close())
     }

@@ -68,5 +68,5 @@ test.each(VERSIONS)('a schedule with jitter runs each period once, in turns with
       { signal: shutdown.signal },
     )
   }
-  expect(periods.map((period) => period - Number(periods[0]))).toEqual(Array.from({ length: 16 }, (_, index) => index))
+  expect(periods.map((period) => period - Number(periods.at(0)))).toEqual(Array.from({ length: 16 }, (_, index) => index))
 })

@@ -230,13 +230,14 @@ export class Partitioner {
   /** Warns unless the result is disposed of soon after the signal is aborted. */
   #warnIfSlow(shard: string, signal: AbortSignal): Disposable {
     const settled = new AbortController()
-    const stop = whenAborted(signal, async () => {
+    const warnLater = async (): Promise<void> => {
       await idle(this.#zk, HANDOVER_MS, settled.signal)
       if (settled.signal.aborted || isFinal(this.#zk)) return
       loggerOf(this.#zk).warn(
         `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
       )
-    })
+    }
+    const stop = whenAborted(signal, () => void warnLater())
     return {
       [Symbol.dispose]: () => {
         stop()

@@ -46,7 +46,7 @@ class Fleet {
   }
 
   pick<T>(values: readonly T[]): T {
-    return values[Math.floor(this.random.next() * values.length)] as T
+    return values.at(this.random.below(values.length)) as T
   }
 
   /** Each mishap, `count` times. */
@@ -57,7 +57,7 @@ class Fleet {
 
   /** Strikes the oldest instance, and waits for the takeover. A frozen instance stays so until `replace`. */
   async strike(mishap: Mishap): Promise<void> {
-    const [machine, shutdown] = [...this.instances][0] as [Machine, AbortController]
+    const [machine, shutdown] = [...this.instances].at(0) as [Machine, AbortController]
     this.instances.delete(machine)
     if (mishap === 'deploy') {
       machine.after(0, () => shutdown.abort())
@@ -146,7 +146,7 @@ test('a failing shard restarts after growing delays with a new token, and distur
   const bad = starts.filter(({ shard }) => shard === 'bad')
   expect(bad.map(({ signal }) => signal.aborted)).toEqual([true, true, true, true, false])
   expect(new Set(bad.map(({ token }) => token)).size).toBe(5)
-  expect(Number(bad[4]?.atMs) - Number(bad[3]?.atMs)).toBeGreaterThan(4_000)
+  expect(Number(bad.at(4)?.atMs) - Number(bad.at(3)?.atMs)).toBeGreaterThan(4_000)
   expect(starts.filter(({ shard }) => shard === 'good').map(({ signal }) => signal.aborted)).toEqual([false])
   expect(fleet.site.errors).toEqual(Array(4).fill('the work on the shard bad of /mails failed, and restarts'))
 })
