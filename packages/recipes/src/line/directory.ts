@@ -61,13 +61,32 @@ export async function inDirectory<T>(
 ): Promise<T> {
   for (let isNew = false; ; isNew = true) {
     try {
-      const created = await create()
-      if (isNew && directory !== '') void pinIfWritten(zk, directory, acl)
-      return created
+      if (isNew) await ensureDirectory(zk, directory, acl, signal)
+      try {
+        const created = await create()
+        if (isNew && directory !== '') void pinIfWritten(zk, directory, acl)
+        return created
+      } catch (error) {
+        if (!isZooKeeperError(error, 'NO_NODE')) throw error
+      }
     } catch (error) {
-      if (!isZooKeeperError(error, 'NO_NODE')) throw error
-      await ensureDirectory(zk, directory, acl, signal)
+      if (isNew && directory !== '' && signal?.aborted === true) void markUsed(zk, directory, acl)
+      throw error
     }
+  }
+}
+
+/**
+ * Gives the new directory of a cancelled call a child for one transaction, because servers keep a container that never had one.
+ * Deleting the directory instead could hit a persistent node that another client has created.
+ */
+async function markUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+  const child = childPath(path, PIN)
+  try {
+    // The check spares a container that holds a value.
+    await zk.transaction().check(path, 0).create(child, '', { acl }).delete(child).commit({ retry: retries.none })
+  } catch (error) {
+    loggerOf(zk).debug('could not mark the directory of a cancelled call as used', { path, error })
   }
 }
 

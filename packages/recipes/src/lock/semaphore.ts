@@ -1,7 +1,7 @@
 import { type DataInput, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { ASKS, acquiringWith, checkRecipe, checks, count, keptData, LINE_TABLE, rules, waitingWith } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, ensureDirectory, listDirectory } from '../line/directory.ts'
+import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import { isKazoo, KAZOO_LOCK, type LayoutOptions, LEASE, LEASES, LINE_KINDS, SOLE_LEASE } from '../line/layout.ts'
 import {
   isPlaceLost,
@@ -124,7 +124,6 @@ export class Semaphore {
       if (turn === null) return null
       await using _ = forThisBlock(turn, signal)
       if ((await this.#countTaken(signal)) + permits > this.permitsMax) return null
-      await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
       return await this.#takeAll(permits, turn.signal, signal).catch((error: unknown) => {
         if (error instanceof PlaceLostError) return null
         throw error
@@ -195,9 +194,8 @@ export class Semaphore {
     for (;;) {
       const leases = await watchChildren(this.#zk, this.#line.directory, signal)
       if (turnSignal.aborted) throw new PlaceLostError(`the internal lock of ${this.path} was lost`, { cause: turnSignal.reason })
-      if (leases === null) await ensureDirectory(this.#zk, this.#line.directory, this.#line.acl, signal)
-      else if (this.#count(leases.value) + permits <= this.permitsMax) return
-      else await firstOf(signal, [leases.changed, lost])
+      if (leases === null || this.#count(leases.value) + permits <= this.permitsMax) return
+      await firstOf(signal, [leases.changed, lost])
     }
   }
 
