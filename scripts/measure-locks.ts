@@ -13,7 +13,7 @@ const VALUE = 'x'.repeat(100)
 interface Library {
   set(name: string): Promise<unknown>
   /** Takes and releases a lock. */
-  lock(name: string): Promise<unknown>
+  lock(name: string, work?: () => Promise<unknown>): Promise<unknown>
 }
 
 interface Row {
@@ -37,6 +37,12 @@ const ROWS: readonly Row[] = [
   { title: 'one free lock, taken and released', loops: 1, step: (library) => library.lock('/locks/one') },
   { title: '64 free locks at once', loops: 64, step: (library, loop) => library.lock(`/locks/${loop}`) },
   { title: 'the same, with a new name each time', loops: 64, step: (library) => library.lock(`/orders/${orders++}`) },
+  // A lease that outlasts a turn of the event loop also watches its node.
+  {
+    title: '64 free locks, each held for one `set`',
+    loops: 64,
+    step: (library, loop) => library.lock(`/locks/${loop}`, () => library.set('/value')),
+  },
   // Each holder lines up again, so the line keeps its length.
   { title: 'handovers in a line of 10', loops: 10, step: (library) => library.lock('/lines/short'), isLine: true },
   { title: 'handovers in a line of 1,000', loops: 1_000, step: (library) => library.lock('/lines/long'), isLine: true },
@@ -98,8 +104,9 @@ function cellsOf(runs: readonly Run[]): string[] {
 function ourLibrary(zk: ZooKeeper): Library {
   return {
     set: (name) => zk.set(name, VALUE),
-    async lock(name) {
+    async lock(name, work) {
       const lease = await new Lock(zk, name).acquire()
+      if (work !== undefined) await work()
       await lease.release()
     },
   }
@@ -111,9 +118,10 @@ function redisLibrary({ port, folder }: Peer): Library & Disposable {
   const redis = new Redis(port, '127.0.0.1')
   return {
     set: (name) => redis.set(name, VALUE),
-    async lock(name) {
+    async lock(name, work) {
       const mutex = new Mutex(redis, name)
       await mutex.acquire()
+      if (work !== undefined) await work()
       await mutex.release()
     },
     [Symbol.dispose]: () => redis.disconnect(),

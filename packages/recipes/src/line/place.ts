@@ -131,13 +131,12 @@ export async function findObstacle(place: Place, blocker: Blocker, signal: Abort
   const { zk, options, listing } = place
   place.listing = null
   // A list with the new node has all nodes ahead of it. One without it proves nothing: the create may have been sent again.
-  const early = listing ? surveyLine(place, await unlessAborted(signal, listing)) : null
-  const survey = early ?? surveyLine(place, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
+  const early = listing ? surveyLine(place, blocker, await unlessAborted(signal, listing)) : null
+  const survey = early ?? surveyLine(place, blocker, await persevere(zk, signal, () => childrenOrNone(zk, options.directory)))
   if (survey === null) throw new PlaceLostError(`${place.path} was deleted`)
-  const { names, ahead, strangers } = survey
-  const before = ahead ?? (await sortedAhead(place, names, signal))
-  const obstacle = ahead === null ? (before.findLast(({ kind }) => blocker(kind)) ?? null) : nearest(ahead, blocker)
-  if (obstacle !== null) warnOfOwnNode(place, before, obstacle)
+  const { names, nearest, isDecided, strangers } = survey
+  const obstacle = isDecided ? nearest : await sortedObstacle(place, blocker, names, signal)
+  if (obstacle !== null) warnOfOwnNode(place, names, obstacle)
   else if (options.kinds === LINE_KINDS && strangers.length > 0) {
     const permits = strangers.includes(LEASES) ? await readableNames(zk, childPath(options.directory, LEASES), signal) : []
     warnOfRivals(zk, options.directory, [...strangers, ...permits], [SOLE_LEASE])
@@ -147,44 +146,49 @@ export async function findObstacle(place: Place, blocker: Blocker, signal: Abort
 
 interface Survey {
   readonly names: readonly string[]
-  /** The nodes ahead of the place, in no order. Null if their numbers do not decide that: see `sortLine`. */
-  readonly ahead: readonly SequentialName[] | null
-  /** The names that do not belong to the line. */
+  /** The nearest blocking node with a lower number. */
+  readonly nearest: SequentialName | null
+  /** False if the numbers alone do not give the order: see `sortLine`. */
+  readonly isDecided: boolean
+  /** The names that do not belong to the line. Complete only if there is no obstacle. */
   readonly strangers: readonly string[]
 }
 
 /** Null if the place is not among the names. Takes one pass: sorting a long line would cost more than the rest of a handover. */
-function surveyLine(place: Place, names: readonly string[]): Survey | null {
+function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): Survey | null {
   const { kinds } = place.options
   const own = parseSequentialName(place.name, kinds)?.sequence ?? SEQUENCE_MAX
-  const ahead: SequentialName[] = []
   const strangers: string[] = []
+  let nearest: SequentialName | null = null
+  let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
   let isDecided = own >= 0 && own < SEQUENCE_MAX
   for (const name of names) {
     const entry = parseSequentialName(name, kinds)
-    if (entry === null) strangers.push(name)
-    else if (compareSequence(entry.sequence, own) < 0) ahead.push(entry)
-    else if (entry.sequence !== own) continue
-    else if (name === place.name) isThere = true
-    else isDecided = false
+    if (entry === null) {
+      strangers.push(name)
+      continue
+    }
+    const distance = compareSequence(own, entry.sequence)
+    if (distance === 0 && name === place.name) isThere = true
+    else if (distance === 0) isDecided = false
+    else if (distance > 0 && distance < nearestDistance && blocker(entry.kind)) [nearest, nearestDistance] = [entry, distance]
+    // No node can be nearer. tskeeper's servers list the newest first, so a client that has just joined stops here at once.
+    if (isThere && isDecided && nearestDistance === 1) break
   }
-  return isThere ? { names, ahead: isDecided ? ahead : null, strangers } : null
+  return isThere ? { names, nearest, isDecided, strangers } : null
 }
 
-function nearest(ahead: readonly SequentialName[], blocker: Blocker): SequentialName | null {
-  let found: SequentialName | null = null
-  for (const entry of ahead) {
-    if ((found === null || compareSequence(entry.sequence, found.sequence) > 0) && blocker(entry.kind)) found = entry
-  }
-  return found
-}
-
-async function sortedAhead(place: Place, names: readonly string[], signal: AbortSignal | null): Promise<SequentialName[]> {
+async function sortedObstacle(
+  place: Place,
+  blocker: Blocker,
+  names: readonly string[],
+  signal: AbortSignal | null,
+): Promise<SequentialName | null> {
   const line = await sortLine(place.zk, place.options, names, signal)
   const index = line.findIndex((entry) => entry.name === place.name)
   if (index < 0) throw new PlaceLostError(`${place.path} was deleted`)
-  return line.slice(0, index)
+  return line.slice(0, index).findLast(({ kind }) => blocker(kind)) ?? null
 }
 
 /** The names of a client's nodes in shared lines, by recipe. The names contain a UUID, so they are unique across paths. */
@@ -205,11 +209,14 @@ function ownNames(zk: ZooKeeper, recipe: string): Set<string> {
 }
 
 /** Warns if the client stands behind its own node of another recipe. Before 0.3.0 most such recipes did not exclude each other. */
-function warnOfOwnNode({ zk, options }: Place, ahead: readonly SequentialName[], obstacle: SequentialName): void {
+function warnOfOwnNode({ zk, options }: Place, names: readonly string[], obstacle: SequentialName): void {
   if (options.recipe === undefined) return
-  const blocks = (names: ReadonlySet<string>): boolean =>
-    names.size > 0 && ahead.some(({ name, sequence }) => names.has(name) && compareSequence(sequence, obstacle.sequence) <= 0)
-  const other = [...ownRecipes(zk)].find(([recipe, names]) => recipe !== options.recipe && blocks(names))?.[0]
+  const isAhead = (name: string): boolean => {
+    const entry = parseSequentialName(name, options.kinds)
+    return entry !== null && compareSequence(entry.sequence, obstacle.sequence) <= 0
+  }
+  const blocks = (own: ReadonlySet<string>): boolean => own.size > 0 && names.some((name) => own.has(name) && isAhead(name))
+  const other = [...ownRecipes(zk)].find(([recipe, own]) => recipe !== options.recipe && blocks(own))?.[0]
   if (other === undefined) return
   const message = `the ${options.recipe} at ${options.directory} waits for this client's own node of a ${other}: locks and elections on one path exclude each other, so give each a path of its own`
   checks.warn(message, zk)

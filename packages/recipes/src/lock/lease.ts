@@ -115,7 +115,12 @@ export class NodeLease implements Lease {
       onDoubt: (reason) => lease.#lose(reason),
       onEnd: (reason) => lease.#lose(reason),
     })
-    lease.#guard(changed).catch((error: unknown) => lease.#lose(asLoss(error, place)))
+    const guard = (): void => {
+      if (!lease.isOver) lease.#guard().catch((error: unknown) => lease.#lose(asLoss(error, place)))
+    }
+    // Requests leave at the end of the event loop's turn anyway, and a lease that is released by then needs no watch.
+    if (changed === null) place.zk.runtime.timers.soon(guard)
+    else void changed.then(guard)
     return lease
   }
 
@@ -210,8 +215,7 @@ export class NodeLease implements Lease {
   }
 
   /** Watches the lease's node, because an operator may delete it. */
-  async #guard(changed: Promise<void> | null): Promise<void> {
-    if (changed !== null) await changed
+  async #guard(): Promise<void> {
     const { zk, path, czxid } = this.#place
     let wake = (): void => {}
     const watch = (): void => wake()

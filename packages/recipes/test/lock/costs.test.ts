@@ -39,7 +39,17 @@ test('a free lock takes one round trip, and its release another', async () => {
   await using world = await World.start({})
   const [zk, trips] = await traced(world)
   await zk.create('/lock')
-  expect(await trips.of(() => use(zk, '/lock'))).toEqual(['create getChildren', 'getData delete'])
+  expect(await trips.of(() => use(zk, '/lock'))).toEqual(['create getChildren', 'delete'])
+})
+
+test('a holder that waits for anything also watches its node, even if it has not read its signal yet', async () => {
+  await using world = await World.start({})
+  const [zk, trips] = await traced(world)
+  const lease = await new Lock(zk, '/lock').acquire()
+  expect(await trips.of(() => zk.delete(lease.path))).toEqual(['delete getData'])
+  await zk.sync()
+  await zk.sync()
+  expect(lease.signal.reason).toMatchObject({ code: 'NO_NODE' })
 })
 
 test('after the first new name, the next ones take no more round trips than a free lock', async () => {
@@ -48,13 +58,13 @@ test('after the first new name, the next ones take no more round trips than a fr
   await use(zk, '/orders/1')
   const [first, ...rest] = await trips.of(() => use(zk, '/orders/2'))
   // Nothing waits for the `exists`, which may leave before or after the list arrives.
-  expect([first, rest.join(' ')]).toEqual(['create create getChildren', 'exists getData delete'])
+  expect([first, rest.join(' ')]).toEqual(['create create getChildren', 'exists delete'])
   expect(await zk.isContainer('/orders/2')).toBe(true)
-  expect(await trips.of(() => use(zk, '/orders/1'))).toEqual(['create create getChildren', 'getData delete'])
-  expect(await trips.of(() => use(zk, '/orders/2'))).toEqual(['create getChildren', 'getData delete'])
+  expect(await trips.of(() => use(zk, '/orders/1'))).toEqual(['create create getChildren', 'delete'])
+  expect(await trips.of(() => use(zk, '/orders/2'))).toEqual(['create getChildren', 'delete'])
 })
 
-test.each([10, 200])('a handover in a line of %i takes three requests', async (length) => {
+test.each([10, 200])('a handover in a line of %i takes two requests', async (length) => {
   await using world = await World.start({})
   const [zk, trips] = await traced(world)
   const held = await new Lock(await world.client(), '/lock').acquire()
@@ -62,7 +72,7 @@ test.each([10, 200])('a handover in a line of %i takes three requests', async (l
   await until(() => trips.list.flat().length === 3 * length)
   await zk.sync()
   const requests = await trips.of(() => Promise.all([held.release(), ...waiters]))
-  expect(requests).toEqual(waiters.flatMap(() => ['getChildren', 'getData delete']))
+  expect(requests.join(' ')).toBe(waiters.map(() => 'getChildren delete').join(' '))
 })
 
 const CREATE_CONTAINER = 19
