@@ -51,7 +51,7 @@ function viewing(
   }
 }
 
-function queueing<Queue extends recipes.TakeSide>(
+function queueing<Queue extends Pick<recipes.FifoQueue, 'process'>>(
   make: (zk: ZooKeeper, path: string) => Queue,
   put: (queue: Queue) => Promise<unknown>,
 ): Use {

@@ -25,6 +25,7 @@ export interface WaitOptions {
  *
  * Any other value is ignored, so that a bound method can be an event listener or a callback of `then`.
  */
+// oxlint-disable-next-line typescript/no-generated-empty-object-type -- `unknown` would hide the options from editors.
 export type CleanupOptions = WaitOptions | NonNullable<unknown> | null | undefined
 
 /** The combined signal of one call. Dispose of it to remove its timer and listener. */
