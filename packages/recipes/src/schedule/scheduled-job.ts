@@ -280,7 +280,8 @@ export class ScheduledJob {
     // Like a new job, a changed schedule owes no periods from the time before it existed.
     const beginMs = Math.min(nowMs, (nextMs ?? Number.POSITIVE_INFINITY) - 1)
     if (lastMs >= beginMs) {
-      if (firstMs < lastMs) await record(timeMs, Math.max(dueMs, beginMs))
+      // A period that fails must be in the record, or its retry would find the schedule changed again and skip it.
+      if (firstMs < lastMs || this.#makesUp) await record(timeMs, Math.max(dueMs, beginMs))
       return { timeMs, nextMs: Math.max(dueMs, beginMs) }
     }
     this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)

@@ -177,3 +177,10 @@ test('a schedule with jitter that moves to an earlier hour of today first runs t
   expect(await visit(site, 12, { schedule: daily(10), missed: 'make-up' })).toEqual([])
   expect(await visit(site, 35, { schedule: daily(10), missed: 'make-up' })).toEqual([expect.closeTo(34, 1)])
 })
+
+test('make-up repeats the first period of a changed schedule if it fails', async () => {
+  const [site, missed] = [new Site(1), 'make-up' as const]
+  await visit(site, 0.5, { schedule: 24 * HOUR_MS, missed })
+  const handler = vi.fn().mockRejectedValueOnce(new Error('bad luck'))
+  expect(await visit(site, 1 - SHORTLY, { schedule: HOUR_MS, missed, handler })).toEqual([1, 1])
+})
