@@ -24,6 +24,10 @@ export class Backlog {
     return this.#retries.first?.retryAtMs ?? Number.POSITIVE_INFINITY
   }
 
+  has(name: string): boolean {
+    return this.#byName.has(name)
+  }
+
   /** All entries, in no particular order. */
   all(): Iterable<EntryName> {
     return this.#byName.values()

@@ -32,9 +32,10 @@ export interface ProcessOptions {
    * With an `attemptsMax` of 2 or more, a job that crashes its process must not use up the attempts of others. So this applies
    * to a job that was *interrupted*: an attempt had no result, as after a crash or a `release`.
    *
-   * - It runs beside other jobs, but not beside a last attempt in any queue of the same client.
+   * - It runs beside other jobs, but not beside a last attempt of this call.
    * - After its second interruption, and on its last attempt, it is isolated: this call starts no other job meanwhile, and the
-   *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs.
+   *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs, and for the
+   *   client's other interrupted jobs.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
@@ -63,7 +64,7 @@ export interface Slots {
 interface Source<T> {
   readonly path: string
   readonly attemptsMax: number
-  /** Waits for entries. Returns none if the first is a suspect that waits for the consumer's running jobs. */
+  /** Waits for entries. Returns none if isolation makes them wait for running jobs. */
   take(slots: Slots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
   giveBack(entry: TakenEntry): Promise<void>
@@ -72,7 +73,7 @@ interface Source<T> {
   decode(data: Uint8Array): T
 }
 
-/** How often a consumer that waits to run a suspect checks whether another one has taken it. */
+/** How often a consumer that isolation keeps waiting looks at the queue. */
 const LOOK_AGAIN_MS = 500
 /** Handlers that keep the event loop busy for longer than this start one by one, so that pings and acknowledgements get out. */
 const BLOCKING_MS = 100

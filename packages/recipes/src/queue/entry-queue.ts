@@ -30,7 +30,7 @@ const REFUSALS_COUNTED_MAX = 6
 
 const ONE_SLOT: Slots = { free: 1, isolation: null }
 
-/** Claimed entries. There are none if the first is a suspect that waits for the consumer's running jobs. */
+/** Claimed entries. There are none if isolation makes the consumer wait, which it must not do in line. */
 type Batch = readonly TakenEntry[]
 
 /** The result of one try: a batch, the time at which the next entry is due, or null if another try may succeed. */
@@ -161,9 +161,10 @@ export class EntryQueue<T = never> {
   /** Waits for entries. Idle clients wait in line, so that a new entry wakes only one. So do the losers of a race for an entry. */
   async #take(slots: Slots, signal: AbortSignal): Promise<Batch> {
     for (let refusals = 0, standstills = 0, zxids = ''; ; ) {
+      const { isCrowded } = this.#line
       let hasPolled = false
       try {
-        const outcome = this.#line.isCrowded ? 0 : await this.#tryNow(slots, signal)
+        const outcome = isCrowded ? 0 : await this.#tryNow(slots, signal)
         if (outcome === null) continue
         if (typeof outcome !== 'number') return outcome
         hasPolled = true
@@ -175,7 +176,8 @@ export class EntryQueue<T = never> {
           continue
         }
       } catch (error) {
-        if (!isOutOfRoom(error)) throw error
+        // The loser of a race can do without the permission to line up.
+        if (!isOutOfRoom(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
         // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
         if (!hasPolled) {
           const claims = await unlessAborted(signal, claimsAround(this.zk, this.path))
@@ -196,7 +198,7 @@ export class EntryQueue<T = never> {
   }
 
   async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
-    const errand = { acl: this.#acl, readCount: slots.isolation === null ? 1 : 2, hasWork: this.#workProbe(slots, signal) }
+    const errand = { acl: this.#acl, readCount: slots.isolation === null ? 1 : 2, hasWork: this.#workProbe(signal) }
     using waiter = await this.#line.join(errand, signal)
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
       const outcome = await (turn === 'first'
@@ -208,19 +210,21 @@ export class EntryQueue<T = never> {
     return null
   }
 
-  /** Returns a cheap check whether an entry waits. It lists the queue only if that has more entries than claims, and has changed. */
-  #workProbe({ isolation }: Slots, signal: AbortSignal): () => Promise<boolean> {
-    const statOf = (path: string) => persevere(this.zk, signal, () => this.zk.exists(path))
-    let known = { zxids: '', nextMs: 0 }
+  /** Returns a cheap check whether an entry waits. It lists the queue only if the number of unclaimed entries changes, or one is due. */
+  #workProbe(signal: AbortSignal): () => Promise<boolean> {
+    const countOf = async (path: string) => (await persevere(this.zk, signal, () => this.zk.exists(path)))?.numChildren ?? 0
+    let [delayedCount, dueMs] = [0, 0]
     const probe = async (): Promise<boolean> => {
-      const entries = await statOf(this.#entries)
-      if (entries === null || entries.numChildren === 0) return false
-      const claims = await statOf(this.#claims)
-      const zxids = `${entries.pzxid} ${claims?.pzxid}`
-      if (entries.numChildren === claims?.numChildren) return false
-      if (zxids === known.zxids && this.zk.runtime.clock.nowMs() < known.nextMs) return false
-      const { names, nextMs } = this.#picker.pick(await this.look(signal), 1, isolation)
-      if (names.length === 0) known = { zxids, nextMs }
+      const count = await countOf(this.#entries)
+      if (count === 0) {
+        dueMs = 0
+        return false
+      }
+      if (this.zk.runtime.clock.nowMs() < dueMs && count - (await countOf(this.#claims)) === delayedCount) return false
+      const [backlog, claims] = await this.look(signal)
+      const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
+      delayedCount = backlog.size - (claims?.length ?? 0)
+      dueMs = names.length === 0 ? nextMs : 0
       return names.length > 0
     }
     // Only the first waiter fails if a permission is withdrawn for a while.
@@ -248,8 +252,8 @@ export class EntryQueue<T = never> {
 
   /** Tries once to claim the first entries that are due. */
   async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
-    const { names: due, nextMs } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
-    if (due.length === 0) return nextMs
+    const { names: due, nextMs, hasDeferred } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
+    if (due.length === 0) return hasDeferred ? [] : nextMs
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
     if (look[1] === null) await ensureDirectory(this.zk, this.#claims, this.#acl, signal).catch(() => signal.throwIfAborted())
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
@@ -264,7 +268,7 @@ export class EntryQueue<T = never> {
       const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
       if (wonCount === 0) this.#line.isCrowded = true
-      else this.#picker.noteClaim()
+      else this.#picker.noteClaims(names)
       held = await this.#claimer.stillHeld(entries, signal)
     } finally {
       if (held.length === 0) isolation?.withdraw()

@@ -1,8 +1,10 @@
 // Keeps a job that crashes its process from using up the attempts of other jobs. Only queues with `attemptsMax` need this.
 //
 // A job is *interrupted* if an attempt had no result. Usually its worker was killed for another reason, so it runs like any other
-// job, except that it shares no client with another job's last attempt. It becomes a *suspect* with its second interruption, or
-// on its own last attempt. A client runs one suspect at a time, and that suspect's consumer starts nothing else meanwhile.
+// job, except beside a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own last
+// attempt. A client runs one suspect at a time, and that suspect's consumer starts nothing else meanwhile.
+//
+// Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
@@ -12,8 +14,6 @@ import type { EntryName } from './entry-name.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const ALONE_MS_MAX = 300_000
-/** How long a deferred job stays next after its consumer has last asked for it. Another client may have taken it. */
-const NEXT_MS = 1_000
 
 interface Risk {
   readonly name: string
@@ -27,14 +27,8 @@ interface Job extends Risk {
   untilMs: number
 }
 
-interface Neighbours {
-  /** The interrupted jobs and last attempts that a client claims or runs, in all its queues. */
-  readonly risky: Set<Job>
-  /** The job that was deferred first. Jobs that would defer it again wait, so that it does not starve. */
-  next: Job | null
-}
-
-const neighboursOfClient = new WeakMap<ZooKeeper, Neighbours>()
+/** The interrupted jobs that each client claims or runs, in all its queues. */
+const interruptedOfClient = new WeakMap<ZooKeeper, Set<Job>>()
 
 function conflict(one: Risk, other: Risk): boolean {
   return (one.isInterrupted && other.isLast) || (one.isLast && other.isInterrupted) || (one.isSuspect && other.isSuspect)
@@ -45,35 +39,36 @@ export class Isolation {
   readonly #clock: ZooKeeper['runtime']['clock']
   readonly #attemptsMax: number
   readonly #aloneMsMax: number
-  readonly #neighbours: Neighbours
+  readonly #interrupted: Set<Job>
   readonly #admitted = new Map<string, Job>()
   readonly #running = new Set<Job>()
-  /** The interruptions of deferred jobs, which saves reading them at each look. */
-  readonly #interruptions = new Map<string, number>()
+  /** The interrupted jobs that had to wait. Their names alone do not tell that. */
+  readonly #deferred = new Map<string, Risk>()
 
   constructor(zk: ZooKeeper, attemptsMax: number, hasTimeLimit: boolean) {
     this.#clock = zk.runtime.clock
     this.#attemptsMax = attemptsMax
     this.#aloneMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : ALONE_MS_MAX
-    this.#neighbours = neighboursOfClient.get(rootOf(zk)) ?? { risky: new Set(), next: null }
-    neighboursOfClient.set(rootOf(zk), this.#neighbours)
+    this.#interrupted = interruptedOfClient.get(rootOf(zk)) ?? new Set()
+    interruptedOfClient.set(rootOf(zk), this.#interrupted)
   }
 
   /** Whether the consumer must start nothing, because it runs a suspect. */
   get runsSuspect(): boolean {
-    return this.#some(this.#neighbours.risky, (job) => job.isSuspect && this.#running.has(job))
+    return this.#some(this.#interrupted, (job) => job.isSuspect && this.#running.has(job))
   }
 
   /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */
   defers(entry: EntryName): boolean {
-    const risk = this.#riskOf(entry, this.#interruptions.get(entry.name) ?? 0)
-    if (!risk.isInterrupted && !risk.isLast) return false
-    const [neighbours, nowMs] = [this.#neighbours, this.#clock.monotonicMs()]
-    const next = neighbours.next !== null && neighbours.next.untilMs > nowMs ? neighbours.next : null
-    const isDeferred = this.#some(neighbours.risky, (job) => conflict(job, risk))
-    if (next !== null && next.name !== entry.name) return isDeferred || conflict(next, risk)
-    if (isDeferred || next !== null) neighbours.next = { ...risk, untilMs: nowMs + NEXT_MS }
-    return isDeferred
+    const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
+    if (risk.isInterrupted) return this.#hasConflict(risk)
+    // Overlapping last attempts could otherwise defer an interrupted job forever.
+    return risk.isLast && (this.#hasConflict(risk) || [...this.#deferred.values()].some((other) => this.#hasConflict(other)))
+  }
+
+  /** Forgets the deferred jobs that other consumers have taken. */
+  keepDeferred(isWaiting: (name: string) => boolean): void {
+    for (const name of this.#deferred.keys()) if (!isWaiting(name)) this.#deferred.delete(name)
   }
 
   /**
@@ -83,15 +78,13 @@ export class Isolation {
   admit(entries: readonly EntryName[], interruptions: readonly number[]): EntryName[] | null {
     const admitted: EntryName[] = []
     for (const [index, entry] of entries.entries()) {
-      const count = interruptions[index] ?? 0
-      this.#interruptions.set(entry.name, count)
+      const job = { ...this.#riskOf(entry, interruptions[index] ?? 0), untilMs: Number.POSITIVE_INFINITY }
+      if (job.isInterrupted) this.#deferred.set(entry.name, job)
       if (this.defers(entry)) continue
-      this.#interruptions.delete(entry.name)
-      const job = { ...this.#riskOf(entry, count), untilMs: Number.POSITIVE_INFINITY }
+      this.#deferred.delete(entry.name)
       if (job.isSuspect && admitted.length > 0) break
       if (job.isSuspect && job.isLast && this.#some(this.#running, () => true)) return null
-      if (this.#neighbours.next?.name === entry.name) this.#neighbours.next = null
-      if (job.isInterrupted || job.isLast) this.#neighbours.risky.add(job)
+      if (job.isInterrupted) this.#interrupted.add(job)
       this.#admitted.set(entry.name, job)
       admitted.push(entry)
       if (job.isSuspect) break
@@ -107,15 +100,13 @@ export class Isolation {
     this.#running.add(job)
     return () => {
       this.#running.delete(job)
-      this.#neighbours.risky.delete(job)
-      // Other clients may have finished the deferred jobs.
-      if (this.#neighbours.risky.size === 0) this.#interruptions.clear()
+      this.#interrupted.delete(job)
     }
   }
 
   /** Ends the reservations of the admitted entries that have not started. */
   withdraw(): void {
-    for (const job of this.#admitted.values()) this.#neighbours.risky.delete(job)
+    for (const job of this.#admitted.values()) this.#interrupted.delete(job)
     this.#admitted.clear()
   }
 
@@ -125,6 +116,11 @@ export class Isolation {
     const isInterrupted = interruptions > 0 && attempt <= this.#attemptsMax
     const isLast = attempt === this.#attemptsMax
     return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }
+  }
+
+  #hasConflict(risk: Risk): boolean {
+    const neighbours = [this.#running, this.#admitted.values(), risk.isInterrupted ? this.#interrupted : []]
+    return neighbours.some((jobs) => this.#some(jobs, (job) => conflict(job, risk)))
   }
 
   #some(jobs: Iterable<Job>, passes: (job: Job) => boolean): boolean {

@@ -8,19 +8,28 @@ import type { Backlog } from './backlog.ts'
 import { compareEntries, type EntryName } from './entry-name.ts'
 import type { Isolation } from './isolation.ts'
 
-/** How soon a consumer asks again for an entry that isolation has deferred. */
-const DEFERRED_MS = 250
+/** The most priorities whose turns are remembered. A program may give each job another one. */
+const TURNS_MAX = 1_000
 
 /** The entries of a queue, and the names of the claimed ones. Those are null if their directory is missing. */
 export type Look = readonly [backlog: Backlog, claims: readonly string[] | null]
+
+interface Choice {
+  readonly names: readonly EntryName[]
+  /** Without names: when the next entry is due, or infinity. */
+  readonly nextMs: number
+  /** Whether isolation has kept a due entry out. */
+  readonly hasDeferred: boolean
+}
 
 export class Picker {
   readonly #zk: ZooKeeper
   readonly #isRankTime: boolean
   /** The names of the entries that had no room to move, each with the time until which this object does not take it. */
   readonly #passedOver = new Map<string, number>()
-  /** Repeaters yield until the first claim after this time. Null if they do not, and undefined before any claim. */
-  #yieldUntilMs: number | null | undefined
+  /** By priority: its repeaters yield until the first claim of that priority after this time. */
+  readonly #turns = new Map<number, number>()
+  #hasClaimed = false
 
   /** With `isRankTime`, the rank of an entry is the time from which it may be taken. */
   constructor(zk: ZooKeeper, isRankTime: boolean) {
@@ -33,18 +42,20 @@ export class Picker {
     return Math.max(entry.retryAtMs, this.#isRankTime ? entry.rank : 0)
   }
 
-  /** Up to `count` entries that are due and unclaimed. If there is none, `nextMs` tells when the next is due, or is infinite. */
-  pick([backlog, claims]: Look, count: number, isolation: Isolation | null): { names: EntryName[]; nextMs: number } {
+  /** Up to `count` entries that are due and unclaimed. */
+  pick([backlog, claims]: Look, count: number, isolation: Isolation | null): Choice {
     const [nowMs, claimed] = [this.#zk.runtime.clock.nowMs(), new Set(claims)]
     let nextMs = Number.POSITIVE_INFINITY
+    let hasDeferred = false
+    isolation?.keepDeferred((name) => backlog.has(name) && !claimed.has(name))
     const firstDue = (entries: Iterable<EntryName>, endsAtFutureRank: boolean): EntryName[] => {
       const due: EntryName[] = []
       for (const entry of entries) {
         if (claimed.has(entry.name)) continue
-        let dueMs = Math.max(this.dueMs(entry), this.#passedOver.get(entry.name) ?? 0)
-        if (dueMs <= nowMs && isolation?.defers(entry)) dueMs = nowMs + DEFERRED_MS
-        if (dueMs <= nowMs) due.push(entry)
-        else nextMs = Math.min(nextMs, dueMs)
+        const dueMs = Math.max(this.dueMs(entry), this.#passedOver.get(entry.name) ?? 0)
+        if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs)
+        else if (isolation?.defers(entry)) hasDeferred = true
+        else due.push(entry)
         if (due.length === count || (endsAtFutureRank && entry.rank > nowMs)) break
       }
       return due
@@ -55,16 +66,22 @@ export class Picker {
       { length: Math.min(count, others.length + repeaters.length) },
       () => (this.#precedes(repeaters[0], others[0]) ? repeaters : others).shift() as EntryName,
     )
-    return { names, nextMs: Math.min(nextMs, backlog.nextRetryMs) }
+    return { names, hasDeferred, nextMs: Math.min(nextMs, backlog.nextRetryMs) }
   }
 
-  noteClaim(): void {
-    if ((this.#yieldUntilMs ?? 0) <= this.#zk.runtime.clock.monotonicMs()) this.#yieldUntilMs = null
+  noteClaims(entries: readonly EntryName[]): void {
+    this.#hasClaimed = true
+    for (const entry of entries) {
+      const untilMs = this.#turns.get(this.#priorityOf(entry))
+      if (untilMs !== undefined && untilMs <= this.#zk.runtime.clock.monotonicMs()) this.#turns.delete(this.#priorityOf(entry))
+    }
   }
 
   /** Records that an attempt has left a repeater behind. */
-  noteRepeat(durationMs: number): void {
-    this.#yieldUntilMs = Math.max(this.#yieldUntilMs ?? 0, this.#zk.runtime.clock.monotonicMs() + durationMs)
+  noteRepeat(entry: EntryName, durationMs: number): void {
+    if (this.#turns.size >= TURNS_MAX) this.#turns.clear()
+    const [priority, untilMs] = [this.#priorityOf(entry), this.#zk.runtime.clock.monotonicMs() + durationMs]
+    this.#turns.set(priority, Math.max(this.#turns.get(priority) ?? 0, untilMs))
   }
 
   /** Picks only other entries for a while. */
@@ -76,9 +93,13 @@ export class Picker {
 
   #precedes(repeater: EntryName | undefined, other: EntryName | undefined): boolean {
     if (repeater === undefined || other === undefined) return other === undefined
+    const priority = this.#priorityOf(repeater)
     // A program may use a new object or process for each job, so chance decides at first.
-    if (this.#yieldUntilMs === undefined) this.#yieldUntilMs = this.#zk.runtime.random.next() < 0.5 ? 0 : null
-    const yields = this.#yieldUntilMs !== null && (this.#isRankTime || repeater.rank === other.rank)
-    return !yields && compareEntries(repeater, other) < 0
+    const yields = this.#hasClaimed ? this.#turns.has(priority) : this.#zk.runtime.random.next() < 0.5
+    return !(yields && priority === this.#priorityOf(other)) && compareEntries(repeater, other) < 0
+  }
+
+  #priorityOf({ rank }: EntryName): number {
+    return this.#isRankTime ? 0 : rank
   }
 }

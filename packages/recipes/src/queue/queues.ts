@@ -213,6 +213,7 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
  * **Traffic.** A waiting consumer that is not first checks the queue once a second, with one small request if the queue is empty.
+ * It reads the entries only if the number of unclaimed ones has changed, or one has become due.
  * Consumers that lose a race for an entry take turns in the same line, and producers with keys do so in a line of their own.
  *
  * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100

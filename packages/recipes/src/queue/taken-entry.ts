@@ -166,7 +166,8 @@ export class TakenEntry implements AsyncDisposable {
     const isLast = this.attempt >= this.#queue.attemptsMax
     const { clock } = this.#zk.runtime
     const retryAtMs = options.delayMs > 0 ? clock.nowMs() + options.delayMs : 0
-    if (isRepeater({ attempts: this.attempt, retryAtMs })) this.#queue.picker.noteRepeat(clock.monotonicMs() - this.#takenMs)
+    if (isRepeater({ attempts: this.attempt, retryAtMs }))
+      this.#queue.picker.noteRepeat(this.#name, clock.monotonicMs() - this.#takenMs)
     await this.#end('retrying', options, isLast ? this.#putAside(options.reason) : this.#putBack(this.attempt, retryAtMs))
   }
 

@@ -447,3 +447,12 @@ test('an aborted signal ends only the wait for the release of an entry', async (
   await expect((await queue.take()).release({ signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'ABORTED' })
   expect((await queue.take()).attempt).toBe(2)
 })
+
+test('consumers that may not line up still share a backlog', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  for (const job of 'abc') await new FifoQueue(zk, PATH).put(job)
+  await zk.create(`${PATH}/waiting`, '', { acl: [{ scheme: 'world', id: 'anyone', perms: Perm.read }] })
+  const entries = await Promise.all([1, 2, 3].map(() => new FifoQueue(zk, PATH).take()))
+  expect(new Set(entries.map(textOf))).toEqual(new Set('abc'))
+})

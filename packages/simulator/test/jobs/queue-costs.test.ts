@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { Fleet, sleep } from './fleet.ts'
 
-const [PING, MULTI, EVENT] = [11, 14, -1]
+const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
 
 /** Splits a stream into the frames that follow the handshake. */
 function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void {
@@ -19,11 +19,12 @@ function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void
 
 /** Counts the traffic of the clients that connect from now on. */
 function countTraffic({ site }: Fleet) {
-  const counts = { requests: 0, transactions: 0, events: 0 }
+  const counts = { requests: 0, lists: 0, transactions: 0, events: 0 }
   const ignore = () => {}
   site.network.tap = () => ({
     clientSent: framesOf((frame) => {
       if (frame.readInt32BE(4) !== PING) counts.requests += 1
+      if (frame.readInt32BE(4) === LIST) counts.lists += 1
       if (frame.readInt32BE(4) === MULTI) counts.transactions += 1
     }),
     serverSent: framesOf((frame) => {
@@ -76,6 +77,20 @@ test('an idle worker sends one request a second, and a job wakes few of them', a
   for (let count = 0; count < 20; count++, await fleet.site.pass(130)) fleet.put(String(count))
   expect([fleet.done.size, counts.transactions]).toEqual([20, 40])
   expect(counts.events / 20).toBeLessThan(8)
+})
+
+test('beside delayed jobs, idle workers do not list the queue for each new job', async () => {
+  const fleet = await Fleet.start(1, 'DelayQueue')
+  fleet.put('later', { delayMs: 3_600_000 })
+  await fleet.site.pass(1_000)
+  const counts = countTraffic(fleet)
+  for (let count = 0; count < 30; count++) fleet.addWorker(() => {})
+  await fleet.site.pass(1_500)
+  counts.lists = 0
+  for (let count = 0; count < 5; count++, await fleet.site.pass(1_010)) fleet.put(String(count))
+  expect(fleet.done.size).toBe(5)
+  // A handover in the line takes about a dozen lists. A look of each worker would add 60.
+  expect(counts.lists / 5).toBeLessThan(20)
 })
 
 test('a put with a key costs few requests and failed transactions among 50 producers', async () => {

@@ -2,7 +2,7 @@
 // TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
 
 import { once } from 'node:events'
-import type { JobContext } from '@tskeeper/recipes'
+import { type JobContext, Lock } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
 import { Fleet, KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker } from './fleet.ts'
@@ -127,7 +127,8 @@ test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, s
     }
     fleet.put('crashes', { path: '/a' })
     for (let count = 0; count < 16; count++)
-      fleet.put(`${fleet.oneOf('needs all', 'works')} ${count}`, { path: fleet.oneOf(...options.paths) })
+      if (fleet.oneOf(true, false)) fleet.put(`needs all ${count}`, { path: '/a' })
+      else fleet.put(`works ${count}`, { path: fleet.oneOf(...options.paths) })
     await fleet.site.pass(200)
     for (let count = fleet.oneOf(1, 2); count > 0; count--) fleet.addWorker(handler, options)
     const moved = () => fleet.site.errors.filter((message) => message.includes('has moved'))
@@ -135,3 +136,58 @@ test.each(SEEDS.flatMap((seed) => [2, 3, 5].map((attemptsMax) => [attemptsMax, s
     expect([fleet.done.size, crashCount]).toEqual([16, attemptsMax])
   },
 )
+
+/** A fleet whose only job, in the queue `/a`, was interrupted once. */
+async function withOrphan(): Promise<Fleet> {
+  const fleet = await Fleet.start(FIRST_SEED, 'FifoQueue', 2_000)
+  fleet.put('orphan 0', { path: '/a' })
+  const victim = fleet.addWorker(() => new Promise(() => {}), { paths: ['/a'] })
+  await fleet.site.pass(500)
+  fleet.site.kill(victim.machine)
+  return fleet
+}
+
+test.each([2, 3])('with %i attempts, an interrupted job can wait for a last attempt in another queue', async (attemptsMax) => {
+  const fleet = await withOrphan()
+  const handler = async (job: string, { attempt }: JobContext, machine: Machine): Promise<void> => {
+    if (job === 'child') return expect(attempt).toBe(attemptsMax)
+    for (fleet.put('child', { path: '/b' }); !fleet.done.has('child'); ) await sleep(machine, 50)
+  }
+  fleet.addWorker(handler, { attemptsMax, backoff: 10, paths: ['/a', '/b'] })
+  await fleet.site.pass(4_000)
+  expect([...fleet.done]).toEqual(['child', 'orphan 0'])
+})
+
+test.each(['/a', '/b'])('overlapping last attempts in %s do not starve an interrupted job', async (path) => {
+  const fleet = await withOrphan()
+  for (let count = 0; count < 100; count++) fleet.put(String(count), { path })
+  const handler = (job: string, { attempt }: JobContext, machine: Machine) =>
+    job === 'orphan 0' || (attempt < 3 ? Promise.reject(new Error(job)) : sleep(machine, 1_500 + fleet.upTo(1_500)))
+  fleet.addWorker(handler, { attemptsMax: 3, concurrency: 3, backoff: 0, paths: ['/a', '/b'] })
+  await fleet.site.pass(8_000)
+  expect(fleet.done).toContain('orphan 0')
+})
+
+test('a worker that must defer a job leaves the line, because workers of earlier releases would wait behind it', async () => {
+  const fleet = await withOrphan()
+  fleet.put('last', { path: '/a' })
+  const handler = (job: string, { attempt }: JobContext) => (attempt < 3 ? Promise.reject(new Error(job)) : new Promise(() => {}))
+  fleet.addWorker(handler, { attemptsMax: 3, concurrency: 2, backoff: 0, paths: ['/a'] })
+  await fleet.site.pass(3_000)
+  let isFirst = false
+  fleet.site.boot(fleet.site.addMachine(), (zk) => new Lock(zk, '/a/waiting').withLock(() => (isFirst = true)))
+  await fleet.site.pass(500)
+  expect(isFirst).toBe(true)
+})
+
+test('urgent jobs do not use up the turn that failing jobs leave to their equals', async () => {
+  const fleet = await Fleet.start(FIRST_SEED, 'PriorityQueue')
+  for (const job of ['fails 100', 'fails 100', 'works 0']) fleet.put(job)
+  const handler: typeof work = (job, ...rest) => {
+    if (job === 'fails 100') for (const urgent of ['urgent 150', 'urgent 0']) fleet.put(urgent, { priority: 1 })
+    return work(job, ...rest)
+  }
+  fleet.addWorker(handler, { backoff: 10 })
+  await fleet.site.pass(3_000)
+  expect(fleet.done).toContain('works 0')
+})
