@@ -26,8 +26,8 @@ export interface RecipeHooks {
   justRead(path: string): Stat | null
   /** Removes one callback of a one-shot watch. Also removes the server's watch, unless the session needs any watch on that path. */
   forgetWatch(path: string, watch: WatchFn): void
-  /** How many more nodes the hard count quota allows below a path. Quotas are stored outside the client's chroot. */
-  quotaRoom(path: string): Promise<number>
+  /** How many more nodes, or bytes, the hard quota allows below a path. Quotas are stored outside the client's chroot. */
+  quotaRoom(path: string, unit?: 'nodes' | 'bytes'): Promise<number>
 }
 
 /** A registered symbol, because the recipes may have loaded another copy of this module than the program. */

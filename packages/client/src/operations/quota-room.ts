@@ -3,8 +3,13 @@ import { isZooKeeperError } from '../errors.ts'
 import type { Session } from '../session/session.ts'
 import { exists, getData } from './read-operations.ts'
 
-/** How many more nodes the hard count quota allows below a path. Infinity without such a quota. Rejects if it cannot be read. */
-export async function nodesUntilQuota(session: Session, serverPath: string): Promise<number> {
+const PATTERNS = {
+  nodes: { limit: /countHardLimit=(\d+)/, usage: /count=(\d+)/ },
+  bytes: { limit: /byteHardLimit=(\d+)/, usage: /bytes=(\d+)/ },
+}
+
+/** How many more nodes or bytes the hard quota allows below a path. Infinity without such a quota. Rejects if it cannot be read. */
+export async function roomUntilQuota(session: Session, serverPath: string, unit: 'nodes' | 'bytes'): Promise<number> {
   const isPresent = (path: string): Promise<boolean> =>
     session.request(exists, path, path, undefined).then(
       (stat) => stat !== null,
@@ -20,8 +25,8 @@ export async function nodesUntilQuota(session: Session, serverPath: string): Pro
     quota += `/${name}`
     if (name === '' || !(await isPresent(quota))) break
     const [limit, count] = await Promise.all([
-      numberIn(`${quota}/zookeeper_limits`, /countHardLimit=(\d+)/),
-      numberIn(`${quota}/zookeeper_stats`, /count=(\d+)/),
+      numberIn(`${quota}/zookeeper_limits`, PATTERNS[unit].limit),
+      numberIn(`${quota}/zookeeper_stats`, PATTERNS[unit].usage),
     ])
     if (!Number.isNaN(limit - count)) return limit - count
   }

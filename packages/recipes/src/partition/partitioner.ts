@@ -7,7 +7,7 @@ import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
 import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { Cancellation, pause, untilAborted } from '../session/cancellation.ts'
+import { Cancellation, pause, unlessAborted, untilAborted } from '../session/cancellation.ts'
 import { backoffMs, idle, logEnd } from '../session/keep-running.ts'
 import { isFinal } from '../session/persevere.ts'
 import { formatList, parseLists, shareByLists, shareOf } from './shares.ts'
@@ -36,6 +36,8 @@ const RECOVERED_MS = 60_000
 const HANDOVER_MS = 10_000
 /** Every member reads every list, and servers close the connection at a request above their limit, which is 1 MB by default. */
 const LIST_BYTES_MAX = 256 * 1024
+/** The lists of many members that start together must leave a quota's free bytes to the locks and the program. */
+const QUOTA_SHARE_MAX = 0.005
 const SHOWN_SHARDS_MAX = 10
 
 const SHARDS = rules.list("an array of names such as ['inbox-1', 'inbox-2']", rules.text)
@@ -59,8 +61,9 @@ const OPTIONS = rules.options<PartitionerOptions>({
  * unless the aborted signal caused it or `onError` is `'restart'`. It also rejects if the servers refuse a shard's lock or the
  * list of members. If they refuse to recreate the member's node, the member logs that, and has no shards until a retry succeeds.
  *
- * A member stores no list of its shards if it runs a release before 0.6.0, or if the list exceeds 256 KiB or a quota. Beside such a
- * member, all must name the same shards: otherwise one may have no owner, and the members warn about it.
+ * A member stores no list of its shards if it runs a release before 0.6.0, or if the list exceeds 256 KiB or 0.5 % of a hard
+ * quota's free bytes. Beside such a member, all must name the same shards: otherwise one may have no owner, and the members
+ * warn about it.
  *
  * **Layout**: a group at `<path>/members`, whose nodes hold JSON `{"shards":[...]}`, and a lock for each shard at
  * `<path>/shards/<shard>`.
@@ -156,8 +159,14 @@ export class Partitioner {
 
   async #join(signal: AbortSignal): Promise<MaintainedNode> {
     const list = encodeText(formatList(this.shards))
+    const reading = checks
+      .hooksOf(this.#zk)
+      ?.quotaRoom(this.path, 'bytes')
+      .catch(() => undefined)
+    const room = (await unlessAborted(signal, Promise.resolve(reading))) ?? Number.POSITIVE_INFINITY
     try {
-      if (list.length <= LIST_BYTES_MAX) return await this.#group.join(this.id, list, { signal })
+      if (list.length <= Math.min(LIST_BYTES_MAX, room * QUOTA_SHARE_MAX))
+        return await this.#group.join(this.id, list, { signal })
     } catch (error) {
       if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') && !isZooKeeperError(error, 'REQUEST_TOO_LARGE')) throw error
     }

@@ -124,3 +124,20 @@ test('a member whose list is too long to store warns, and works', async () => {
   await new Partitioner(zk, '/mails', shards).run(work, { signal: shutdown.signal })
   expect(warn.mock.calls.join()).toContain('has no room for its list of shards')
 })
+
+test.each([
+  { bytesMax: 1_000, stored: '' },
+  { bytesMax: 1_000_000, stored: '{"shards":["a","b","c","d"]}' },
+])('the lists of the members leave a quota on bytes to the locks and the program: %o', async ({ bytesMax, stored }) => {
+  await using world = await World.start({ enforceQuota: true })
+  const zk = await world.client()
+  await zk.create('/mails')
+  const limits = `count=-1,bytes=-1=;byteHardLimit=${bytesMax};countHardLimit=-1`
+  await zk.create('/zookeeper/quota/mails/zookeeper_limits', limits, { withParents: true })
+  await zk.create('/zookeeper/quota/mails/zookeeper_stats', 'count=0,bytes=0')
+  const board = new Board()
+  const member = start(zk, 'one', board.work('one'))
+  await until(() => board.owners.size === SHARDS.length)
+  expect((await zk.get('/mails/members/one')).text()).toBe(stored)
+  await member.stop()
+})
