@@ -5,7 +5,7 @@
 
 import { text } from 'node:stream/consumers'
 import { getHeapSnapshot } from 'node:v8'
-import { connect, isZooKeeperError, silentLogger, type ZooKeeper } from '@tskeeper/client'
+import { connect, isZooKeeperError, OPEN_ACL, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import * as recipes from '@tskeeper/recipes'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { RECIPE_TABLE } from '../../packages/recipes/test/table/recipe-table.ts'
@@ -25,12 +25,17 @@ vi.setConfig({ testTimeout: 60_000 + 20 * NAMES })
 type Use = (zk: ZooKeeper, path: string, index: number) => Promise<unknown>
 
 /** Ends a wait after a number of round trips that depends on `index`, so that each step of the call gets cancelled. */
-async function giveUp(zk: ZooKeeper, index: number, wait: (options: { signal: AbortSignal }) => Promise<unknown>): Promise<void> {
+async function giveUp(
+  zk: ZooKeeper,
+  index: number,
+  wait: (options: { signal: AbortSignal }) => Promise<unknown>,
+  stepsMax = 10,
+): Promise<void> {
   const stop = new AbortController()
   const waiting = wait({ signal: stop.signal }).catch(
     (error: unknown) => isZooKeeperError(error, 'ABORTED') || Promise.reject(error),
   )
-  for (let left = index % 10; left > 0; left--) await zk.exists('/')
+  for (let left = index % stepsMax; left > 0; left--) await zk.exists('/')
   stop.abort()
   await waiting
 }
@@ -55,7 +60,8 @@ function queueing<Queue extends Pick<recipes.FifoQueue, 'process'>>(
   make: (zk: ZooKeeper, path: string) => Queue,
   put: (queue: Queue) => Promise<unknown>,
 ): Use {
-  return async (zk, path) => {
+  return async (zk, path, index) => {
+    await giveUp(zk, index, (options) => make(zk, `${path}-idle`).process(() => undefined, options), 20)
     const queue = make(zk, path)
     await put(queue)
     await once((stop, options) => queue.process(stop, options))
@@ -124,7 +130,8 @@ const USES: Readonly<Record<string, Use>> = {
     await using latch = new recipes.LeaderLatch(zk, path)
     await giveUp(zk, index, (options) => latch.whenLeading(options))
   },
-  LeaderObserver: (zk, path) => once((stop, options) => first(new recipes.LeaderObserver(zk, path).changes(options)).then(stop)),
+  LeaderObserver: (zk, path, index) =>
+    first(new recipes.LeaderObserver(zk, path, index % 2 === 0 ? {} : { acl: OPEN_ACL }).changes()),
   LeaderSelector: (zk, path) => new recipes.LeaderSelector(zk, path).run(() => undefined, { termsMax: 1 }),
   Lock: locking((zk, path) => new recipes.Lock(zk, path)),
   MaintainedNode: viewing((zk, path) => new recipes.MaintainedNode(zk, path)),
@@ -172,7 +179,7 @@ let server: ServerProcess
 const clients: ZooKeeper[] = []
 
 beforeAll(async () => {
-  const systemProperties = { 'znode.container.checkIntervalMs': '50', 'znode.container.maxPerMinute': '100000000' }
+  const systemProperties = { 'znode.container.checkIntervalMs': '50' }
   server = await startServer({ target: 'ours', config: { forceSync: 'no' }, systemProperties })
 })
 

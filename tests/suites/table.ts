@@ -202,6 +202,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
     name: 'recipes in trouble',
     command: 'TSKEEPER_RECIPE_SEEDS=3 TSKEEPER_RECIPE_CYCLES=1000 npx vitest run packages/simulator/test/recipes',
   },
+  { name: 'many names', command: 'TSKEEPER_NAMES=100000 npx vitest run many-names' },
   { name: 'earlier releases', packages: NIGHTLY_PACKAGES, command: 'npm run test:upgrade' },
   {
     name: 'applications',

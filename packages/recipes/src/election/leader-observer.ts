@@ -2,10 +2,11 @@ import { type Acl, decodeText, isZooKeeperError, type NodeValue, type ZooKeeper 
 import { ACCESS, ASKS, checkRecipe, checks } from '../arguments.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, childPath, ensureDirectory, listDirectory, readNode } from '../line/directory.ts'
+import { checkDirectory, childPath, ensureDirectory, listDirectory, markUsed, readNode } from '../line/directory.ts'
 import { KAZOO_READ, LINE_KINDS, READ } from '../line/layout.ts'
 import { sortLine } from '../line/place.ts'
 import type { SequentialName } from '../line/sequence.ts'
+import { eitherSignal } from '../lock/loss-signal.ts'
 import { firstOf, type WaitOptions, within } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
@@ -34,6 +35,7 @@ export class LeaderObserver {
   readonly path: string
   readonly #zk: ZooKeeper
   readonly #acl: readonly Acl[] | null
+  #hasMadeDirectory = false
 
   static {
     checks.checkMethods(LeaderObserver.prototype, 'LeaderObserver.', { leader: ASKS, changes: FOLLOWS }, (self) => self.#zk)
@@ -68,7 +70,10 @@ export class LeaderObserver {
    * closed.
    */
   async *changes(options: FollowOptions = {}): AsyncGenerator<LeaderInfo | null, void, undefined> {
-    const { signal = new AbortController().signal, waitForPermission = false } = options
+    // The client drops the watches of an aborted signal, so the end of the loop must abort one.
+    const ended = new AbortController()
+    using ending = eitherSignal(options.signal ?? ended.signal, ended.signal)
+    const [{ signal }, { waitForPermission = false }] = [ending, options]
     let last: LeaderInfo | null | undefined
     try {
       for (;;) {
@@ -88,6 +93,10 @@ export class LeaderObserver {
       if (signal.aborted || isZooKeeperError(error, 'CLOSED')) return
       logEnd(this.#zk, `following the leader of ${this.path}`, error)
       throw error
+    } finally {
+      ended.abort()
+      if (this.#acl !== null && this.#hasMadeDirectory) void markUsed(this.#zk, this.path, this.#acl)
+      this.#hasMadeDirectory = false
     }
   }
 
@@ -133,6 +142,7 @@ export class LeaderObserver {
   }
 
   async #watchMissingDirectory(signal: AbortSignal | null): Promise<Watched<null> | null> {
+    this.#hasMadeDirectory = this.#acl !== null
     try {
       if (this.#acl !== null) await ensureDirectory(this.#zk, this.path, this.#acl, signal)
     } catch (error) {

@@ -80,7 +80,7 @@ export async function inDirectory<T>(
  * Gives the new directory of a cancelled call a child for one transaction, because servers keep a container that never had one.
  * Deleting the directory instead could hit a persistent node that another client has created.
  */
-async function markUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
+export async function markUsed(zk: ZooKeeper, path: string, acl: readonly Acl[]): Promise<void> {
   const child = childPath(path, PIN)
   try {
     // The check spares a container that holds a value.

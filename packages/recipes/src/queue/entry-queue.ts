@@ -3,7 +3,7 @@
 import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } from '@tskeeper/client'
 import { checks, keptData } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
-import { checkDirectory, ensureDirectory } from '../line/directory.ts'
+import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
 import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { recheckMs } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
@@ -68,6 +68,8 @@ export class EntryQueue<T = never> {
   readonly #acl: readonly Acl[]
   readonly #codec: Codec<T> | undefined
   readonly #claimer: Claimer
+  /** The directories that this object may have created since its last claim. */
+  readonly #unused = new Set<string>()
   /** How many entries the next batch may have. It is small while claims fail, because of other consumers or a quota. */
   #batchMax = BATCH_MAX
 
@@ -176,6 +178,7 @@ export class EntryQueue<T = never> {
           continue
         }
       } catch (error) {
+        if (signal.aborted) this.#giveUpDirectories()
         // The loser of a race can do without the permission to line up.
         if (!isOutOfRoom(error) && !(isCrowded && isZooKeeperError(error, 'NO_AUTH'))) throw error
         // Without room for a place in line, poll. Without room for a claim, poll as long as other claims exist or come and go.
@@ -190,6 +193,17 @@ export class EntryQueue<T = never> {
       this.#line.isCrowded = false
       await recover(this.zk, signal, Math.min(++refusals, REFUSALS_COUNTED_MAX))
     }
+  }
+
+  #makeDirectory(path: string, signal: AbortSignal): Promise<void> {
+    this.#unused.add(path)
+    return ensureDirectory(this.zk, path, this.#acl, signal)
+  }
+
+  /** Lets the servers remove a queue that has only been waited for. */
+  #giveUpDirectories(): void {
+    for (const path of this.#unused) void markUsed(this.zk, path, this.#acl)
+    this.#unused.clear()
   }
 
   async #tryNow(slots: Slots, signal: AbortSignal): Promise<Outcome> {
@@ -238,8 +252,8 @@ export class EntryQueue<T = never> {
       watchBacklog(this.zk, this.#entries, signal),
     ])
     if (claims === null || entries === null) {
-      await ensureDirectory(this.zk, this.#claims, this.#acl, signal)
-      await ensureDirectory(this.zk, this.#entries, this.#acl, signal)
+      if (claims === null) await this.#makeDirectory(this.#claims, signal)
+      if (entries === null) await this.#makeDirectory(this.#entries, signal)
       return 0
     }
     const outcome = await this.#claimDue([entries.value, claims.value], slots, waiter, signal)
@@ -255,7 +269,7 @@ export class EntryQueue<T = never> {
     const { names: due, nextMs, hasDeferred } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
     if (due.length === 0) return hasDeferred ? [] : nextMs
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
-    if (look[1] === null) await ensureDirectory(this.zk, this.#claims, this.#acl, signal).catch(() => signal.throwIfAborted())
+    if (look[1] === null) await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
     const names = isolation === null ? due : isolation.admit(due, await interruptions())
     if (names === null) return []
@@ -268,7 +282,10 @@ export class EntryQueue<T = never> {
       const doubled = Math.min(BATCH_MAX, Math.max(1, 2 * wonCount))
       this.#batchMax = wonCount < names.length ? doubled : Math.max(this.#batchMax, doubled)
       if (wonCount === 0) this.#line.isCrowded = true
-      else this.#picker.noteClaims(names)
+      else {
+        this.#picker.noteClaims(names)
+        this.#unused.clear()
+      }
       held = await this.#claimer.stillHeld(entries, signal)
     } finally {
       if (held.length === 0) isolation?.withdraw()

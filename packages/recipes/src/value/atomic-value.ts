@@ -33,8 +33,9 @@ const MARKER_PREFIX = '_u_'
 const MARKERS_MIN = 4
 /** The limit grows up to this number, by one each time that an object needs its marker again. */
 const MARKERS_MAX = 256
-/** The most paths for which a client counts its markers. */
-const MARKED_PATHS_MAX = 64
+/** The limit on the paths at which a client keeps markers. It grows in the same way. */
+const MARKED_PATHS_MIN = 64
+const MARKED_PATHS_MAX = 16_384
 
 /** A client's markers at one path. */
 interface Markers {
@@ -45,6 +46,7 @@ interface Markers {
 
 /** By client, and by path on the server. */
 const markersOfClient = new WeakMap<ZooKeeper, Map<string, Markers>>()
+const pathLimitOfClient = new WeakMap<ZooKeeper, number>()
 
 function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void, wasDropped: boolean): void {
   const paths = markersOfClient.get(zk) ?? new Map<string, Markers>()
@@ -53,7 +55,13 @@ function limitMarkers(zk: ZooKeeper, path: string, dropNewest: () => void, wasDr
   const limit = Math.min(MARKERS_MAX, (known?.limit ?? MARKERS_MIN) + (wasDropped ? 1 : 0))
   paths.delete(path)
   markersOfClient.set(zk, paths.set(path, { drops, limit }))
-  if (paths.size > MARKED_PATHS_MAX) paths.delete(paths.keys().next().value ?? path)
+  const pathLimit = Math.min(MARKED_PATHS_MAX, (pathLimitOfClient.get(zk) ?? MARKED_PATHS_MIN) + (wasDropped ? 1 : 0))
+  pathLimitOfClient.set(zk, pathLimit)
+  for (const [oldest, markers] of paths) {
+    if (paths.size <= pathLimit) break
+    paths.delete(oldest)
+    for (const drop of markers.drops) drop()
+  }
   for (const drop of [...drops].slice(0, -limit)) {
     drops.delete(drop)
     drop()

@@ -138,3 +138,14 @@ test('counters that are never closed leave few markers, and those in use keep th
   for (const counter of counters) await counter.increment()
   expect([await counters[0]?.get(), (await zk.exists('/many'))?.pzxid]).toEqual([24n, before?.pzxid])
 })
+
+test('counters that are never closed keep markers at a bounded number of paths, unless they stay in use', async () => {
+  await using world = await World.start({})
+  const zk = await world.client()
+  const counters = Array.from({ length: 80 }, (_, index) => new AtomicCounter(zk, `/count-${index}`))
+  for (const markers of [64, 80]) {
+    for (const counter of counters) await counter.increment()
+    await zk.sync()
+    expect(await zk.getEphemerals()).toHaveLength(markers)
+  }
+})
