@@ -127,6 +127,8 @@ export class LeaderSelector {
 
   async #serve(lead: Lead, signal: AbortSignal): Promise<void> {
     await using term = await acquireInLine(this.#zk, this.#line, blockedByPredecessor, { signal })
+    // A `lead` that waits for the abort event would never end.
+    if (signal.aborted) return
     try {
       await lead(term)
     } catch (error) {

@@ -171,8 +171,9 @@ export class Partitioner {
       if (!isZooKeeperError(error, 'QUOTA_EXCEEDED') && !isZooKeeperError(error, 'REQUEST_TOO_LARGE')) throw error
     }
     const member = await this.#group.join(this.id, '', { signal })
-    loggerOf(this.#zk).warn(
+    checks.warn(
       `${member.path} has no room for its list of shards (${list.length} bytes), so all members must name the same shards`,
+      this.#zk,
     )
     return member
   }
@@ -188,8 +189,9 @@ export class Partitioner {
     }
     if (orphans.size === 0) return
     const shown = [...orphans].slice(0, SHOWN_SHARDS_MAX).join(', ') + (orphans.size > SHOWN_SHARDS_MAX ? ' and more' : '')
-    loggerOf(this.#zk).warn(
+    checks.warn(
       `there is no owner for ${orphans.size} of the shards of ${this.path}: ${shown}. All members must name the same shards while one of them stores no list, as releases before 0.6.0 do`,
+      this.#zk,
     )
   }
 
@@ -215,11 +217,10 @@ export class Partitioner {
     // In this order the release aborts the signal, which stops the tasks that failed work leaves behind.
     using ending = eitherSignal(lease.signal, signal)
     await using _ = lease
-    if (failures > 0) {
-      // The member waits with the lock, so that the others do not report a shard without an owner.
-      await idle(this.#zk, backoffMs(this.#zk, failures), ending.signal)
-      if (ending.signal.aborted) return failures
-    }
+    // The member waits with the lock, so that the others do not report a shard without an owner.
+    if (failures > 0) await idle(this.#zk, backoffMs(this.#zk, failures), ending.signal)
+    // The shard may have moved during the grant. Work that waits for the abort event would then never end.
+    if (ending.signal.aborted) return failures
     const startMs = clock.monotonicMs()
     try {
       using _warning = this.#warnIfSlow(shard, ending.signal)
@@ -242,8 +243,9 @@ export class Partitioner {
     const warnLater = async (): Promise<void> => {
       await idle(this.#zk, HANDOVER_MS, settled.signal)
       if (settled.signal.aborted || isFinal(this.#zk)) return
-      loggerOf(this.#zk).warn(
+      checks.warn(
         `the work on the shard ${shard} of ${this.path} still runs ${HANDOVER_MS / 1000} s after its signal was aborted; the shard may have no owner until it settles`,
+        this.#zk,
       )
     }
     const stop = whenAborted(signal, () => void warnLater())

@@ -114,10 +114,10 @@ test('work that throws has its other tasks stopped, because the shard moves on',
   expect(isStopped).toBe(true)
 })
 
-test('a member whose list is too long to store warns, and works', async () => {
+test('a member whose list is too long to store warns, also without a logger, and works', async () => {
   await using world = await World.start()
   const warn = vi.fn()
-  const zk = await world.client({ logger: { ...silentLogger, warn }, maxPacketBytes: 4_000 })
+  const zk = await world.client({ runtime: { ...(await world.client()).runtime, warn }, maxPacketBytes: 4_000 })
   const shards = Array.from({ length: 20 }, (_, index) => `${index}`.padEnd(250, 'x'))
   const [shutdown, owned] = [new AbortController(), new Set<string>()]
   const work = (shard: string): void => void (owned.add(shard).size === shards.length && shutdown.abort())
