@@ -184,3 +184,10 @@ test('make-up repeats the first period of a changed schedule if it fails', async
   const handler = vi.fn().mockRejectedValueOnce(new Error('bad luck'))
   expect(await visit(site, 1 - SHORTLY, { schedule: HOUR_MS, missed, handler })).toEqual([1, 1])
 })
+
+test('make-up runs a period that was due before a deploy removed its delay', async () => {
+  const [site, missed] = [new Site(1), 'make-up' as const]
+  const delayed = (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1.25) * HOUR_MS
+  await visit(site, 0.5, { schedule: delayed, missed })
+  expect(await visit(site, 2.5, { schedule: HOUR_MS, missed })).toEqual([1.25, 2])
+})
