@@ -12,7 +12,7 @@ import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { Isolation } from './isolation.ts'
 import { mayLackNodes } from './room.ts'
-import type { TakenEntry } from './taken-entry.ts'
+import type { Origin, TakenEntry } from './taken-entry.ts'
 import { settlesWithin } from './waiting-line.ts'
 
 /** One attempt at a job. */
@@ -35,7 +35,7 @@ export interface ProcessOptions {
    * - It runs beside other jobs, but not beside a last attempt of this call.
    * - After its second interruption, and on its last attempt, it is isolated: this call starts no other job meanwhile, and the
    *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs, and for the
-   *   client's other interrupted jobs.
+   *   client's other interrupted jobs. One of the queue's consumers stops taking jobs for that.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
@@ -61,9 +61,7 @@ export interface Slots {
 }
 
 /** The queue of a consumer. */
-interface Source<T> {
-  readonly path: string
-  readonly attemptsMax: number
+interface Source<T> extends Omit<Origin, 'picker'> {
   /** Waits for entries. Returns none if isolation makes them wait for running jobs. */
   take(slots: Slots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */
@@ -125,7 +123,7 @@ export class Consumer<T> implements Slots {
     this.#handler = handler
     this.#options = options
     const isolates = Number.isFinite(source.attemptsMax) && source.attemptsMax > 1
-    this.isolation = isolates ? new Isolation(zk, source.attemptsMax, Number.isFinite(options.timeoutMs)) : null
+    this.isolation = isolates ? new Isolation(zk, source, Number.isFinite(options.timeoutMs)) : null
   }
 
   get free(): number {
@@ -144,6 +142,7 @@ export class Consumer<T> implements Slots {
       await keepRunning(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
+      this.isolation?.endDrain()
       await Promise.all(this.#running)
       await Promise.all(this.#held)
     }
@@ -155,7 +154,8 @@ export class Consumer<T> implements Slots {
     while (this.isolation?.runsSuspect) await this.#waitForJobs(signal)
     try {
       const entries = await this.#source.take(this, signal)
-      await (entries.length === 0 ? this.#waitForJobs(signal) : this.#start(entries, signal))
+      if (entries.length > 0) await this.#start(entries, signal)
+      else if (await this.isolation?.mustWait(signal)) await this.#waitForJobs(signal)
     } finally {
       this.isolation?.withdraw()
     }

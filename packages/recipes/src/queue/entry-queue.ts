@@ -108,6 +108,7 @@ export class EntryQueue<T = never> {
     const codec = this.#codec
     const source = {
       path: this.path,
+      acl: this.#acl,
       attemptsMax: this.#attemptsMax,
       take: (slots: Slots, signal: AbortSignal) => this.#take(slots, signal),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry.path, entry),

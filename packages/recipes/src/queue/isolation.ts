@@ -4,16 +4,24 @@
 // job, except beside a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own last
 // attempt. A client runs one suspect at a time, and that suspect's consumer starts nothing else meanwhile.
 //
+// A suspect's last attempt also needs a consumer without running jobs. Only one of a queue's consumers *drains* for that, or one
+// job would stop the whole fleet. That consumer holds a lock beside the waiting line, and the others go on with later jobs.
+//
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
 import type { ZooKeeper } from '@tskeeper/client'
 import { nameOf, rootOf } from '../line/directory.ts'
+import type { Lease } from '../lock/lease.ts'
+import { Lock } from '../lock/lock.ts'
 import type { EntryName } from './entry-name.ts'
+import type { Origin } from './taken-entry.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const ALONE_MS_MAX = 300_000
+/** How long a consumer relies on another one to drain before it asks again. */
+const EXCUSED_MS = 2_000
 
 interface Risk {
   readonly name: string
@@ -44,8 +52,13 @@ export class Isolation {
   readonly #running = new Set<Job>()
   /** The interrupted jobs that had to wait. Their names alone do not tell that. */
   readonly #deferred = new Map<string, Risk>()
+  readonly #drainLock: Lock
+  #drainLease: Lease | null = null
+  #needsDrain = false
+  #excusedUntilMs = 0
 
-  constructor(zk: ZooKeeper, attemptsMax: number, hasTimeLimit: boolean) {
+  constructor(zk: ZooKeeper, { path, acl, attemptsMax }: Omit<Origin, 'picker'>, hasTimeLimit: boolean) {
+    this.#drainLock = new Lock(zk, `${path}/waiting`, { acl, kind: 'draining-' })
     this.#clock = zk.runtime.clock
     this.#attemptsMax = attemptsMax
     this.#aloneMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : ALONE_MS_MAX
@@ -61,6 +74,7 @@ export class Isolation {
   /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */
   defers(entry: EntryName): boolean {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
+    if (this.#waitsForAll(risk) && this.#clock.monotonicMs() < this.#excusedUntilMs) return true
     if (risk.isInterrupted) return this.#hasConflict(risk)
     // Overlapping last attempts could otherwise defer an interrupted job forever.
     return risk.isLast && (this.#hasConflict(risk) || [...this.#deferred.values()].some((other) => this.#hasConflict(other)))
@@ -83,7 +97,8 @@ export class Isolation {
       if (this.defers(entry)) continue
       this.#deferred.delete(entry.name)
       if (job.isSuspect && admitted.length > 0) break
-      if (job.isSuspect && job.isLast && this.#some(this.#running, () => true)) return null
+      this.#needsDrain = this.#waitsForAll(job)
+      if (this.#needsDrain) return null
       if (job.isInterrupted) this.#interrupted.add(job)
       this.#admitted.set(entry.name, job)
       admitted.push(entry)
@@ -92,12 +107,32 @@ export class Isolation {
     return admitted
   }
 
+  /** After a try without entries: whether to wait for running jobs. Returns false if another consumer drains instead. */
+  async mustWait(signal: AbortSignal): Promise<boolean> {
+    const needsDrain = this.#needsDrain
+    this.#needsDrain = false
+    if (!needsDrain || this.#drainLease?.signal.aborted) this.endDrain()
+    if (!needsDrain || this.#drainLease !== null) return true
+    // Without the room or the permission for the lock, every consumer drains.
+    const lease = await this.#drainLock.tryAcquire({ signal }).catch(() => undefined)
+    this.#drainLease = lease ?? null
+    if (lease === null) this.#excusedUntilMs = this.#clock.monotonicMs() + EXCUSED_MS
+    return lease !== null
+  }
+
+  endDrain(): void {
+    // A refused release is logged and repeated.
+    this.#drainLease?.release().catch(() => undefined)
+    this.#drainLease = null
+  }
+
   /** Records that an admitted entry runs, and returns the function that records its end. */
   start(path: string): () => void {
     const job = this.#admitted.get(nameOf(path)) as Job
     job.untilMs = this.#clock.monotonicMs() + this.#aloneMsMax
     this.#admitted.delete(job.name)
     this.#running.add(job)
+    this.endDrain()
     return () => {
       this.#running.delete(job)
       this.#interrupted.delete(job)
@@ -116,6 +151,10 @@ export class Isolation {
     const isInterrupted = interruptions > 0 && attempt <= this.#attemptsMax
     const isLast = attempt === this.#attemptsMax
     return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }
+  }
+
+  #waitsForAll(risk: Risk): boolean {
+    return risk.isSuspect && risk.isLast && this.#some(this.#running, () => true)
   }
 
   #hasConflict(risk: Risk): boolean {

@@ -191,3 +191,21 @@ test('urgent jobs do not use up the turn that failing jobs leave to their equals
   await fleet.site.pass(3_000)
   expect(fleet.done).toContain('works 0')
 })
+
+test('only one of the busy workers makes room for an interrupted last attempt', async () => {
+  const fleet = await withOrphan()
+  for (const number of [1, 2, 3]) {
+    fleet.put(`works 8000 ${number}`, { path: '/a' })
+    await fleet.site.pass(50)
+    const { machine } = fleet.addWorker(work, { attemptsMax: 2, concurrency: 4, paths: ['/a'] })
+    await fleet.site.pass(200)
+    // The next long job must go to the next worker.
+    machine.pause()
+  }
+  for (const { machine } of fleet.workers) machine.resume()
+  await fleet.site.pass(2_500)
+  fleet.put('works 0', { path: '/a' })
+  await fleet.site.pass(2_000)
+  expect([...fleet.done]).toEqual(['works 0'])
+  await fleet.until(() => fleet.done.has('orphan 0'), 5_000, 'the interrupted job starves')
+})
