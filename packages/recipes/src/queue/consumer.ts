@@ -10,9 +10,9 @@ import { isOutOfRoom, isSessionOver } from '../session/persevere.ts'
 import { withinSession } from '../session/session-watch.ts'
 import { runLimited, TIME_LIMIT } from '../session/time-limit.ts'
 import { RANK_MAX } from './entry-name.ts'
-import { Isolation } from './isolation.ts'
+import { Isolation, type QueueSettings } from './isolation.ts'
 import { mayLackNodes } from './room.ts'
-import type { Origin, TakenEntry } from './taken-entry.ts'
+import type { TakenEntry } from './taken-entry.ts'
 import { settlesWithin } from './waiting-line.ts'
 
 /** One attempt at a job. */
@@ -61,7 +61,7 @@ export interface Slots {
 }
 
 /** The queue of a consumer. */
-interface Source<T> extends Omit<Origin, 'picker'> {
+interface Source<T> extends QueueSettings {
   /** Waits for entries. Returns none if isolation makes them wait for running jobs. */
   take(slots: Slots, signal: AbortSignal): Promise<readonly TakenEntry[]>
   /** Releases an entry without counting the attempt. Never rejects. */

@@ -11,17 +11,22 @@
 //
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
-import type { ZooKeeper } from '@tskeeper/client'
+import type { Acl, ZooKeeper } from '@tskeeper/client'
 import { nameOf, rootOf } from '../line/directory.ts'
 import type { Lease } from '../lock/lease.ts'
 import { Lock } from '../lock/lock.ts'
 import type { EntryName } from './entry-name.ts'
-import type { Origin } from './taken-entry.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const ALONE_MS_MAX = 300_000
 /** How long a consumer relies on another one to drain before it asks again. */
 const EXCUSED_MS = 2_000
+
+export interface QueueSettings {
+  readonly path: string
+  readonly acl: readonly Acl[]
+  readonly attemptsMax: number
+}
 
 interface Risk {
   readonly name: string
@@ -57,7 +62,7 @@ export class Isolation {
   #needsDrain = false
   #excusedUntilMs = 0
 
-  constructor(zk: ZooKeeper, { path, acl, attemptsMax }: Omit<Origin, 'picker'>, hasTimeLimit: boolean) {
+  constructor(zk: ZooKeeper, { path, acl, attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
     this.#drainLock = new Lock(zk, `${path}/waiting`, { acl, kind: 'draining-' })
     this.#clock = zk.runtime.clock
     this.#attemptsMax = attemptsMax

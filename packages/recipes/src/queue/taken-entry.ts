@@ -10,14 +10,12 @@ import { withinSession } from '../session/session-watch.ts'
 import type { Attempt } from './attempts.ts'
 import { type EntryName, entryKind, isRepeater, nameBeforeFailure, RANK_MAX, retryName } from './entry-name.ts'
 import { type Failure, reasonPathOf, sweepSometimes } from './failures.ts'
+import type { QueueSettings } from './isolation.ts'
 import type { Picker } from './picker.ts'
 import { hasRoomForReason, makeRoom, mayLackNodes, withRemedy } from './room.ts'
 
 /** The queue of an entry. */
-export interface Origin {
-  readonly path: string
-  readonly acl: readonly Acl[]
-  readonly attemptsMax: number
+export interface Origin extends QueueSettings {
   readonly picker: Picker
 }
 
