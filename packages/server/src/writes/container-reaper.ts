@@ -3,6 +3,9 @@
 //
 // The deletes go out in batches, each when the one before is applied. A batch is small, because clients' writes wait behind it. It
 // grows with the number of such nodes that clients have created meanwhile, so that they cannot outrun the reaper.
+//
+// A quorum applies a batch without the slowest member, whose clients would lose their leases behind a burst of deletes. So
+// batches also keep to a pace that the ensemble has already carried: the highest rate at which clients have created such nodes.
 
 import { type Database, type DataTree, NodeField, NodeSet } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
@@ -34,6 +37,7 @@ interface Batch {
   readonly countMax: number
   /** The number of containers and TTL nodes when the batch began. */
   readonly population: number
+  readonly beganMs: number
   count: number
   bytes: number
 }
@@ -45,6 +49,8 @@ const NODES_PER_STEP = 5000
 const STEPS_PER_BATCH = 4
 /** The size of a batch while clients create no such nodes. */
 const BATCH_MIN = 128
+/** The pace exceeds the clients' by this many deletes, about 2 Mbit/s. That removes a backlog from before the reaper started. */
+const SPARE_PER_MS = 2
 const BATCH_MAX = 16_384
 /** Limits the paths of a batch, because thousands of long ones could fill the heap. */
 const BATCH_BYTES_MAX = 4 * 1024 * 1024
@@ -56,6 +62,8 @@ const RECOUNT_MS_MIN = 1_000
 export class ContainerReaper {
   private readonly parts: ContainerReaperParts
   private task: Task | null = null
+  /** The highest rate of new containers and TTL nodes from one pass to the next. */
+  private createdPerMs = 0
 
   constructor(parts: ContainerReaperParts) {
     this.parts = parts
@@ -71,11 +79,16 @@ export class ContainerReaper {
   }
 
   private *reap(): TaskSteps {
-    const { config, logger, metrics, runtime } = this.parts
+    const { config, database, logger, metrics, runtime } = this.parts
+    let [leftCount, countedMs] = [populationOf(database.tree), runtime.clock.monotonicMs()]
     yield config.containerCheckIntervalMs
     for (;;) {
       const beganMs = runtime.clock.monotonicMs()
+      const population = populationOf(database.tree)
+      this.createdPerMs = Math.max(this.createdPerMs, (population - leftCount) / Math.max(beganMs - countedMs, 1))
       const count = yield* this.pass(beganMs)
+      leftCount = population - count
+      countedMs = beganMs
       const tookMs = runtime.clock.monotonicMs() - beganMs
       metrics.containerBacklog = 0
       if (count > 0)
@@ -91,7 +104,7 @@ export class ContainerReaper {
     const due = yield* this.search(beganMs)
     const searchedZxid = database.lastZxid
     let recountMs = this.recountTime(beganMs)
-    let batch: Batch = { countMax: BATCH_MIN, population: populationOf(database.tree), count: 0, bytes: 0 }
+    let batch: Batch = { countMax: BATCH_MIN, population: populationOf(database.tree), beganMs, count: 0, bytes: 0 }
     let [count, sleepMs] = [0, 0]
     let examined = 0
     for (const node of due) {
@@ -135,10 +148,19 @@ export class ContainerReaper {
   }
 
   private *batchAfter(batch: Batch): Work<Batch> {
+    const { config, runtime } = this.parts
     yield* this.untilApplied()
+    const restMs = batch.beganMs + BATCH_MIN / (SPARE_PER_MS + this.createdPerMs) - runtime.clock.monotonicMs()
+    if (restMs >= 1 && !Number.isFinite(config.containerMaxPerMinute)) yield Math.floor(restMs)
     const population = populationOf(this.parts.database.tree)
     const createdCount = Math.max(0, population - batch.population + batch.count)
-    return { countMax: Math.min(BATCH_MIN + 2 * createdCount, BATCH_MAX), population, count: 0, bytes: 0 }
+    return {
+      countMax: Math.min(BATCH_MIN + 2 * createdCount, BATCH_MAX),
+      population,
+      beganMs: runtime.clock.monotonicMs(),
+      count: 0,
+      bytes: 0,
+    }
   }
 
   private *untilApplied(): Work<void> {

@@ -46,7 +46,8 @@ class Stage {
   private nodeCount = 0
 
   /** With `turnMs`, the server is so busy that each step of the reaper waits that long. */
-  constructor(containerMaxPerMinute: number, turnMs = 0) {
+  constructor(containerMaxPerMinute: number, turnMs = 0, backlog = 0) {
+    this.create(backlog)
     const { bench, clock, logger, metrics, pending } = this
     const after = (delayMs: number, callback: () => void) => {
       this.timer = { atMs: clock.steadyMs + delayMs, callback }
@@ -118,6 +119,16 @@ test('a backlog goes in small batches, each node once, with one line in the log'
   expect(stage.deleteCount).toBe(128)
   stage.commit(20, 200)
   expect([stage.left, stage.deleteCount, stage.logger.lines]).toEqual([0, 1_000, [expect.stringContaining('nodes: 1000 in')]])
+})
+
+test("a backlog from before the start goes at a pace that a slow member can follow, and new nodes at their clients' pace", () => {
+  const stage = new Stage(Number.POSITIVE_INFINITY, 0, 3_000)
+  stage.commit(1_100, 1)
+  expect(stage.deleteCount).toBe(2_048)
+  stage.commit(1_000, 1)
+  stage.create(3_000)
+  stage.commit(200, 1)
+  expect(stage.left).toBe(0)
 })
 
 test('long paths make a batch smaller', () => {
