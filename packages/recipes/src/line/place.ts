@@ -11,7 +11,7 @@ import { watchNode } from '../session/shared-watch.ts'
 import { childPath, listDirectory, nameOf } from './directory.ts'
 import { LEASES, LINE_KINDS, SOLE_LEASE } from './layout.ts'
 import { childrenOrNone, createProtected, deleteInSession } from './protected-create.ts'
-import { compareSequence, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
+import { compareSequence, DIGIT_COUNT, parseSequentialName, SEQUENCE_MAX, type SequentialName } from './sequence.ts'
 
 /** The directory of a line, and the node to create in it. */
 export interface LineOptions {
@@ -150,7 +150,7 @@ interface Survey {
   readonly nearest: SequentialName | null
   /** False if the numbers alone do not give the order: see `sortLine`. */
   readonly isDecided: boolean
-  /** The names that do not belong to the line. Complete only if there is no obstacle. */
+  /** The names that do not belong to the line, without later sequential ones. Complete only if there is no obstacle. */
   readonly strangers: readonly string[]
 }
 
@@ -163,7 +163,11 @@ function surveyLine(place: Place, blocker: Blocker, names: readonly string[]): S
   let nearestDistance = Number.POSITIVE_INFINITY
   let isThere = false
   let isDecided = own >= 0 && own < SEQUENCE_MAX
+  const ownDigits = place.name.slice(-DIGIT_COUNT)
   for (const name of names) {
+    // At a handover nearly all nodes are behind. With a leading zero, their numbers are positive and compare as text.
+    const digits = name.slice(-DIGIT_COUNT)
+    if (isDecided && digits > ownDigits && digits[0] === '0') continue
     const entry = parseSequentialName(name, kinds)
     if (entry === null) {
       strangers.push(name)

@@ -11,7 +11,7 @@
 import { checks, rules } from '../arguments.ts'
 
 const SEQUENCE = rules.number('a number from parseSequence')
-const DIGIT_COUNT = 10
+export const DIGIT_COUNT = 10
 const ZERO = 0x30
 const SUFFIX = /^(?:\d{10}|-\d{9,10})$/
 
