@@ -213,7 +213,8 @@ export class EntryQueue<T = never> {
   }
 
   async #tryInLine(slots: Slots, signal: AbortSignal): Promise<Batch | null> {
-    const errand = { acl: this.#acl, readCount: slots.isolation === null ? 1 : 2, hasWork: this.#workProbe(signal) }
+    // The claim follows after one round trip, or after two with isolation.
+    const errand = { acl: this.#acl, stayRoundTrips: slots.isolation === null ? 0.15 : 1.15, hasWork: this.#workProbe(signal) }
     using waiter = await this.#line.join(errand, signal)
     for (let turn = await waiter.next(signal); turn !== 'gone'; turn = await waiter.next(signal)) {
       const outcome = await (turn === 'first'

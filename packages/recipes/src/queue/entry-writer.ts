@@ -236,7 +236,8 @@ export class EntryWriter {
   /** Lines up behind the other producers with keys. Without the room or the permissions for a place, it only pauses. */
   async #untilTurn([first]: readonly PendingEntry[]): Promise<Waiter | null> {
     if (first === undefined || first.key === null) return null
-    const errand = { acl: first.acl, readCount: 1, hasWork: async () => true }
+    // The plan takes two round trips. Turns that overlapped more would leave no gap for producers of earlier releases.
+    const errand = { acl: first.acl, stayRoundTrips: 1.6, hasWork: async () => true }
     const mayJoin = (this.#room ?? 0) >= NEAR_QUOTA && !this.#line.hasLeftovers
     const waiter = mayJoin ? await this.#line.join(errand, null).catch(() => null) : null
     this.#line.isCrowded = false
@@ -258,15 +259,10 @@ export class EntryWriter {
   async #plan(batch: readonly PendingEntry[]): Promise<Plan> {
     if (batch[0]?.key === null) return { added: batch, present: new Map(), keysVersion: null }
     // Without `sync`, a server that lags could still list a finished entry, and the new job would be lost.
-    // The three requests must stay in this order, so they are repeated only together.
-    const once = { retry: retries.none }
-    const [, stat, backlog] = await persevereAcrossSessions(this.#zk, null, () =>
-      Promise.all([
-        this.#zk.sync(this.#receipts, once),
-        this.#zk.exists(this.#receipts, once),
-        readBacklog(this.#zk, this.#entries, null),
-      ]),
+    const [, stat] = await persevereAcrossSessions(this.#zk, null, () =>
+      Promise.all([this.#zk.sync(this.#receipts), this.#zk.exists(this.#receipts)]),
     )
+    const backlog = await readBacklog(this.#zk, this.#entries, null)
     const present = new Map<string | null, string>()
     for (const { key } of batch) {
       const name = backlog.withKey(key ?? '')

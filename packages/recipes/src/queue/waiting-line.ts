@@ -18,18 +18,17 @@ const POLL_MS = 1_000
 const GRACE_MS = 200
 /** After a lost race, each place ahead gets this multiple of the time that it took to join: a turn has about as many round trips. */
 const TURN_FACTOR = 3
-
-/**
- * In a crowded line, a waiter leaves this share of a round trip before its write. Its successor needs a whole round trip to learn
- * that and to read, so it still sees the write. Without this overlap, turns on long links would take twice as long as races.
- */
-const OVERLAP = 0.85
+/** Shorter times say more about the clients' event loops than about their links, so no estimate goes below this. */
+const ESTIMATE_MS_MIN = 8
 
 /** What a waiter wants to do in its turn. */
 export interface Errand {
   readonly acl: readonly Acl[]
-  /** The round trips before its write. */
-  readonly readCount: number
+  /**
+   * How long it keeps its place in a crowded line once it is called. It may leave almost a round trip before its write: its
+   * successor needs a whole one to learn that and to read. Without this overlap, turns on long links take twice as long as races.
+   */
+  readonly stayRoundTrips: number
   /** Whether it would find something to do. Never rejects. */
   hasWork(): Promise<boolean>
 }
@@ -103,12 +102,13 @@ export class Waiter implements Disposable {
     if (predecessor === undefined) return index === 0 ? (this.#state = 'first') : 'gone'
     const watched = await watchNode(zk, childPath(options.directory, predecessor.name), signal)
     if (zk.sessionId !== sessionId) return 'gone'
-    const turnMs = TURN_FACTOR * (nowMs - (sinceMs ?? nowMs))
+    const turnMs = Math.max(ESTIMATE_MS_MIN, TURN_FACTOR * (nowMs - (sinceMs ?? nowMs)))
     if (watched !== null) await this.#waitOrPass(watched.changed, line.slice(0, index), turnMs, signal)
     if (this.#crowdedSinceMs !== null) {
       this.#crowdedSinceMs = null
       this.#line.isCrowded = true
-      this.#leaving = timers.after((this.#errand.readCount - OVERLAP) * (nowMs - listedMs), () => this.leave())
+      const stayMs = Math.max(ESTIMATE_MS_MIN, this.#errand.stayRoundTrips * (nowMs - listedMs))
+      this.#leaving = timers.after(stayMs, () => this.leave())
     }
     return 'called'
   }
@@ -133,8 +133,10 @@ export class Waiter implements Disposable {
     for (let ahead = places; await this.#isOverdue(left, ahead.length * turnMs, signal); ) {
       const present = new Set(await listDirectory(this.#place.zk, this.#place.options.directory, signal))
       const rest = ahead.filter(({ name }) => present.has(name))
-      // Nothing is gained by passing a long line that moves at full speed.
-      const isMoving = this.#crowdedSinceMs !== null && (ahead.length - rest.length) * turnMs >= POLL_MS
+      // Passing a line that is only long or slow would turn it into a race.
+      const expectedCount = Math.min(ahead.length, POLL_MS / turnMs)
+      const isMoving =
+        this.#crowdedSinceMs !== null && rest.length > 0 && ahead.length - rest.length >= expectedCount / TURN_FACTOR
       if (!isMoving) return void (this.#line.passed = present)
       ahead = rest
     }

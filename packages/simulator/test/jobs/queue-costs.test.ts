@@ -1,5 +1,6 @@
 // What a job costs the servers as the fleet grows, counted on the wire in virtual time.
 
+import type { ZooKeeper } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import { serverAddress } from '../../src/world/server-node.ts'
@@ -105,4 +106,28 @@ test('a put with a key costs few requests and failed transactions among 50 produ
   await fleet.until(() => paths.size === 200, 60_000, 'the jobs are not put')
   expect(counts.requests / 200).toBeLessThan(25)
   expect(counts.transactions / 200 - 1).toBeLessThan(4)
+})
+
+test('producers in line leave gaps for one that only races, as those of earlier releases do', async () => {
+  const fleet = await Fleet.start(1)
+  const boot = (step: (zk: ZooKeeper, count: number) => Promise<unknown>): void => {
+    const machine = fleet.site.addMachine()
+    for (const { id } of fleet.site.nodes) fleet.site.network.delay(machine.address, serverAddress(id), 20)
+    fleet.site.boot(machine, async (zk) => {
+      for (let count = 0; ; count++) await step(zk, count)
+    })
+  }
+  for (const name of 'abcd') boot((zk, count) => new FifoQueue(zk, '/jobs').put('job', { deduplicationKey: name + count }))
+  await fleet.site.pass(1_000)
+  let wins = 0
+  boot(async (zk) => {
+    const [, { stat }] = await Promise.all([zk.sync(), zk.get('/jobs/receipts')])
+    await zk.children('/jobs/entries')
+    await zk.set('/jobs/receipts', '', { version: stat.version }).then(
+      () => wins++,
+      () => new Promise<void>((resolve) => zk.runtime.timers.after(fleet.upTo(20), resolve)),
+    )
+  })
+  await fleet.site.pass(5_000)
+  expect(wins).toBeGreaterThan(5)
 })
