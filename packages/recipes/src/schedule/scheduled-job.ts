@@ -284,8 +284,14 @@ export class ScheduledJob {
       if (firstMs < lastMs || this.#makesUp) await record(timeMs, Math.max(dueMs, beginMs))
       return { timeMs, nextMs: Math.max(dueMs, beginMs) }
     }
-    // Both schedules owe this period, and the new one has only moved it forward, as when it has less jitter.
-    if (this.#makesUp && nextMs !== null && nextMs <= nowMs && (this.#peek(lastMs) ?? 0) > nextMs) return stored
+    // A nearby time is the same period, which the new schedule has only moved forward, as when it has less jitter.
+    if (
+      this.#makesUp &&
+      nextMs !== null &&
+      nextMs - lastMs < (this.#peek(lastMs) ?? 0) - nextMs &&
+      nextMs - lastMs < lastMs - timeMs
+    )
+      return stored
     this.#logSkip(dueMs, `the schedule has changed, and starts after ${dateOf(beginMs).toISOString()}`)
     // The search starts earlier, so that it finds a period whose jitter has begun. The old schedule may have the same period.
     const first = this.#firstPeriod(Math.max(lastMs, beginMs - 2 * (lastMs - firstMs)), beginMs, nextMs)

@@ -185,9 +185,13 @@ test('make-up repeats the first period of a changed schedule if it fails', async
   expect(await visit(site, 1 - SHORTLY, { schedule: HOUR_MS, missed, handler })).toEqual([1, 1])
 })
 
-test('make-up runs a period that was due before a deploy removed its delay', async () => {
+test.each([
+  { from: 0.25, to: 0, hour: 2.5, periods: [1.25, 2] },
+  { from: 0.25, to: 0, hour: 1.25 - SHORTLY, periods: [1.25] },
+  { from: 0, to: 0.25, hour: 1.5, periods: [1.25] },
+])('make-up runs a period once if a deploy shifts it: %o', async ({ from, to, hour, periods }) => {
   const [site, missed] = [new Site(1), 'make-up' as const]
-  const delayed = (after: Date) => (Math.floor(after.getTime() / HOUR_MS) + 1.25) * HOUR_MS
-  await visit(site, 0.5, { schedule: delayed, missed })
-  expect(await visit(site, 2.5, { schedule: HOUR_MS, missed })).toEqual([1.25, 2])
+  const shifted = (hours: number) => (after: Date) => (Math.floor(after.getTime() / HOUR_MS - hours) + 1 + hours) * HOUR_MS
+  await visit(site, from + 0.01, { schedule: shifted(from), missed })
+  expect(await visit(site, hour, { schedule: shifted(to), missed })).toEqual(periods)
 })
