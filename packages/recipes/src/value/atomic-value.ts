@@ -231,7 +231,8 @@ export class AtomicValue<T> implements AsyncDisposable {
   /** Deletes the marker between two writes. The next write creates it again. */
   readonly #dropMarker = (): void => {
     this.#wasDropped = true
-    this.#queue = this.#deleteMarker().catch(() => undefined)
+    // A client that may not delete markers should not try that at each further path.
+    this.#queue = this.#deleteMarker().catch(() => void pathLimitOfClient.set(rootOf(this.#zk), MARKED_PATHS_MAX))
   }
 
   async #deleteMarker(): Promise<void> {
