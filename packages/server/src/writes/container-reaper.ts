@@ -5,7 +5,8 @@
 // grows with the number of such nodes that clients have created meanwhile, so that they cannot outrun the reaper.
 //
 // A quorum applies a batch without the slowest member, whose clients would lose their leases behind a burst of deletes. So
-// batches also keep to a pace that the ensemble has already carried: the highest rate at which clients have created such nodes.
+// the smallest batches keep to the highest rate at which clients have created such nodes. While clients continue, the larger
+// batches reach about three times their rate, and a lock itself takes three writes.
 
 import { type Database, type DataTree, NodeField, NodeSet } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
