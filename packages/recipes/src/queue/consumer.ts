@@ -35,7 +35,7 @@ export interface ProcessOptions {
    * - It runs beside other jobs, but not beside a last attempt of this call.
    * - After its second interruption, and on its last attempt, it is isolated: this call starts no other job meanwhile, and the
    *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs, and for the
-   *   client's other interrupted jobs. One of the queue's consumers stops taking jobs for that.
+   *   client's other interrupted jobs. One consumer stops taking jobs for that, and the others only once their present jobs end.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */

@@ -269,7 +269,10 @@ export class EntryQueue<T = never> {
   /** Tries once to claim the first entries that are due. */
   async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
     const { names: due, nextMs, hasDeferred } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
-    if (due.length === 0) return hasDeferred ? [] : nextMs
+    if (due.length === 0) {
+      isolation?.endDrain()
+      return hasDeferred ? [] : nextMs
+    }
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
     if (look[1] === null) await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))

@@ -6,6 +6,7 @@
 //
 // A suspect's last attempt also needs a consumer without running jobs. Only one of a queue's consumers *drains* for that, or one
 // job would stop the whole fleet. That consumer holds a lock beside the waiting line, and the others go on with later jobs.
+// It may be slow or dead, so another one drains, too, once all jobs that it was running at first have ended.
 //
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
@@ -19,8 +20,6 @@ import type { EntryName } from './entry-name.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
 const ALONE_MS_MAX = 300_000
-/** How long a consumer relies on another one to drain before it asks again. */
-const EXCUSED_MS = 2_000
 
 export interface QueueSettings {
   readonly path: string
@@ -59,8 +58,10 @@ export class Isolation {
   readonly #deferred = new Map<string, Risk>()
   readonly #drainLock: Lock
   #drainLease: Lease | null = null
-  #needsDrain = false
-  #excusedUntilMs = 0
+  /** The suspect for which `admit` has just returned null. */
+  #drainFor: string | null = null
+  /** A suspect for which another consumer drains, and the jobs that were running here when that became known. */
+  #excuse: { readonly name: string; readonly jobs: readonly Job[] } | null = null
 
   constructor(zk: ZooKeeper, { path, acl, attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
     this.#drainLock = new Lock(zk, `${path}/waiting`, { acl, kind: 'draining-' })
@@ -79,15 +80,16 @@ export class Isolation {
   /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */
   defers(entry: EntryName): boolean {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
-    if (this.#waitsForAll(risk) && this.#clock.monotonicMs() < this.#excusedUntilMs) return true
+    if (this.#waitsForAll(risk) && this.#some(this.#excuse?.jobs ?? [], (job) => this.#running.has(job))) return true
     if (risk.isInterrupted) return this.#hasConflict(risk)
     // Overlapping last attempts could otherwise defer an interrupted job forever.
-    return risk.isLast && (this.#hasConflict(risk) || [...this.#deferred.values()].some((other) => this.#hasConflict(other)))
+    return risk.isLast && (this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#some(this.#running, (job) => job.isLast)))
   }
 
   /** Forgets the deferred jobs that other consumers have taken. */
   keepDeferred(isWaiting: (name: string) => boolean): void {
     for (const name of this.#deferred.keys()) if (!isWaiting(name)) this.#deferred.delete(name)
+    if (this.#excuse !== null && !isWaiting(this.#excuse.name)) this.#excuse = null
   }
 
   /**
@@ -102,8 +104,8 @@ export class Isolation {
       if (this.defers(entry)) continue
       this.#deferred.delete(entry.name)
       if (job.isSuspect && admitted.length > 0) break
-      this.#needsDrain = this.#waitsForAll(job)
-      if (this.#needsDrain) return null
+      this.#drainFor = this.#waitsForAll(job) ? job.name : null
+      if (this.#drainFor !== null) return null
       if (job.isInterrupted) this.#interrupted.add(job)
       this.#admitted.set(entry.name, job)
       admitted.push(entry)
@@ -114,14 +116,14 @@ export class Isolation {
 
   /** After a try without entries: whether to wait for running jobs. Returns false if another consumer drains instead. */
   async mustWait(signal: AbortSignal): Promise<boolean> {
-    const needsDrain = this.#needsDrain
-    this.#needsDrain = false
-    if (!needsDrain || this.#drainLease?.signal.aborted) this.endDrain()
-    if (!needsDrain || this.#drainLease !== null) return true
+    const name = this.#drainFor
+    this.#drainFor = null
+    if (name === null || this.#drainLease?.signal.aborted) this.endDrain()
+    if (name === null || name === this.#excuse?.name || this.#drainLease !== null) return true
     // Without the room or the permission for the lock, every consumer drains.
     const lease = await this.#drainLock.tryAcquire({ signal }).catch(() => undefined)
     this.#drainLease = lease ?? null
-    if (lease === null) this.#excusedUntilMs = this.#clock.monotonicMs() + EXCUSED_MS
+    if (lease === null) this.#excuse = { name, jobs: [...this.#running] }
     return lease !== null
   }
 

@@ -209,3 +209,20 @@ test('only one of the busy workers makes room for an interrupted last attempt', 
   expect([...fleet.done]).toEqual(['works 0'])
   await fleet.until(() => fleet.done.has('orphan 0'), 5_000, 'the interrupted job starves')
 })
+
+test('a worker with short jobs takes an interrupted last attempt if the worker that makes room for it hangs', async () => {
+  const fleet = await withOrphan()
+  const options = { attemptsMax: 2, concurrency: 4, paths: ['/a'] }
+  fleet.put('hangs', { path: '/a' })
+  const slow = fleet.addWorker((job, ...rest) => work(job === 'hangs' ? job : 'works 900', ...rest), options)
+  await fleet.site.pass(200)
+  slow.machine.pause()
+  // The second worker's slots are full when the job returns, so the slow one finds that job first.
+  for (let count = 0; count < 40; count++) fleet.put(`works ${2_500 + 400 * (count % 4)} ${count}`, { path: '/a' })
+  await fleet.site.pass(100)
+  fleet.addWorker(work, options)
+  await fleet.site.pass(100)
+  slow.machine.resume()
+  await fleet.site.pass(10_000)
+  expect(fleet.done).toContain('orphan 0')
+})
