@@ -1,4 +1,4 @@
-import { silentLogger, type ZooKeeper } from '@tskeeper/client'
+import type { ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { Partitioner, type ShardWork } from '../../src/index.ts'
 import { latch, until, World } from '../support/test-world.ts'
