@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.6.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "0ed34a956dd4582f559bfd652a6dc8db4b5e177419f35ea2866fba4a3a1922e2"
+        checksum/settings: "b3fde0cad2825157842f347c210064e3e7965dbcf1e2e44dae2ac2990830680f"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
