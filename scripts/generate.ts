@@ -9,7 +9,7 @@ import { choiceOption, readCommandLine } from '../packages/bench/src/command-lin
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 
 /** The parts run in this order, and load their modules late, because the later ones import the generated records. */
-const PARTS = { protocol, configuration, monitoring, api, kubernetes, surface }
+const PARTS = { protocol, configuration, monitoring, api, commands, kubernetes, surface }
 const NAMES = Object.keys(PARTS) as (keyof typeof PARTS)[]
 
 const USAGE = `usage: generate [options]
@@ -49,6 +49,12 @@ async function monitoring(): Promise<void> {
 async function api(): Promise<void> {
   const { apiPages } = await import('./generate-api-docs.ts')
   for (const [name, text] of apiPages()) write(`docs/api/${name}`, text)
+}
+
+async function commands(): Promise<void> {
+  build()
+  const { commandPages } = await import('./generate-command-docs.ts')
+  for (const [name, text] of await commandPages()) write(`docs/api/${name}`, text)
 }
 
 async function kubernetes(): Promise<void> {

@@ -116,7 +116,7 @@ test('every TypeScript block of the manual compiles in a strict project', async 
     writeFileSync(join(directory, 'given.d.ts'), [GIVEN, ...imports].join('\n'))
     const withCode = PAGES.filter((page) => modulesOf(page).length > 0)
     expect(withCode).toEqual(
-      expect.arrayContaining(['README.md', 'docs/operating/tls.md', 'docs/api/recipes.md', 'packages/client/README.md']),
+      expect.arrayContaining(['README.md', 'docs/operating/tls.md', 'docs/api/recipes/locks.md', 'packages/client/README.md']),
     )
     for (const page of withCode) {
       modulesOf(page).forEach((code, index) => {

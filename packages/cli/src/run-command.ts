@@ -18,7 +18,7 @@ function forScripts(name: 'create' | 'set' | 'delete' | 'watch'): Load {
 }
 
 /** The commands of `tskeeper --help`, below the headings of their tasks. */
-const TASKS: Readonly<Record<string, readonly Listed[]>> = {
+export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
   'Read and change nodes': [
     [
       'shell [-server host:port,...] [--json] [command words...]',

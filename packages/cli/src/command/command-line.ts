@@ -43,14 +43,20 @@ export interface CommandLine<S extends Syntax> {
   readonly positionals: readonly string[]
 }
 
+/** The manual's generator asks for `--help` with such an environment, and so gets the declaration behind the text. */
+export interface HelpReader extends Environment {
+  takeSyntax?(syntax: Syntax): void
+}
+
 /** Prints the help and returns null if `--help` is given. Throws a `CommandError` for invalid arguments. */
 export function readCommandLine<S extends Syntax>(
   syntax: S,
   args: readonly string[],
-  environment: Environment,
+  environment: HelpReader,
 ): CommandLine<S> | null {
   const { values, positionals } = parse(syntax, args)
   if (values['help'] === true) {
+    environment.takeSyntax?.(syntax)
     environment.out(helpText(syntax))
     return null
   }
@@ -94,10 +100,10 @@ function longOptionsFirst({ options }: Syntax, args: readonly string[]): string[
 }
 
 export function helpText({ command, operands, description, options }: Syntax): string {
-  const rows = Object.entries(options).flatMap(([name, { value, short, isRequired, help }]) => {
-    const form = value === undefined ? `--${name}` : `--${name} ${value}`
-    const label = short === undefined ? form : `-${short}, ${form}`
-    return help === null ? [] : [{ usage: isRequired ? form : `[${form}]`, label, help }]
+  const rows = Object.entries(options).flatMap(([name, option]) => {
+    const { isRequired, help } = option
+    const form = longForm(name, option)
+    return help === null ? [] : [{ usage: isRequired ? form : `[${form}]`, label: optionLabel(name, option), help }]
   })
   const usage = [...(operands === undefined ? [] : [operands]), ...rows.map((row) => row.usage)]
   const labelWidth = Math.max(...rows.map(({ label }) => label.length))
@@ -108,6 +114,14 @@ export function helpText({ command, operands, description, options }: Syntax): s
     ...rows.map(({ label, help }) => wrap(`  ${label.padEnd(labelWidth)}  `, help.split(' '))),
     '',
   ].join('\n')
+}
+
+function longForm(name: string, { value }: Option): string {
+  return value === undefined ? `--${name}` : `--${name} ${value}`
+}
+
+export function optionLabel(name: string, option: Option): string {
+  return option.short === undefined ? longForm(name, option) : `-${option.short}, ${longForm(name, option)}`
 }
 
 /** Fills lines with words. The first line starts with `head`, and the others are indented by its length. */

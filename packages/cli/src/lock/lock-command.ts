@@ -52,8 +52,8 @@ const PERIOD_HOURS_MAX = 366 * 24
 const SYNTAX = {
   command: 'tskeeper lock',
   operands: 'PATH',
-  description: `The command comes last, after two dashes: tskeeper lock /app/report --wait 0 -- ./report.sh
-Runs the command while it holds the lock at PATH, and passes on signals, input and output. The variable TSKEEPER_FENCING_TOKEN has a number that grows with each holder.
+  description: `Runs a command while it holds the lock at PATH. The command comes last, after two dashes: tskeeper lock /app/report -- ./report.sh
+The command gets the signals, input and output. The variable TSKEEPER_FENCING_TOKEN has a number that grows with each holder.
 If no server confirms the lock, the command's process group gets SIGTERM after 3/4 of the session timeout, and SIGKILL after 7/8.
 Exit code: that of the command; 75 if the lock was not obtained or the period has had its run, 76 if it was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
   options: {

@@ -14,7 +14,7 @@ export const getAclCommand: ReadCommand = {
   name: 'getAcl',
   synopsis: '[-s] path',
   purpose: 'Prints the ACL of a node.',
-  options: [{ name: 's', help: 'stats' }],
+  options: [{ name: 's', help: 'also prints the Stat' }],
   wordsMin: 1,
   run: getAcl,
 }
@@ -24,9 +24,9 @@ export const setAclCommand: ShellCommand = {
   synopsis: '[-s] [-v version] [-R] path acl',
   purpose: 'Sets the ACL of a node, or with -R of its whole subtree.',
   options: [
-    { name: 's', help: 'stats' },
-    { name: 'v', value: 'version', help: 'version' },
-    { name: 'R', help: 'recursive' },
+    { name: 's', help: 'also prints the Stat' },
+    { name: 'v', value: 'version', help: 'fails unless the ACL has this version (aclVersion)' },
+    { name: 'R', help: 'sets the ACL of all descendants, too' },
   ],
   wordsMin: 2,
   check: atMostToAcl(2),

@@ -8,7 +8,7 @@ export const deleteAllCommand: NodeCommand = {
   name: 'deleteall',
   synopsis: 'path [-b batch size]',
   purpose: 'Deletes a node and everything below it, children first, with one transaction per batch.',
-  options: [{ name: 'b', value: 'batch size', help: 'batch size' }],
+  options: [{ name: 'b', value: 'batch size', help: 'the number of nodes in each transaction' }],
   wordsMin: 1,
   check: atMost(1),
   run: removeAll,

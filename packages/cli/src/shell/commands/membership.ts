@@ -19,9 +19,9 @@ export const configCommand: ShellCommand = {
   synopsis: '[-c] [-w] [-s]',
   purpose: 'Prints the members of the ensemble; with -c the version and the addresses for clients.',
   options: [
-    { name: 's', help: 'stats' },
-    { name: 'w', help: 'watch' },
-    { name: 'c', help: 'client connection string' },
+    { name: 's', help: 'also prints the Stat' },
+    { name: 'w', help: 'reports the next change of the members' },
+    { name: 'c', help: 'prints only the version and a connect string' },
   ],
   wordsMin: 0,
   run: config,
@@ -34,7 +34,7 @@ export const reconfigCommand: ShellCommand = {
     '[-add serverId=host:port1:port2;port3[,...]]* [-remove serverId[,...]*]',
   purpose: 'Changes the members of the ensemble while it runs.',
   options: [
-    { name: 's', help: 'stats' },
+    { name: 's', help: 'also prints the Stat' },
     { name: 'v', value: 'version', help: 'required current config version, hexadecimal' },
     { name: 'file', value: 'path', help: 'path of config file to parse for membership' },
     { name: 'members', value: 'servers', help: 'comma-separated list of config strings for non-incremental reconfig' },

@@ -30,10 +30,10 @@ interface LimitOption {
 }
 
 const limitOptions: readonly LimitOption[] = [
-  { name: 'n', field: 'count', help: 'num soft quota' },
-  { name: 'b', field: 'bytes', help: 'bytes soft quota' },
-  { name: 'N', field: 'countHardLimit', help: 'num hard quota' },
-  { name: 'B', field: 'byteHardLimit', help: 'bytes hard quota' },
+  { name: 'n', field: 'count', help: 'the soft limit on nodes' },
+  { name: 'b', field: 'bytes', help: 'the soft limit on bytes' },
+  { name: 'N', field: 'countHardLimit', help: 'the hard limit on nodes' },
+  { name: 'B', field: 'byteHardLimit', help: 'the hard limit on bytes' },
 ]
 
 export const setQuotaCommand: ShellCommand = {

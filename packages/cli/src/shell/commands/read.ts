@@ -43,7 +43,7 @@ export const lsCommand: ReadCommand = {
 export const statCommand: ReadCommand = {
   name: 'stat',
   synopsis: '[-w] path',
-  purpose: 'Prints the Stat of a node. With -w the node need not exist, and the watch reports its creation.',
+  purpose: 'Prints the Stat of a node. In the shell, -w sets a watch, which also reports the creation of a missing node.',
   options: [{ name: 'w', help: 'watch' }],
   wordsMin: 1,
   run: stat,

@@ -7,7 +7,13 @@ export const addWatchCommand: ShellCommand = {
   name: 'addWatch',
   synopsis: '[-m mode] path # optional mode is one of [PERSISTENT, PERSISTENT_RECURSIVE] - default is PERSISTENT_RECURSIVE',
   purpose: 'Sets a persistent watch on a node and its children, or on its whole subtree.',
-  options: [{ name: 'm', value: 'mode', help: 'mode' }],
+  options: [
+    {
+      name: 'm',
+      value: 'mode',
+      help: 'PERSISTENT for the node and its list of children, or PERSISTENT_RECURSIVE for the subtree',
+    },
+  ],
   wordsMin: 1,
   run: addWatch,
 }

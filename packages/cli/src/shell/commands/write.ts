@@ -32,7 +32,7 @@ export const deleteCommand: NodeCommand = {
   name: 'delete',
   synopsis: '[-v version] path',
   purpose: 'Deletes a node that has no children.',
-  options: [{ name: 'v', value: 'version', help: 'version' }],
+  options: [{ name: 'v', value: 'version', help: 'fails unless the node has this version' }],
   wordsMin: 1,
   check: atMost(2),
   run: remove,
