@@ -68,7 +68,7 @@ export interface ClientOptions {
   readonly retryWrites?: boolean
   /**
    * Without a logger, the client reports errors as warnings of the platform (on Node, of `process`) and drops all other messages.
-   * `silentLogger` drops all messages.
+   * `silentLogger` drops all messages. If the logger throws, the client passes the entry again with its fields as text.
    */
   readonly logger?: Logger
   /** If present, every connection is encrypted. */

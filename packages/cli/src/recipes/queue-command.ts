@@ -25,7 +25,8 @@ const SYNTAX = {
   command: 'tskeeper queue',
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
-JOB is the id or the path of a failed job, or the word all.`,
+JOB is the id or the path of a failed job, or the word all.
+In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
     failed: { help: 'list all failed jobs' },
     requeue: { value: 'JOB', multiple: true, help: 'put a failed job back at its old place, with all its attempts' },
