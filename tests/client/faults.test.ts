@@ -8,7 +8,7 @@ import { runElections } from './elections.ts'
 import { runLocks } from './locks.ts'
 
 const target = process.env['TSKEEPER_TARGET'] === 'apache' ? 'apache' : 'ours'
-const seed = wholeNumber('TSKEEPER_SEED', Date.now() % 1_000_000)
+const seed = wholeNumber('TSKEEPER_SEED', 1)
 const operations = wholeNumber('TSKEEPER_OPERATIONS', 100_000)
 const grants = wholeNumber('TSKEEPER_GRANTS', 10_000)
 const terms = wholeNumber('TSKEEPER_TERMS', 500)

@@ -59,7 +59,10 @@ test.concurrent('a reader follows the README and the guide in an empty folder', 
     expect(exitCode, output).toBe(0)
     return output.trim().split('\n')
   }
-  expect(await linesOf(readme)).toEqual(['0 false', 'undefined false'])
+  const promised = ['the greeting is hello', 'the greeting is goodbye', 'no other program holds this lock now']
+  expect(readFileSync(join(REPOSITORY, 'README.md'), 'utf8')).toContain(promised.join('\n'))
+  expect(await linesOf(readme)).toEqual(promised)
+  expect(await linesOf(readme), 'a second run').toEqual(promised)
   expect(await linesOf(guide)).toEqual([
     'connected: connected',
     'the last value: 30',
