@@ -1,13 +1,9 @@
-// Each project is one suite. Without `--project`, Vitest runs `main`, which is `npm test`. CONTRIBUTING.md describes the others.
+// Each project is one suite. Without `--project`, Vitest runs the groups of `npm test`. CONTRIBUTING.md describes the others.
 
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { posix } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { defaultExclude, defineConfig, type TestProjectInlineConfiguration, type TestUserConfig } from 'vitest/config'
-
-/** Without a seed, properties draw anew in each run. */
-const isSeeded = process.env['TSKEEPER_SEED'] !== undefined
 
 /**
  * The packages are tested as they are compiled: Node then loads and optimises them as it does for users. What Vitest compiles itself gets a
@@ -43,36 +39,71 @@ function timeouts(testMinutes: number, hookMinutes = testMinutes): Settings {
   return { testTimeout: testMinutes * MINUTE_MS, hookTimeout: hookMinutes * MINUTE_MS }
 }
 
-const MAIN: Settings = {
-  include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts', 'tests/integration/**/*.test.ts', 'examples/**/*.test.ts'],
-  exclude: [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])],
+const EXCLUDED = [...defaultExclude, ...(process.platform === 'win32' ? POSIX_TESTS : [])]
+
+const COMMON: Settings = {
+  exclude: EXCLUDED,
   setupFiles: ['tests/support/before-each-file.ts'],
   execArgv: [
     // The simulations make much short-lived garbage.
     '--min-semi-space-size=32',
     '--max-semi-space-size=32',
-    ...(isSeeded ? ['--import', fileURLToPath(new URL('tests/support/fixed-draws.mjs', import.meta.url))] : []),
+    '--import',
+    new URL('tests/support/fixed-draws.mjs', import.meta.url).href,
   ],
   // Modules are loaded once for all files of a worker, which takes half of the processor time away: nothing in them outlives a test.
   isolate: false,
-  // Many of the tests wait for processes of their own: with no more workers than cores these would be idle for a third of the time.
-  maxWorkers: availableParallelism() + 2,
+  maxWorkers: availableParallelism(),
   ...timeouts(1),
+}
+
+/** These tests wait for servers and processes: with no more workers than cores, the cores would be idle for a third of the time. */
+const WITH_SERVERS: Settings = { ...COMMON, maxWorkers: availableParallelism() + 2 }
+
+/** These compute for seconds without a pause, which would starve the real servers of other tests. */
+const SIMULATIONS = [
+  'packages/{simulator,playground}/test/**/*.test.ts',
+  'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
+  'packages/core/test/**/{backup,compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
+  'packages/server/test/**/{container-reaper,damaged-files,long-*,own-lineage,request-memory,write-budget}.test.ts',
+  'packages/storage/test/log/txn-log-crash.test.ts',
+  'tests/integration/parser-fuzz.test.ts',
+  'tests/unit/public-surface.test.ts',
+]
+/** These use real servers, sockets, threads or processes. */
+const INTEGRATION = [
+  '{examples,tests/integration}/**/*.test.ts',
+  'packages/{bench,recipes,testing}/test/**/*.test.ts',
+  'packages/cli/test/pod/*.test.ts',
+  'packages/server/test/{connections/threads,runtime/node,security/tls}/*.test.ts',
+  'packages/storage/test/disk/node-file-lock.test.ts',
+  'tests/unit/suite-shell.test.ts',
+]
+
+/** The groups of `npm test`. They take turns, and the quickest comes first. */
+export const GROUPS: Readonly<Record<string, Settings>> = {
+  unit: {
+    ...COMMON,
+    include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts'],
+    exclude: [...EXCLUDED, ...SIMULATIONS, ...INTEGRATION],
+  },
+  simulation: { ...COMMON, include: SIMULATIONS },
+  integration: { ...WITH_SERVERS, include: INTEGRATION, exclude: [...EXCLUDED, ...SIMULATIONS] },
 }
 
 function recipesAgainst(line: '3.4' | '3.5'): Settings {
   const include = ['packages/recipes/test/every-recipe.test.ts']
-  return { ...MAIN, include, globalSetup: [COMPILE, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
+  return { ...WITH_SERVERS, include, globalSetup: [COMPILE, APACHE_SERVER], env: { TSKEEPER_TEST_RELEASE: line } }
 }
 
 /** Unless it says otherwise, a project has the tests in the folder of its name. */
 export const PROJECTS: Readonly<Record<string, Settings>> = {
-  main: MAIN,
+  ...GROUPS,
   // The applications have timeouts, so they must not compete for processors.
   applications: { fileParallelism: false, ...timeouts(20) },
   client: { fileParallelism: false, ...timeouts(60) },
   'client-apache': {
-    ...MAIN,
+    ...WITH_SERVERS,
     include: ['tests/integration/client/*.test.ts', 'packages/recipes/test/**/*.test.ts'],
     globalSetup: [COMPILE, APACHE_SERVER],
     env: { TSKEEPER_TARGET: 'apache' },
@@ -96,7 +127,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
 }
 
 const test: TestUserConfig = {
-  project: 'main',
+  project: Object.keys(GROUPS),
   projects: Object.entries(PROJECTS).map(([name, settings], index) => ({
     plugins: [compiledPackages],
     test: {

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { parse } from 'yaml'
-import { PROJECTS } from '../../vitest.config.ts'
+import { GROUPS, PROJECTS } from '../../vitest.config.ts'
 import { CHANGE_SUITES, NIGHTLY_SUITES } from '../suites/table.ts'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
@@ -87,12 +87,13 @@ test('each suite of the table has a name of its own, and its scripts and files e
 test('every test script is in the table', () => {
   const { scripts } = JSON.parse(read('package.json')) as { readonly scripts: object }
   const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].map(({ command }) => command).join('\n')
-  expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual([])
+  // `npm test` runs the group of `test:unit`.
+  expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual(['test:unit'])
 })
 
 test('a script runs every project of Vitest', () => {
   const named = [...`${read('package.json')} ${read('tests/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
-  expect(new Set(['main', ...named.map(([, name]) => name)])).toEqual(new Set(Object.keys(PROJECTS)))
+  expect(new Set([...Object.keys(GROUPS), ...named.map(([, name]) => name)])).toEqual(new Set(Object.keys(PROJECTS)))
 })
 
 test('no suite that gates a change is bounded by minutes', () => {

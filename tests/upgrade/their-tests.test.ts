@@ -34,15 +34,18 @@ const PARTS = {
 
 /**
  * The release's Vitest configuration without its build step, which would compile today's sources with the old settings. The JSON
- * report omits unhandled errors, so a second reporter writes those. Since 0.4.0, the settings are in the project `main`.
+ * report omits unhandled errors, so a second reporter writes those. In 0.4.0 and 0.5.0, the settings are in the project `main`.
+ * Later releases have groups, which run here as one.
  */
 const CONFIG = `import { writeFileSync } from 'node:fs'
 import theirs from './vitest.config.ts'
 const onTestRunEnd = (_, errors) =>
   writeFileSync('unhandled.json', JSON.stringify(errors.map(({ VITEST_TEST_PATH, stack }) => [VITEST_TEST_PATH ?? '.', stack])))
 const reporters = [['json', { outputFile: 'report.json' }], { onTestRunEnd }]
-const main = theirs.test.projects?.find(({ test }) => test.name === 'main') ?? theirs
-export default { ...main, test: { ...main.test, globalSetup: [], reporters, chaiConfig: { truncateThreshold: 0 } } }
+const groups = theirs.test.projects?.filter(({ test }) => [theirs.test.project].flat().includes(test.name)) ?? [theirs]
+const include = groups.flatMap(({ test }) => test.include)
+const main = groups.find(({ test }) => test.name === 'simulation') ?? groups[0]
+export default { ...main, test: { ...main.test, include, globalSetup: [], reporters, chaiConfig: { truncateThreshold: 0 } } }
 `
 
 interface Report {
