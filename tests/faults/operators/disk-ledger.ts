@@ -1,12 +1,13 @@
-// Tracks what is on each member's disk, so that a disk is replaced only if no write can be lost.
+// Tracks what is on each member's disk, so that a disk is replaced only if no write can be lost. The rule is the simulator's.
 
+import { isInEveryQuorum, reachedByQuorum, subsetsOf } from '../../../packages/simulator/src/invariants/quorum.ts'
 import { delay } from '../suite.ts'
-import { type DiskState, heldByQuorum, isKept, NO_FACTS } from './disk-safety.ts'
-import { readDiskFacts, type Site } from './site.ts'
+import { type DiskFacts, NO_FACTS, readDiskFacts, type Site } from './site.ts'
 
 /** The longest time that an operator waits for the other members to synchronise. */
 const PATIENCE_MS = 4000
 const POLL_MS = 50
+const FIELDS = ['lastZxid', 'acceptedEpoch', 'currentEpoch'] as const
 
 export interface DiskChange {
   readonly id: number
@@ -73,24 +74,22 @@ export class DiskLedger {
   }
 
   #isSafeFor(ids: readonly number[], changes: readonly DiskChange[]): boolean {
-    const before = ids.map((id) => (this.#unfilled.has(id) ? 'new' : readDiskFacts(this.#site.historyFolder(id))))
-    const held = heldByQuorum(before)
-    const required = { ...held, lastZxid: Math.max(held.lastZxid, this.#acknowledgedZxid()) }
-    const changed = new Map(changes.map((change) => [change.id, change]))
-    const after = ids.map((id, index): readonly DiskState[] => {
-      const change = changed.get(id)
-      if (change !== undefined) return [stateOf(change)]
-      return this.#unfilled.has(id) ? ['new', NO_FACTS] : [before[index] ?? NO_FACTS]
+    const disks = new Map(ids.map((id) => [id, this.#unfilled.has(id) ? NO_FACTS : readDiskFacts(this.#site.historyFolder(id))]))
+    // The ensemble may have promised or acknowledged everything that a quorum has.
+    const required = { ...NO_FACTS }
+    for (const field of FIELDS) {
+      const values = [...disks.values()].map((disk) => disk[field])
+      required[field] = reachedByQuorum(values, null)
+    }
+    required.lastZxid = Math.max(required.lastZxid, this.#acknowledgedZxid())
+    for (const { id, source, worth } of changes) disks.set(id, worth === 'own' && source !== null ? readDiskFacts(source) : NO_FACTS)
+    const hasAll = (disk: DiskFacts = NO_FACTS): boolean => FIELDS.every((field) => disk[field] >= required[field])
+    const fresh = changes.filter(({ worth }) => worth === 'new').map(({ id }) => id)
+    // A member with an unfilled disk may no longer take it for new.
+    const doubtful = ids.filter((id) => this.#unfilled.has(id) && changes.every((change) => change.id !== id))
+    return subsetsOf(doubtful).every((stillNew) => {
+      const newcomers = new Set([...fresh, ...stillNew])
+      return isInEveryQuorum(ids, new Set(ids.filter((id) => !newcomers.has(id) && hasAll(disks.get(id)))), newcomers, null)
     })
-    return combinationsOf(after).every((disks) => isKept(disks, required))
   }
-}
-
-function stateOf({ source, worth }: DiskChange): DiskState {
-  if (worth === 'new') return 'new'
-  return worth === 'nothing' || source === null ? NO_FACTS : readDiskFacts(source)
-}
-
-function combinationsOf(choices: readonly (readonly DiskState[])[]): DiskState[][] {
-  return choices.reduce<DiskState[][]>((all, options) => all.flatMap((disks) => options.map((disk) => [...disks, disk])), [[]])
 }

@@ -9,7 +9,6 @@ import { LinkProxies } from '../../support/link-proxy.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../../support/process-ensemble.ts'
 import { freePort, returnPort } from '../../support/server-process.ts'
 import { listSnapshots, readLastZxid } from '../transaction-log.ts'
-import { type DiskFacts, NO_FACTS } from './disk-safety.ts'
 import { Members } from './members.ts'
 import type { OperatorsPlan } from './plan.ts'
 
@@ -172,6 +171,16 @@ export class Site implements AsyncDisposable {
 
 export const RESTORED = 'restored'
 const AUTHORIZATION = { authorization: `digest ${SUPER_IDENTITY}` }
+
+/** The progress of a server, according to its disk. */
+export interface DiskFacts {
+  readonly lastZxid: number
+  readonly acceptedEpoch: number
+  readonly currentEpoch: number
+}
+
+/** The progress of an empty disk. */
+export const NO_FACTS: DiskFacts = { lastZxid: 0, acceptedEpoch: 0, currentEpoch: 0 }
 
 /** Reads the progress from a directory `version-2` while its server may write to it. */
 export function readDiskFacts(folder: string): DiskFacts {

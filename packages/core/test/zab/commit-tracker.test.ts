@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { isQuorumOf } from '../../../simulator/src/invariants/quorum.ts'
 import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { CommitTracker } from '../../src/zab/commit-tracker.ts'
 import { makeConfig } from './configs.ts'
@@ -38,7 +39,7 @@ class NaiveTracker {
   commit(): void {
     for (;;) {
       const proposal = this.outstanding.get(this.lastCommitted + 1)
-      if (proposal === undefined || !proposal.configs.every((config) => config.containsQuorum(proposal.acks))) return
+      if (proposal === undefined || !proposal.configs.every((config) => isQuorumOf(config.membership, proposal.acks))) return
       this.outstanding.delete(++this.lastCommitted)
       if (proposal.next !== null) this.committed = proposal.next
     }

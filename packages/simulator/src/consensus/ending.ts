@@ -56,7 +56,7 @@ function expectCommit(ensemble: Ensemble, limitMs: number): void {
 /** A small quorum of every configuration; null if the rules let all wait. It has new disks only if an operator may approve them. */
 function drawQuorum({ servers, ledger, quorums, random, settings: { features } }: Ensemble): Server[] | null {
   const isQuorum = (some: readonly Server[]): boolean =>
-    quorums.every((quorum) => quorum.containsQuorum(new Set(some.map(({ id }) => id))))
+    quorums.every((quorum) => ledger.isQuorum(quorum, new Set(some.map(({ id }) => id))))
   const mayApprove = features.has('disaster') && !features.has('foreign-disk')
   let chosen = servers.filter(({ id }) => mayApprove || !ledger.doubtful.has(id))
   if (ledger.isVoid || ledger.hasRivalIds || !isQuorum(chosen)) return null

@@ -2,6 +2,7 @@
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { epochStart } from '@tskeeper/protocol/basics'
+import { isQuorumOf } from '../invariants/quorum.ts'
 import type { Ensemble, Server } from './ensemble.ts'
 import { Disk } from './history.ts'
 import { MachineReplacement } from './replacement.ts'
@@ -175,7 +176,7 @@ function cut({ network, random }: Ensemble, server: Server, others: readonly Ser
 
 /** Whether a quorum of each configuration keeps its disks. */
 export function isTolerated(lost: ReadonlySet<number>, quorums: readonly QuorumVerifier[]): boolean {
-  return quorums.every((quorum) => quorum.containsQuorum(new Set([...quorum.voters].filter((id) => !lost.has(id)))))
+  return quorums.every(({ membership, voters }) => isQuorumOf(membership, new Set([...voters].filter((id) => !lost.has(id)))))
 }
 
 function replaceDisk({ ensemble, server }: Strike, disk: Disk, isHarmless = false): Undo {

@@ -2,6 +2,7 @@
 
 import type { QuorumVerifier } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
+import { isQuorumOf } from '../invariants/quorum.ts'
 import { Violation } from '../invariants/violation.ts'
 import { contains, type Disk, EMPTY, type Transaction } from './history.ts'
 
@@ -64,12 +65,17 @@ export class Ledger {
     this.extend(history)
   }
 
+  /** Only reads the configuration: its own `containsQuorum` is under test. */
+  isQuorum({ membership }: QuorumVerifier, ids: ReadonlySet<number>): boolean {
+    return isQuorumOf(membership, ids)
+  }
+
   /** `quorums` are the configurations that were in force for the proposal. */
   commit(transaction: Transaction, quorums: readonly QuorumVerifier[]): void {
     const holders = new Set<number>()
     for (const [id, disk] of this.disks) if (contains(disk.durable, transaction)) holders.add(id)
     for (const quorum of quorums)
-      this.guarantee(quorum.containsQuorum(holders), 'I5', 'a commit must be on disk in a quorum of every configuration in force')
+      this.guarantee(this.isQuorum(quorum, holders), 'I5', 'a commit must be on disk in a quorum of every configuration in force')
     for (const [epoch, history] of this.epochs)
       if (epoch > epochOf(transaction.zxid))
         this.guarantee(contains(history, transaction), 'I6', 'a replaced leader must commit nothing that its successor lacks')

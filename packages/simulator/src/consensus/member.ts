@@ -188,8 +188,8 @@ export class Member implements RoleHost {
     const recovered = { lastZxid: this.votedZxid, currentEpoch: this.votedEpoch }
     return new ElectionService(this.id, this.configuration, recovered, settings, this.runtime, this.logger, {
       decided: (state, vote, supporters) => {
-        const { committed } = this.membership
-        check(settings.oracle !== null || committed.containsQuorum(supporters), 'election', 'the supporters must be a quorum')
+        const isQuorum = this.shared.ledger.isQuorum(this.membership.committed, supporters)
+        check(settings.oracle !== null || isQuorum, 'election', 'the supporters must be a quorum')
         timers.soon(() => this.begin(state, vote))
         this.note(state === PeerState.leading ? 'wins' : 'follows')
       },

@@ -14,6 +14,7 @@ import {
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
+import { Ledger } from './ledger.ts'
 import { Member } from './member.ts'
 import { membersOf } from './settings.ts'
 
@@ -24,16 +25,29 @@ function always(owner: Parameters<typeof insteadOf>[0], method: string, result?:
   return () => insteadOf(owner, method, () => () => result)
 }
 
+function isMinorityQuorum({ voters }: QuorumVerifier, ids: ReadonlySet<number>): boolean {
+  return [...ids].filter((id) => voters.has(id)).length >= Math.max(voters.size >> 1, 1)
+}
+
+const miscountQuorums: Plant = () =>
+  insteadOf(
+    membersOf([1, 2, 3], []).constructor,
+    'containsQuorum',
+    () =>
+      function (this: QuorumVerifier, ids: ReadonlySet<number>): boolean {
+        return isMinorityQuorum(this, ids)
+      },
+  )
+
 export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
-  'minority-quorum': () =>
-    insteadOf(
-      membersOf([1, 2, 3], []).constructor,
-      'containsQuorum',
-      () =>
-        function (this: QuorumVerifier, ids: ReadonlySet<number>): boolean {
-          return [...ids].filter((id) => this.voters.has(id)).length >= Math.max(this.voters.size >> 1, 1)
-        },
-    ),
+  'miscounted-quorum': miscountQuorums,
+  // The checks accept such quorums too, so a schedule goes on until it shows the harm.
+  'minority-quorum': () => {
+    const removals = [miscountQuorums(), insteadOf(Ledger, 'isQuorum', () => isMinorityQuorum)]
+    return () => {
+      for (const remove of removals) remove()
+    }
+  },
   'highest-id-wins': () =>
     insteadOf(
       FastLeaderElection,

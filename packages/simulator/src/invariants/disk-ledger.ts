@@ -8,7 +8,7 @@ import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import type { Hierarchy } from '../scenario/traits.ts'
 import { isDurable } from './durable-log.ts'
 import { type EpochFile, epochIn } from './epoch-promises.ts'
-import { isQuorum } from './quorum.ts'
+import { isInEveryQuorum, reachedByQuorum } from './quorum.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 
 /**
@@ -129,10 +129,7 @@ export class DiskLedger {
   private epochOfQuorum(file: EpochFile): number {
     const { voters, hierarchy, diskOf } = this.parts
     const epochs = voters.map((server) => (this.newcomers.has(server) ? 0 : epochIn(diskOf(server), file)))
-    const isOfQuorum = (epoch: number): boolean => {
-      return isQuorum(new Set(epochs.flatMap((own, index) => (own >= epoch ? [index + 1] : []))), voters.length, hierarchy)
-    }
-    return Math.max(this.epochsBefore.get(file) ?? 0, ...epochs.filter(isOfQuorum))
+    return Math.max(this.epochsBefore.get(file) ?? 0, reachedByQuorum(epochs, hierarchy))
   }
 
   private isInEveryQuorum(holders: ReadonlySet<number>, newcomers: ReadonlySet<number>): boolean {
@@ -141,17 +138,7 @@ export class DiskLedger {
     // A run with reconfigurations may have removed any one voter. So also check each configuration that lacks one voter.
     const configurations =
       areMembersChanged && hierarchy === null ? [all, ...all.map((away) => all.filter((id) => id !== away))] : [all]
-    return configurations.every((members) => {
-      const isEnough = (ids: ReadonlySet<number>): boolean => isQuorum(ids, members.length, hierarchy)
-      return subsetsOf(members.filter((id) => !holders.has(id))).every((quorum) => {
-        if (!isEnough(quorum)) return true
-        const old = [...quorum].filter((id) => !newcomers.has(id))
-        // No member of this quorum holds the data, so it must be unable to elect a leader. Members with new disks vote only after
-        // they have heard from a member with data in every possible quorum. So an election is impossible if a quorum exists
-        // without the `old` members.
-        return old.length > 0 && isEnough(new Set(members.filter((id) => !old.includes(id))))
-      })
-    })
+    return configurations.every((members) => isInEveryQuorum(members, holders, newcomers, hierarchy))
   }
 }
 
@@ -161,8 +148,4 @@ function hasNeverJoined(disk: MemoryDisk): boolean {
 
 function idsOf(voters: readonly string[], isMeant: (server: string) => boolean): Set<number> {
   return new Set(voters.flatMap((server, index) => (isMeant(server) ? [index + 1] : [])))
-}
-
-export function subsetsOf(ids: readonly number[]): Set<number>[] {
-  return Array.from({ length: 2 ** ids.length }, (_, bits) => new Set(ids.filter((_id, index) => ((bits >> index) & 1) === 1)))
 }

@@ -41,6 +41,7 @@ test('a seed always gives the same schedule, with or without a transcript', () =
 })
 
 test.each([
+  ['miscounted-quorum', 5, /^(election|I5): .* quorum/],
   ['minority-quorum', 5, /^I6: .* lacks/],
   ['highest-id-wins', 3, /^election/],
   ['no-flush-at-newleader', 3, /^I9/],

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isQuorum } from '../../src/invariants/quorum.ts'
+import { isInEveryQuorum, isQuorum, reachedByQuorum } from '../../src/invariants/quorum.ts'
 
 test('without groups a quorum is more than half of the voters', () => {
   expect(isQuorum(new Set([1, 2]), 3, null)).toBe(true)
@@ -11,4 +11,25 @@ test('with groups a quorum is more than half of the weight in more than half of 
   expect(isQuorum(new Set([1, 2, 4]), 5, hierarchy)).toBe(true)
   expect(isQuorum(new Set([1, 2, 3, 5]), 5, hierarchy)).toBe(false)
   expect(isQuorum(new Set([1, 4, 5]), 5, hierarchy)).toBe(false)
+})
+
+test.each([
+  ['new full full', true],
+  ['new older full', true],
+  ['new new full', false],
+  ['older full full', true],
+  ['older older full', false],
+  ['new new older older full', true],
+  ['new new new full full', false],
+  ['new new older full', true],
+  ['new older older full', false],
+])('the disks "%s" keep the data of the full ones: %s', (disks, isKept) => {
+  const idsOf = (kind: string) => new Set(disks.split(' ').flatMap((disk, index) => (disk.includes(kind) ? [index + 1] : [])))
+  expect(isInEveryQuorum([...idsOf('')], idsOf('full'), idsOf('new'), null)).toBe(isKept)
+})
+
+test('a transaction on a majority of disks counts as possibly acknowledged', () => {
+  expect(reachedByQuorum([9, 7, 0], null)).toBe(7)
+  expect(reachedByQuorum([9, 7, 9], null)).toBe(9)
+  expect(reachedByQuorum([9, 0, 0], null)).toBe(0)
 })
