@@ -1,16 +1,10 @@
-// A client whose requests a test chooses one by one, and whose replies it reads.
+// A script for a raw connection: a test chooses the requests one by one, and reads the list of their replies.
 
-import { ByteReader, ByteWriter, ErrorCode, Op } from '@tskeeper/protocol/server'
-import type { ConnectionHandler, NetworkConnection } from '@tskeeper/server'
-import {
-  bareRequest,
-  connectRequest,
-  createRequest,
-  existsRequest,
-  syncRequest,
-} from '../../server/test/requests/virtual-server.ts'
+import { sessionPassword } from '@tskeeper/core'
+import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeCreateRequest } from '@tskeeper/protocol/server'
+import { RawConnection } from '../src/workload/raw-connection.ts'
 import type { Machine } from '../src/world/machine.ts'
-import { CLIENT_PORT, serverAddress } from '../src/world/server-node.ts'
+import { serverAddress } from '../src/world/server-node.ts'
 import type { VirtualNetwork } from '../src/world/virtual-network.ts'
 
 /** The session timeout that a `RawClient` requests by default. */
@@ -24,16 +18,13 @@ export interface Reply {
   readonly path: string | null
 }
 
-/** A client's connection, on which the test chooses every byte. */
-export class RawClient implements ConnectionHandler {
+export class RawClient {
   /** The session id from the server: 0 after a refusal, null before the answer. */
   sessionId: bigint | null = null
   isClosed = false
   readonly replies: Reply[] = []
-  private bytes: Uint8Array = new Uint8Array(0)
-  private connection: NetworkConnection | null = null
-  /** The numbers of all create requests. */
-  private readonly creates = new Set<number>()
+  private readonly connection: RawConnection
+  private isConnected = false
 
   constructor(
     network: VirtualNetwork,
@@ -43,61 +34,39 @@ export class RawClient implements ConnectionHandler {
     requests: readonly Request[],
     timeoutMs = TIMEOUT_MS,
   ) {
-    const options = { host: serverAddress(serverId), port: CLIENT_PORT, timeoutMs: 1000, noDelay: true, keepAlive: false }
-    network.of(machine).connect(options, this, (error, connection) => {
-      if (error !== null) throw error
-      this.connection = connection
-      this.write(connectRequest(sessionId, timeoutMs))
-      this.send(...requests)
-    })
+    const password = new Uint8Array(16)
+    if (sessionId !== 0n) sessionPassword(sessionId, password)
+    const fail = (error: unknown) => network.world.fail(error)
+    this.connection = new RawConnection(
+      { network, machine, sessionTimeoutMs: timeoutMs, onViolation: fail },
+      {
+        address: serverAddress(serverId),
+        session: { sessionId, password },
+        lastZxidSeen: 0,
+        isPassive: true,
+        onOpen: () => {
+          this.isConnected = true
+          this.send(...requests)
+        },
+        onResponse: () => (this.sessionId = this.connection.sessionId),
+        onLost: () => {
+          if (!this.isConnected) fail(new Error(`cannot connect to server ${serverId}`))
+          this.isClosed = true
+        },
+      },
+    )
   }
 
   send(...requests: readonly Request[]): void {
     for (const request of requests) {
-      if (request.op === Op.create) this.creates.add(request.xid)
-      this.write(requestBytes(request))
+      const { xid, op } = request
+      this.connection.xid = xid - 1
+      void this.connection.ask(
+        op,
+        (out) => writeRecord(out, request),
+        ({ code, body }) => this.replies.push({ xid, err: code, path: code === ErrorCode.OK && op === Op.create ? body.readString() : null }),
+      )
     }
-  }
-
-  private write(payload: Uint8Array): void {
-    const out = new ByteWriter(64)
-    out.writeBuffer(payload)
-    const frame = out.toBytes()
-    this.connection?.write(frame, frame.length)
-  }
-
-  onData(bytes: Uint8Array, _view: DataView, length: number): void {
-    this.bytes = Uint8Array.from([...this.bytes, ...bytes.subarray(0, length)])
-    const reader = new ByteReader(this.bytes)
-    while (reader.remaining() >= 4) {
-      const frame = reader.readBuffer()
-      if (frame !== null) this.receive(new ByteReader(frame))
-    }
-    this.bytes = new Uint8Array(0)
-  }
-
-  private receive(reader: ByteReader): void {
-    const first = reader.readInt()
-    if (this.sessionId === null) {
-      reader.readInt()
-      this.sessionId = reader.readLong()
-      return
-    }
-    reader.readNumber()
-    const err = reader.readInt()
-    const path = err === ErrorCode.OK && this.creates.has(first) ? reader.readString() : null
-    this.replies.push({ xid: first, err, path })
-  }
-
-  onDrain(): void {}
-
-  onEnd(): void {
-    this.isClosed = true
-    this.connection?.end()
-  }
-
-  onClose(): void {
-    this.isClosed = true
   }
 }
 
@@ -106,14 +75,14 @@ export interface Request {
   readonly xid: number
   readonly op: number
   readonly path: string
-  readonly data?: Uint8Array
+  readonly data?: Uint8Array | null
   readonly isEphemeral?: boolean
 }
 
-function requestBytes({ xid, op, path, data, isEphemeral }: Request): Uint8Array {
-  if (op === Op.create) return createRequest(xid, path, data, isEphemeral ? 1 : 0)
-  if (op === Op.exists) return existsRequest(xid, path)
-  return op === Op.sync ? syncRequest(xid, path) : bareRequest(xid, op)
+function writeRecord(out: ByteWriter, { op, path, data = null, isEphemeral }: Request): void {
+  if (op === Op.create) writeCreateRequest(out, { path, data, acl: OPEN_ACL, flags: isEphemeral ? 1 : 0 })
+  if (op === Op.exists || op === Op.sync) out.writeString(path)
+  if (op === Op.exists) out.writeBoolean(false)
 }
 
 export const create = (xid: number, path: string): Request => ({ xid, op: Op.create, path })

@@ -3,7 +3,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import { ErrorCode, Op, readGetChildrenResponse, readStat } from '@tskeeper/protocol/server'
 import { Violation } from '../invariants/violation.ts'
-import type { RaceReply } from './race-client.ts'
+import type { RawReply } from '../workload/raw-connection.ts'
 
 /** A write that has succeeded: create, setData, setACL or delete. */
 export interface RaceWrite {
@@ -23,7 +23,7 @@ export interface RaceRead {
   readonly zxidMin: number
   /** The number of events received before the reply; null for a client without a watch. */
   readonly eventCount: number | null
-  readonly reply: RaceReply
+  readonly reply: RawReply
 }
 
 type Nodes = Map<string, RaceWrite>

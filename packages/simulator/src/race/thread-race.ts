@@ -21,7 +21,7 @@ import { ServerNode, serverAddress } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
 import { Interruptions } from './interruptions.ts'
-import { RaceClient } from './race-client.ts'
+import { NO_SESSION, RawConnection } from '../workload/raw-connection.ts'
 import { checkRace, type RaceRead, type RaceWrite } from './race-ledger.ts'
 
 const DURATION_MS = 2000
@@ -29,6 +29,7 @@ const SLICE_INTERVAL_MS = 0.5
 /** The delay between two slices of a child list. It is long enough for a write to happen in between. */
 const REPLY_INTERVAL_MS = 4
 const PATIENCE_MS = 20_000
+const SESSION_TIMEOUT_MS = 40_000
 /**
  * The parent of the watched nodes. Its path is long, so that events quickly fill the buffers, and so that the freed records of
  * its children are large enough for any other node to reuse.
@@ -96,14 +97,16 @@ class Race {
 
   async run(): Promise<void> {
     const { world, machine } = this
-    const host = await this.startServers(world.seed % 2 === 1 ? [1] : [1, 2, 3])
+    const address = await this.startServers(world.seed % 2 === 1 ? [1] : [1, 2, 3])
     machine.boot()
-    const connect = (): RaceClient => new RaceClient(this.network.of(machine), host)
+    const parts = { machine, network: this.network, sessionTimeoutMs: SESSION_TIMEOUT_MS, onViolation: (error: unknown) => world.fail(error) }
+    const onLost = (): void => world.fail(new Violation('sessions live with their clients', 'a server without faults has closed a connection'))
+    const connect = (): RawConnection => new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, isPassive: true, onLost })
     const writer = connect()
     const readers = [true, false].flatMap((isWatching) => USERS.map((user) => ({ client: connect(), user, isWatching })))
     const clients = [writer, ...readers.map(({ client }) => client)]
     const settle = (): Promise<void> =>
-      this.until('all requests are answered', () => clients.every((client) => client.hasSession && client.pendingCount === 0))
+      this.until('all requests are answered', () => clients.every((client) => client.isOpen && client.pendingCount === 0))
     await settle()
     for (const parent of PARENTS) this.write(writer, Op.create, parent, null)
     writer.flush()
@@ -141,7 +144,7 @@ class Race {
   }
 
   /** Calls `ask` several times every few milliseconds, while the client has fewer than `pendingMax` unanswered requests. */
-  private repeat(client: RaceClient, pendingMax: number, ask: () => void): void {
+  private repeat(client: RawConnection, pendingMax: number, ask: () => void): void {
     if (this.isOver) return
     if (client.pendingCount < (this.isCalm ? 1 : pendingMax)) {
       for (let count = this.isCalm ? 1 : 1 + this.random.below(4); count > 0; count--) ask()
@@ -150,7 +153,7 @@ class Race {
     this.machine.after(this.random.next() * 8, () => this.repeat(client, pendingMax, ask))
   }
 
-  private writeAny(client: RaceClient): void {
+  private writeAny(client: RawConnection): void {
     if (this.random.below(6) === 0) {
       this.writeMulti(client)
       return
@@ -161,9 +164,9 @@ class Race {
     this.write(client, op, path, isGuarded ? this.pick(USERS) : null)
   }
 
-  private write(client: RaceClient, op: number, path: string, reader: string | null): void {
+  private write(client: RawConnection, op: number, path: string, reader: string | null): void {
     const change = this.change(op, path, reader)
-    client.ask(
+    client.queue(
       op,
       (out) => writeChange(out, change),
       ({ zxid, code }) => {
@@ -173,7 +176,7 @@ class Race {
   }
 
   /** Each operation is valid for the last known state of its node, so about half of the multis succeed. */
-  private writeMulti(client: RaceClient): void {
+  private writeMulti(client: RawConnection): void {
     const paths = new Set(Array.from({ length: 3 }, () => this.pick(PATHS)))
     const changes = [...paths].map((path) => {
       const isThere = (this.writes.findLast((write) => write.path === path)?.op ?? Op.delete) !== Op.delete
@@ -186,7 +189,7 @@ class Race {
       }
       writeMultiHeader(out, { type: -1, done: true, err: -1 })
     }
-    client.ask(Op.multi, request, ({ zxid, body }) => {
+    client.queue(Op.multi, request, ({ zxid, body }) => {
       if (body.readInt() !== Op.error) for (const change of changes) this.writes.push({ ...change, zxid })
     })
   }
@@ -204,7 +207,7 @@ class Race {
       out.writeString(path)
       out.writeBoolean(false)
     }
-    client.ask(op, request, (reply) => {
+    client.queue(op, request, (reply) => {
       this.reads.push({ op, path, user, zxidMin, reply, eventCount: isWatching ? client.eventCount : null })
       // Events may be queued behind a sliced child list, and the next read must not overtake them.
       if (op !== Op.getChildren || client.pendingCount > 0 || this.isOver) return
@@ -229,21 +232,21 @@ function writeChange(out: ByteWriter, { op, path, data, reader }: Change): void 
 }
 
 interface Reader {
-  readonly client: RaceClient
+  readonly client: RawConnection
   readonly user: string | null
   readonly isWatching: boolean
 }
 
 function prepare({ client, user, isWatching }: Reader): void {
   if (user !== null) {
-    client.ask(Op.auth, (out) => {
+    client.queue(Op.auth, (out) => {
       out.writeInt(0)
       out.writeString('digest')
       out.writeString(`${user}:secret`)
     })
   }
   if (isWatching) {
-    client.ask(Op.addWatch, (out) => {
+    client.queue(Op.addWatch, (out) => {
       out.writeString(WATCHED)
       out.writeInt(AddWatchMode.persistentRecursive)
     })

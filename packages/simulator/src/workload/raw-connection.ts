@@ -1,4 +1,5 @@
-// A connection of a client that behaves differently from our own. It numbers its requests from 1, pipelines them, and never repeats one.
+// The raw client of the virtual network, for workloads, races and directed tests. It pipelines its requests, never repeats one, and
+// checks the order of the replies. It calls back in wire order, also while an event is interrupted (promises would not).
 
 import type { TransportConnection } from '@tskeeper/client'
 import { type ByteReader, ByteWriter, Op, readConnectResponse, writeConnectRequest, Xid } from '@tskeeper/protocol/server'
@@ -23,8 +24,12 @@ export interface RawOptions {
   readonly session: SessionKey
   readonly lastZxidSeen: number
   /** Gets the granted session, or `NO_SESSION` if the requested one is over. */
-  readonly onResponse: (session: SessionKey) => void
+  readonly onResponse?: (session: SessionKey) => void
   readonly onLost: () => void
+  /** The connect request has been sent. */
+  readonly onOpen?: () => void
+  /** The client sends no pings, and leaves it to the server to close the connection, also after a refusal. */
+  readonly isPassive?: boolean
 }
 
 export interface RawReply {
@@ -33,16 +38,22 @@ export interface RawReply {
   readonly body: ByteReader
 }
 
+type WriteRecord = (out: ByteWriter) => void
+type Check = (reply: RawReply) => void
+
 export class RawConnection {
   /** 0 until the server has accepted the connection. */
   sessionId = 0n
-  /** The xid of the last request. */
+  /** The xid of the last request. The next one gets the following number. */
   xid = 0
+  eventCount = 0
   private readonly parts: RawParts
   private readonly options: RawOptions
   private readonly transport: TransportConnection
   /** The requests that wait for a reply, in their order. */
-  private readonly waiting: { readonly xid: number; readonly check: (reply: RawReply) => void; readonly done: () => void }[] = []
+  private readonly waiting: { readonly xid: number; readonly check: Check; readonly done: () => void }[] = []
+  private readonly output = new ByteWriter()
+  private hasResponse = false
   private silentBeats = 0
   private isRetired = false
   private isLost = false
@@ -56,7 +67,11 @@ export class RawConnection {
     this.transport = new VirtualTransport(parts.machine, parts.network).connect(
       { host: address, address, port: CLIENT_PORT, tls: null },
       {
-        onOpen: () => this.write((out) => writeConnectRequest(out, handshake)),
+        onOpen: () => {
+          this.addFrame((out) => writeConnectRequest(out, handshake))
+          this.flush()
+          options.onOpen?.()
+        },
         onData: (bytes, _view, length) => {
           try {
             for (const frame of frames.add(bytes.subarray(0, length))) if (!this.isLost) this.received(frame)
@@ -65,10 +80,11 @@ export class RawConnection {
           }
         },
         onDrain: () => {},
+        onEnd: () => options.isPassive && this.markLost(),
         onClose: () => this.lose(),
       },
     )
-    this.beat()
+    if (!options.isPassive) this.beat()
   }
 
   /** Whether the server has accepted the connection, and it is not lost. */
@@ -76,11 +92,27 @@ export class RawConnection {
     return this.sessionId !== 0n && !this.isLost
   }
 
-  /** Settles when `check` has seen the reply, or the connection is lost. */
-  ask(op: number, writeRecord: (out: ByteWriter) => void, check: (reply: RawReply) => void = () => {}): Promise<void> {
-    const xid = ++this.xid
-    this.send(xid, op, writeRecord)
-    return new Promise((done) => this.waiting.push({ xid, check, done }))
+  get pendingCount(): number {
+    return this.waiting.length
+  }
+
+  /** Sends a request. Settles when `check` has seen the reply, or the connection is lost. */
+  ask(op: number, writeRecord: WriteRecord, check: Check = () => {}): Promise<void> {
+    return new Promise((done) => {
+      this.queue(op, writeRecord, check, done)
+      this.flush()
+    })
+  }
+
+  /** Keeps a request until the next `flush`. */
+  queue(op: number, writeRecord: WriteRecord, check: Check = () => {}, done: () => void = () => {}): void {
+    this.addRequest(++this.xid, op, writeRecord)
+    this.waiting.push({ xid: this.xid, check, done })
+  }
+
+  flush(): void {
+    this.transport.write(this.output.bytes, this.output.position)
+    this.output.reset()
   }
 
   /** Stops the pings. */
@@ -95,8 +127,13 @@ export class RawConnection {
 
   lose(): void {
     if (this.isLost) return
-    this.isLost = true
     this.transport.destroy()
+    this.markLost()
+  }
+
+  private markLost(): void {
+    if (this.isLost) return
+    this.isLost = true
     this.options.onLost()
     for (const { done } of this.waiting.splice(0)) done()
   }
@@ -105,44 +142,48 @@ export class RawConnection {
   private beat(): void {
     this.parts.machine.after(this.parts.sessionTimeoutMs / 4, () => {
       if (this.isLost || ++this.silentBeats > 4) return this.lose()
-      if (this.isOpen && !this.isRetired) this.send(Xid.ping, Op.ping)
+      if (this.isOpen && !this.isRetired) {
+ this.addRequest(Xid.ping, Op.ping)
+ this.flush()
+ }
       this.beat()
     })
   }
 
-  private send(xid: number, op: number, writeRecord?: (out: ByteWriter) => void): void {
-    this.write((out) => {
+  private addRequest(xid: number, op: number, writeRecord?: WriteRecord): void {
+    this.addFrame((out) => {
       out.writeInt(xid)
       out.writeInt(op)
       writeRecord?.(out)
     })
   }
 
-  private write(writeBody: (out: ByteWriter) => void): void {
-    const [body, frame] = [new ByteWriter(), new ByteWriter()]
+  private addFrame(writeBody: WriteRecord): void {
+    const body = new ByteWriter()
     writeBody(body)
-    frame.writeBuffer(body.written())
-    this.transport.write(frame.bytes, frame.position)
+    this.output.writeBuffer(body.written())
   }
 
   private connected(frame: ByteReader): void {
     const { sessionId, password, timeoutMs } = readConnectResponse(frame)
     const session = timeoutMs > 0 && password !== null ? { sessionId, password } : NO_SESSION
-    this.sessionId = session.sessionId
-    this.options.onResponse(session)
-    if (session === NO_SESSION) this.lose()
+    this.hasResponse = true
+    this.sessionId = sessionId
+    this.options.onResponse?.(session)
+    if (session === NO_SESSION && !this.options.isPassive) this.lose()
   }
 
   private received(body: ByteReader): void {
     this.silentBeats = 0
-    if (this.sessionId === 0n) return this.connected(body)
+    if (!this.hasResponse) return this.connected(body)
     const [xid, zxid, code] = [body.readInt(), body.readNumber(), body.readInt()]
-    if (xid < 0) return
+    if (xid === Xid.notification) this.eventCount++
+    if (xid === Xid.notification || (xid === Xid.ping && !this.options.isPassive)) return
     const first = this.waiting.shift()
     if (first?.xid !== xid)
       throw new Violation('session order', `${this.parts.machine.name} gets reply ${xid} instead of ${first?.xid}`)
     first.check({ zxid, code, body })
-    if (REFUSALS.has(code)) this.lose()
+    if (REFUSALS.has(code) && !this.options.isPassive) this.lose()
     first.done()
   }
 }

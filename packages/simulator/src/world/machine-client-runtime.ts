@@ -28,7 +28,8 @@ export class VirtualTransport implements Transport {
     this.network = network
   }
 
-  connect(target: TransportTarget, handler: TransportHandler): TransportConnection {
+  /** `onEnd` reports the server's end of the stream, which precedes the close. */
+  connect(target: TransportTarget, handler: TransportHandler & { onEnd?(): void }): TransportConnection {
     let connection: NetworkConnection | null = null
     let isClosed = false
     const close = (error: Error | null): void => {
@@ -41,7 +42,10 @@ export class VirtualTransport implements Transport {
       {
         onData: (bytes, view, length) => handler.onData(bytes, view, length),
         onDrain: () => handler.onDrain(),
-        onEnd: () => connection?.end(),
+        onEnd: () => {
+ handler.onEnd?.()
+ connection?.end()
+ },
         onClose: close,
       },
       (error, made) => {
