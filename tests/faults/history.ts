@@ -1,7 +1,7 @@
 // Records the requests and answers of a run's clients, for a comparison with the server's files and tree. A write is acknowledged
 // (its reply came) or unknown (the connection ended before a reply). The server must not have any other write.
 
-import { ByteReader, type ByteWriter } from '@tskeeper/protocol'
+import { type Acl, ByteReader, type ByteWriter } from '@tskeeper/protocol'
 import { connectRequest, readConnectResponse, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
 import { RawConnection } from '../support/raw-connection.ts'
 import {
@@ -15,11 +15,21 @@ import {
   writeCreate,
   writeMulti,
 } from '../support/raw-records.ts'
-import type { Operation, Outcome, SingleOperation } from './tree-model.ts'
+import type { Outcome } from '../../packages/core/test/txn/model-server.ts'
 
 const XID_EVENT = -1
 const XID_PING = -2
 const REPLY_HEADER_BYTES = 16
+
+/** A client's request. Paths are absolute; the version -1 matches every version. */
+export type Operation = SingleOperation | { readonly kind: 'multi'; readonly parts: readonly SingleOperation[] }
+
+export type SingleOperation =
+  | { readonly kind: 'create'; readonly path: string; readonly data: Uint8Array | null; readonly flags: number }
+  | { readonly kind: 'delete'; readonly path: string; readonly version: number }
+  | { readonly kind: 'setData'; readonly path: string; readonly data: Uint8Array | null; readonly version: number }
+  | { readonly kind: 'setAcl'; readonly path: string; readonly acl: readonly Acl[]; readonly version: number }
+  | { readonly kind: 'check'; readonly path: string; readonly version: number }
 
 export interface RecordedWrite {
   readonly sessionId: bigint

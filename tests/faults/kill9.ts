@@ -293,7 +293,7 @@ class Lineage {
     if (lost.length === 0) return
     const waiting = new Map<bigint, string>()
     for (const session of lost) {
-      const [ephemeral] = judgement.model.ephemerals(session.id)
+      const [ephemeral] = judgement.model.ephemeralsOf(session.id)
       if (ephemeral !== undefined) waiting.set(session.id, ephemeral)
     }
     // The server starts to count at some moment between the start of its process and its first answer.
@@ -324,7 +324,7 @@ class Lineage {
     await observer.close()
     const after = await this.#checkTree(server)
     for (const { id } of lost) {
-      const isGone = !after.model.sessions.has(id) || judgement.model.ephemerals(id).length === 0
+      const isGone = !after.model.sessions.has(id) || judgement.model.ephemeralsOf(id).length === 0
       expect(isGone, `the ephemerals of session ${id} are gone, and the log does not say why`)
     }
   }

@@ -3,9 +3,8 @@
 
 import type { SeededRandom } from '@tskeeper/protocol/basics'
 import { openAcl, type RawAcl, RawCreateMode } from '../support/raw-records.ts'
-import { type History, RecordedSession } from './history.ts'
+import { type History, type Operation, RecordedSession, type SingleOperation } from './history.ts'
 import { delay } from './suite.ts'
-import type { Operation, SingleOperation } from './tree-model.ts'
 
 const OWN_NODES = 25
 const OWN_EPHEMERALS = 6

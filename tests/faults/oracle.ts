@@ -8,7 +8,7 @@
 //
 // The result is one sentence for each violation.
 
-import { ByteReader } from '@tskeeper/protocol'
+import { ByteReader, type MultiPart, OPEN_ACL, Op } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import {
   type RawMultiOp,
@@ -19,9 +19,11 @@ import {
   readStat,
   readStrings,
 } from '../support/raw-records.ts'
-import { type History, type ReadRequest, type RecordedRead, type RecordedWrite, writeKey } from './history.ts'
+import { type History, type Operation, type ReadRequest, type RecordedRead, type RecordedWrite, writeKey } from './history.ts'
 import { type LogEntry, type LogFile, TransactionType } from './transaction-log.ts'
-import { type Outcome, TreeModel } from './tree-model.ts'
+import type { TreeModel } from '../../packages/core/test/tree/tree-model.ts'
+import { ModelServer, type Outcome } from '../../packages/core/test/txn/model-server.ts'
+import type { Write } from '../../packages/core/test/txn/workbench.ts'
 import { WatchModel } from './watch-model.ts'
 
 /** More messages than this give no new information. */
@@ -52,7 +54,8 @@ export function judgeLog(history: History, files: readonly LogFile[]): Judgement
 
 class Judge {
   readonly #history: History
-  readonly #model = new TreeModel()
+  readonly #server = new ModelServer()
+  readonly #model = this.#server.model
   readonly #watches = new WatchModel()
   readonly #violations: string[] = []
   readonly #present = new Set<string>()
@@ -122,7 +125,7 @@ class Judge {
   }
 
   #openSession(entry: LogEntry): void {
-    if (this.#history.sessions.has(entry.sessionId)) this.#model.sessions.add(entry.sessionId)
+    if (this.#history.sessions.has(entry.sessionId)) this.#model.sessions.set(entry.sessionId, 0)
     else if (!this.#history.observers.has(entry.sessionId)) this.#unknownSessions.add(entry.sessionId)
   }
 
@@ -133,10 +136,10 @@ class Judge {
     const isAsked = entry.cxid === 0 || this.#history.closes.has(key) || this.#history.observers.has(entry.sessionId)
     if (!isAsked) this.#complain(`the log closes session ${hexText(entry.sessionId)} unasked`)
     this.#unknownSessions.delete(entry.sessionId)
-    const ephemerals = this.#model.ephemerals(entry.sessionId)
+    const ephemerals = this.#model.ephemeralsOf(entry.sessionId)
     if (ephemerals.length > 0) this.#treeZxid = entry.zxid
     this.#watches.closeSession(entry.sessionId, ephemerals, entry.zxid)
-    this.#model.closeSession(entry.sessionId, entry.zxid)
+    this.#server.closeSession(entry.sessionId, entry.zxid)
   }
 
   #applyWrite(entry: LogEntry): void {
@@ -149,7 +152,7 @@ class Judge {
     if (this.#present.has(key)) this.#complain(`TWICE: ${describe(write)} is in the log again at zxid ${entry.zxid}`)
     this.#present.add(key)
     this.#checkOrder(write)
-    const outcome = this.#model.apply(write.operation, write.sessionId, entry.zxid, entry.timeMs)
+    const outcome = this.#server.write(writeOf(write.operation), { ...entry, identities: [] })
     if (outcome.error === 0) {
       this.#treeZxid = entry.zxid
       this.#watches.apply(write.operation, outcome, entry.zxid)
@@ -198,6 +201,23 @@ class Judge {
   }
 }
 
+function writeOf(operation: Operation): Write {
+  switch (operation.kind) {
+    case 'create':
+      return { op: Op.create2, request: { ...operation, acl: OPEN_ACL } }
+    case 'delete':
+      return { op: Op.delete, request: operation }
+    case 'setData':
+      return { op: Op.setData, request: operation }
+    case 'setAcl':
+      return { op: Op.setACL, request: operation }
+    case 'check':
+      return { op: Op.check, request: operation }
+    case 'multi':
+      return { op: Op.multi, parts: operation.parts.map(writeOf) as MultiPart[] }
+  }
+}
+
 /** The properties of a node in a server's answers. */
 export interface ShownNode {
   readonly path: string
@@ -207,9 +227,11 @@ export interface ShownNode {
   readonly children: readonly string[]
 }
 
+/** `shown` lacks the server's own nodes. */
 export function compareTree(model: TreeModel, shown: ReadonlyMap<string, ShownNode>): string[] {
   const violations: string[] = []
-  for (const path of model.paths()) {
+  for (const path of model.nodes.keys()) {
+    if (/^\/zookeeper($|\/)/.test(path)) continue
     const node = shown.get(path)
     if (node === undefined) {
       violations.push(`MISSING in the server's tree: ${path}`)
@@ -217,17 +239,17 @@ export function compareTree(model: TreeModel, shown: ReadonlyMap<string, ShownNo
     }
     const difference = compareNode(model, path, node.data, node.stat)
     if (difference !== null) violations.push(`${path} has ${difference}`)
-    if (node.acl !== JSON.stringify(model.acl(path))) violations.push(`${path} has the ACL ${node.acl}`)
+    if (node.acl !== JSON.stringify(model.node(path).acl)) violations.push(`${path} has the ACL ${node.acl}`)
     const children = compareChildren(node.children, model.children(path))
     if (children !== null) violations.push(`${path} has ${children}`)
   }
-  for (const path of shown.keys()) if (!model.has(path)) violations.push(`INVENTED in the server's tree: ${path}`)
+  for (const path of shown.keys()) if (!model.nodes.has(path)) violations.push(`INVENTED in the server's tree: ${path}`)
   return violations.slice(0, VIOLATIONS_MAX)
 }
 
 function compareRead(model: TreeModel, { request, error, body }: RecordedRead): string | null {
   const needsNode = request.op !== 'multiRead' && request.op !== 'sync' && request.op !== 'addWatch'
-  const expectedError = needsNode && !model.has(request.path) ? NO_NODE : 0
+  const expectedError = needsNode && !model.nodes.has(request.path) ? NO_NODE : 0
   if (error !== expectedError) return `error ${error} instead of ${expectedError}`
   if (error !== 0) return null
   const reader = new ByteReader(body)
@@ -245,11 +267,11 @@ function compareRead(model: TreeModel, { request, error, body }: RecordedRead): 
       )
     case 'getAcl': {
       const acl = JSON.stringify(readAcl(reader))
-      if (acl !== JSON.stringify(model.acl(request.path))) return `the ACL ${acl}`
+      if (acl !== JSON.stringify(model.node(request.path).acl)) return `the ACL ${acl}`
       return compareStat(readStat(reader), model.stat(request.path))
     }
     case 'getAllChildrenNumber': {
-      const [shown, expected] = [reader.readInt(), model.countDescendants(request.path)]
+      const [shown, expected] = [reader.readInt(), model.descendants(request.path).length]
       return shown === expected ? null : `${shown} instead of ${expected}`
     }
     case 'multiRead':
@@ -270,7 +292,7 @@ function compareMultiRead(model: TreeModel, parts: readonly RawMultiOp[], result
 }
 
 function comparePart(model: TreeModel, { op, path }: RawMultiOp, { err, data, stat, children }: RawMultiResult): string | null {
-  const expectedError = model.has(path) ? 0 : NO_NODE
+  const expectedError = model.nodes.has(path) ? 0 : NO_NODE
   if (err !== expectedError) return `error ${err} instead of ${expectedError}`
   if (err !== 0) return null
   if (op === 'getData' && stat !== null) return compareNode(model, path, data, stat)
@@ -279,7 +301,7 @@ function comparePart(model: TreeModel, { op, path }: RawMultiOp, { err, data, st
 }
 
 function compareNode(model: TreeModel, path: string, data: Uint8Array | null, stat: RawStat): string | null {
-  return compareStat(stat, model.stat(path)) ?? compareData(data, model.data(path))
+  return compareStat(stat, model.stat(path)) ?? compareData(data, model.node(path).data)
 }
 
 /** `expected` is sorted. */

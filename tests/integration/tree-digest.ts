@@ -1,7 +1,7 @@
 // Computes the digest of a whole tree from its definition, without the server's code.
 
 import { readFileSync } from 'node:fs'
-import { crc32 } from 'node:zlib'
+import { nodeDigest } from '../../packages/core/test/tree/tree-model.ts'
 import { readLogFiles, TransactionType } from '../faults/transaction-log.ts'
 import type { DumpedNode } from '../support/tree.ts'
 
@@ -9,7 +9,6 @@ import type { DumpedNode } from '../support/tree.ts'
 export type StoredOwners = ReadonlyMap<string, bigint>
 
 const TXN_DIGEST_BYTES = 12
-const PERSISTED_STAT_BYTES = 60
 
 /** The sum of all nodes' digests, as an unsigned 64-bit number. */
 export function digestOfTree(nodes: readonly DumpedNode[], owners: StoredOwners): bigint {
@@ -20,17 +19,11 @@ export function digestOfTree(nodes: readonly DumpedNode[], owners: StoredOwners)
   return BigInt.asUintN(64, sum)
 }
 
-function digestOfNode(node: DumpedNode, owners: StoredOwners): number {
-  const { path, data, stat } = node
-  const bytes = Buffer.alloc(PERSISTED_STAT_BYTES)
-  let at = 0
-  for (const value of [stat.czxid, stat.mzxid, stat.pzxid, stat.ctime, stat.mtime]) at = bytes.writeBigInt64BE(BigInt(value), at)
+function digestOfNode({ path, data, stat }: DumpedNode, owners: StoredOwners): number {
   // Clients see the sum of created and deleted children. The stored number counts only the created ones.
-  for (const value of [stat.version, (stat.cversion + stat.numChildren) / 2, stat.aversion]) at = bytes.writeInt32BE(value, at)
-  bytes.writeBigInt64BE(BigInt.asIntN(64, owners.get(path) ?? stat.ephemeralOwner), at)
-  let crc = crc32(path === '/' ? '' : path)
-  if (data !== null) crc = crc32(Buffer.from(data, 'hex'), crc)
-  return crc32(bytes, crc)
+  const cversion = (stat.cversion + stat.numChildren) / 2
+  const owner = BigInt.asIntN(64, owners.get(path) ?? stat.ephemeralOwner)
+  return nodeDigest(path, { ...stat, data: Buffer.from(data ?? '', 'hex'), cversion, owner })
 }
 
 /** The digest after each transaction in the logs of a folder, by zxid; null for a refused request, which has none. */

@@ -133,16 +133,7 @@ export function describeModel(model: TreeModel): Description {
     } else if (kind === 'container') containers.push(path)
     else if (kind === 'ttl') ttlNodes.push(path)
     dataBytes += (path === '/' ? 0 : Buffer.byteLength(path)) + (node.data?.length ?? 0)
-    const { czxid, mzxid, ctime, mtime, version, aversion, pzxid } = node
-    const stat: Stat = {
-      ...{ czxid, mzxid, ctime, mtime, version },
-      cversion: (2 * node.cversion - children.length) | 0,
-      aversion,
-      ephemeralOwner: kind === 'ephemeral' ? node.owner : 0n,
-      dataLength: node.data?.length ?? 0,
-      numChildren: children.length,
-      pzxid,
-    }
+    const stat = model.stat(path)
     const { acl } = node
     nodes.push([
       path,
@@ -189,7 +180,7 @@ export function expectSound(database: Database): void {
     assert.equal(stat.czxid, nodes.getNumber(node, CZXID))
     if (path.startsWith('/zookeeper/')) continue
     const bytes = data === null ? null : new Uint8Array(Buffer.from(data, 'hex'))
-    digest += BigInt(nodeDigest(path, { ...stat, acl, data: bytes, cversion: storedCversion, owner: storedOwner }))
+    digest += BigInt(nodeDigest(path, { ...stat, data: bytes, cversion: storedCversion, owner: storedOwner }))
   }
   expect(tree.digest.toBigInt()).toBe(BigInt.asUintN(64, digest))
   expect(new Set(database.acls.copy().map((row) => aclListKey(row.acl)))).toEqual(lists)

@@ -1,8 +1,8 @@
 // A naive model of the replicated state: a map from path to a plain object, changed by decoded transactions. It shares no code
-// with the tree: child lists come from scanning all paths, and digests from zlib.
+// with the tree, and takes its digests from zlib. `../txn/model-server.ts` adds the rules for requests.
 
 import { crc32 } from 'node:zlib'
-import { type Acl, ErrorCode, Op, type Transaction, type TxnBody, type TxnHeader } from '@tskeeper/protocol/server'
+import { type Acl, ErrorCode, Op, type Stat, type Transaction, type TxnBody, type TxnHeader } from '@tskeeper/protocol/server'
 
 export interface ModelNode {
   data: Uint8Array | null
@@ -21,7 +21,11 @@ export interface ModelNode {
 }
 
 export const OPEN_ACL: readonly Acl[] = [{ perms: 31, scheme: 'world', id: 'anyone' }]
-const CONTAINER = -(1n << 63n)
+export const CONTAINER = -(1n << 63n)
+
+export function ttlOwner(ttl: number): bigint {
+  return BigInt.asIntN(64, 0xff00000000000000n | BigInt(ttl))
+}
 
 export type OwnerName = 'persistent' | 'ephemeral' | 'container' | 'ttl'
 
@@ -38,34 +42,70 @@ export function parentOf(path: string): string {
   return slash <= 0 ? '/' : path.slice(0, slash)
 }
 
-function freshNode(fields: Partial<ModelNode> = {}): ModelNode {
+export function freshNode(fields: Partial<ModelNode> = {}): ModelNode {
   const zeros = { czxid: 0, mzxid: 0, ctime: 0, mtime: 0, version: 0, cversion: 0, aversion: 0, owner: 0n, pzxid: 0 }
   return { data: new Uint8Array(0), acl: OPEN_ACL, ...zeros, ...fields }
 }
 
 export class TreeModel {
-  nodes: Map<string, ModelNode> = new Map()
+  /** Only `put` adds and removes nodes. */
+  readonly nodes: Map<string, ModelNode> = new Map()
   readonly sessions: Map<bigint, number> = new Map()
+  /** The paths of each node's children. The fault tests have too many nodes for a scan. */
+  private readonly childPaths = new Map<string, Set<string>>()
 
   constructor() {
-    this.nodes.set('/', freshNode())
-    this.nodes.set('/zookeeper', freshNode())
-    this.nodes.set('/zookeeper/quota', freshNode())
-    this.nodes.set('/zookeeper/config', freshNode({ acl: [{ perms: 1, scheme: 'world', id: 'anyone' }], aversion: -1 }))
+    this.put('/', freshNode())
+    this.put('/zookeeper', freshNode())
+    this.put('/zookeeper/quota', freshNode())
+    this.put('/zookeeper/config', freshNode({ acl: [{ perms: 1, scheme: 'world', id: 'anyone' }], aversion: -1 }))
   }
 
-  children(path: string): string[] {
-    const prefix = path === '/' ? '/' : `${path}/`
-    const names: string[] = []
-    for (const other of this.nodes.keys()) {
-      if (other.length > prefix.length && other.startsWith(prefix) && !other.slice(prefix.length).includes('/'))
-        names.push(other.slice(prefix.length))
+  /** Adds, replaces or removes one node, and changes no other. */
+  put(path: string, node: ModelNode | undefined): void {
+    if (node === undefined) {
+      this.nodes.delete(path)
+      this.childPaths.get(parentOf(path))?.delete(path)
+      return
     }
-    return names.sort()
+    this.nodes.set(path, node)
+    if (path !== '/') this.childPaths.set(parentOf(path), (this.childPaths.get(parentOf(path)) ?? new Set<string>()).add(path))
+  }
+
+  node(path: string): ModelNode {
+    const node = this.nodes.get(path)
+    if (node === undefined) throw new Error(`the model has no node ${path}`)
+    return node
+  }
+
+  /** The sorted names. */
+  children(path: string): string[] {
+    return [...(this.childPaths.get(path) ?? [])].map((child) => child.slice(child.lastIndexOf('/') + 1)).sort()
+  }
+
+  descendants(path: string): string[] {
+    return [...(this.childPaths.get(path) ?? [])].flatMap((child) => [child, ...this.descendants(child)])
+  }
+
+  /** The Stat that clients see. */
+  stat(path: string): Stat {
+    const { czxid, mzxid, ctime, mtime, version, cversion, aversion, owner, data, pzxid } = this.node(path)
+    const numChildren = this.childPaths.get(path)?.size ?? 0
+    return {
+      ...{ czxid, mzxid, ctime, mtime, version },
+      cversion: (2 * cversion - numChildren) | 0,
+      aversion,
+      ephemeralOwner: ownerName(owner) === 'ephemeral' ? owner : 0n,
+      dataLength: data?.length ?? 0,
+      numChildren,
+      pzxid,
+    }
   }
 
   ephemeralsOf(session: bigint): string[] {
-    return [...this.nodes].filter(([, { owner }]) => owner === session && ownerName(owner) === 'ephemeral').map(([path]) => path)
+    const paths: string[] = []
+    for (const [path, { owner }] of this.nodes) if (owner === session && ownerName(owner) === 'ephemeral') paths.push(path)
+    return paths.sort()
   }
 
   /** The sum of the nodes' digests, from scratch. */
@@ -106,7 +146,7 @@ export class TreeModel {
       case Op.createContainer:
         return this.create(body.txn.path, body.txn.data, body.txn.acl, CONTAINER, body.txn.parentCVersion, zxid, time)
       case Op.createTTL: {
-        const owner = BigInt.asIntN(64, 0xff00000000000000n | BigInt(body.txn.ttl))
+        const owner = ttlOwner(body.txn.ttl)
         return this.create(body.txn.path, body.txn.data, body.txn.acl, owner, body.txn.parentCVersion, zxid, time)
       }
       case Op.delete:
@@ -163,21 +203,22 @@ export class TreeModel {
       return ErrorCode.NODE_EXISTS
     }
     const born = { czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: time, mtime: time }
-    this.nodes.set(path, freshNode({ data, acl: acl ?? OPEN_ACL, owner, ...born }))
+    this.put(path, freshNode({ data, acl: acl ?? OPEN_ACL, owner, ...born }))
     return ErrorCode.OK
   }
 
   private delete(path: string, zxid: number): number {
     const parent = this.nodes.get(parentOf(path))
     if (parent !== undefined) parent.pzxid = Math.max(parent.pzxid, zxid)
+    if (!this.nodes.has(path)) return ErrorCode.NO_NODE
     // Descendants of a deleted node can only come from later transactions, which will recreate them.
-    for (const other of this.nodes.keys()) if (other.startsWith(`${path}/`)) this.nodes.delete(other)
-    return this.nodes.delete(path) ? ErrorCode.OK : ErrorCode.NO_NODE
+    for (const gone of [path, ...this.descendants(path)]) this.put(gone, undefined)
+    return ErrorCode.OK
   }
 }
 
 /** CRC-32 over path, data and the sixty bytes of the Stat in the digest's own order. */
-export function nodeDigest(path: string, node: ModelNode): number {
+export function nodeDigest(path: string, node: Omit<ModelNode, 'acl'>): number {
   const stat = Buffer.alloc(60)
   stat.writeBigInt64BE(BigInt(node.czxid), 0)
   stat.writeBigInt64BE(BigInt(node.mzxid), 8)

@@ -50,13 +50,16 @@ function runModel(steps: readonly Step[], server: ModelServer): number[][] {
   const codes: number[][] = []
   for (const step of steps) {
     timeMs += 7
-    if (step.kind === 'write') codes.push(server.write(step.write, step.sessionId, step.identities, timeMs))
-    else if (step.kind === 'deleteContainer') codes.push([server.deleteContainer(step.path)])
+    const zxid = codes.length + 1
+    if (step.kind === 'write') {
+      const { error, parts } = server.write(step.write, { ...step, zxid, timeMs })
+      codes.push(step.write.op === Op.multi ? parts.map((part) => part.error) : [error])
+    } else if (step.kind === 'deleteContainer') codes.push([server.deleteContainer(step.path, zxid)])
     else if (step.kind === 'createSession') {
-      server.createSession(step.sessionId, step.timeoutMs)
+      server.model.sessions.set(step.sessionId, step.timeoutMs)
       codes.push([0])
     } else if (step.kind === 'closeSession') {
-      server.closeSession(step.sessionId)
+      server.closeSession(step.sessionId, zxid)
       codes.push([0])
     }
   }
@@ -76,7 +79,7 @@ test('codes, tree and digests match sequential execution, however far the prepar
       expect(bench.database.digestMismatchCount).toBe(0)
       expect(bench.preparer.view.digest.toBigInt()).toBe(bench.treeDigest())
       expect(bench.preparer.view.size).toBe(0)
-      expect(bench.database.lastZxid).toBe(server.lastZxid)
+      expect(bench.database.lastZxid).toBe(codes.length)
     }),
     { numRuns: 100 },
   )
