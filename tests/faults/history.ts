@@ -1,11 +1,12 @@
 // Records the requests and answers of a run's clients, for a comparison with the server's files and tree. A write is acknowledged
 // (its reply came) or unknown (the connection ended before a reply). The server must not have any other write.
 
-import { type Acl, ByteReader, type ByteWriter } from '@tskeeper/protocol'
-import { connectRequest, readConnectResponse, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
+import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
+import { connectRequest, parseReply, readConnectResponse, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
 import { RawConnection } from '../support/raw-connection.ts'
 import {
   openAcl,
+  type RawAcl,
   type RawMultiOp,
   RawOp,
   readMulti,
@@ -28,7 +29,7 @@ export type SingleOperation =
   | { readonly kind: 'create'; readonly path: string; readonly data: Uint8Array | null; readonly flags: number }
   | { readonly kind: 'delete'; readonly path: string; readonly version: number }
   | { readonly kind: 'setData'; readonly path: string; readonly data: Uint8Array | null; readonly version: number }
-  | { readonly kind: 'setAcl'; readonly path: string; readonly acl: readonly Acl[]; readonly version: number }
+  | { readonly kind: 'setAcl'; readonly path: string; readonly acl: readonly RawAcl[]; readonly version: number }
   | { readonly kind: 'check'; readonly path: string; readonly version: number }
 
 export interface RecordedWrite {
@@ -263,10 +264,7 @@ export class RecordedSession {
   }
 
   #receive(payload: Uint8Array): void {
-    const body = new ByteReader(payload)
-    const xid = body.readInt()
-    const zxid = body.readNumber()
-    const error = body.readInt()
+    const { xid, zxid, err: error, body } = parseReply(payload)
     if (xid === XID_EVENT) {
       this.#receiveEvent(body, zxid)
       return

@@ -8,7 +8,7 @@
 //
 // The result is one sentence for each violation.
 
-import { ByteReader, type MultiPart, OPEN_ACL, Op } from '@tskeeper/protocol'
+import { type Acl, ByteReader, type MultiPart, OPEN_ACL, Op } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
 import {
   type RawMultiOp,
@@ -210,7 +210,7 @@ function writeOf(operation: Operation): Write {
     case 'setData':
       return { op: Op.setData, request: operation }
     case 'setAcl':
-      return { op: Op.setACL, request: operation }
+      return { op: Op.setACL, request: { ...operation, acl: operation.acl as readonly Acl[] } }
     case 'check':
       return { op: Op.check, request: operation }
     case 'multi':

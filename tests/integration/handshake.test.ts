@@ -1,6 +1,5 @@
-import { ByteWriter } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
-import { connectRequest, RawCreateMode, RawOp, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
+import { connectRequest, type RawClientOptions, RawCreateMode, RawOp, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
 import { frame } from '../support/raw-connection.ts'
 import { openAcl, readText, writeCreate } from '../support/raw-records.ts'
 import { until } from '../support/waiting.ts'
@@ -23,15 +22,8 @@ function existsPayload(xid: number, path: string): Uint8Array {
 }
 
 /** A connect request with unusual fields. */
-function oddConnectRequest(fields: { protocolVersion?: number; password?: Uint8Array | null; readOnly?: number }): Uint8Array {
-  const writer = new ByteWriter()
-  writer.writeInt(fields.protocolVersion ?? 0)
-  writer.writeNumber(0)
-  writer.writeInt(6000)
-  writer.writeLong(0n)
-  writer.writeBuffer(fields.password === undefined ? new Uint8Array(16) : fields.password)
-  writer.writeByte(fields.readOnly ?? 0)
-  return writer.toBytes()
+function oddConnectRequest(fields: RawClientOptions): Uint8Array {
+  return connectRequest({ timeoutMs: 6000, ...fields })
 }
 
 test('a connect request without the read-only byte is answered without it, and its session works', async () => {

@@ -1,18 +1,13 @@
 // Sessions on bare connections. A test sends and reads each frame itself, so it controls the order of all data.
 
-import { ByteReader } from '@tskeeper/protocol'
-import { type ConnectRecord, connectRequest, type RawClientOptions, readConnectResponse } from '../support/raw-client.ts'
+import { type ConnectRecord, connectRequest, parseReply, type RawClientOptions, type RawReply, readConnectResponse } from '../support/raw-client.ts'
 import type { RawConnection } from '../support/raw-connection.ts'
 import { RawErrorName } from '../support/raw-records.ts'
 
 /** The header of a reply or event, and a reader for the bytes after it. */
-export interface RawReplyFrame {
-  readonly xid: number
-  readonly zxid: number
-  readonly err: number
-  /** The bytes after the header. */
+export interface RawReplyFrame extends Omit<RawReply, 'order'> {
+  /** The number of bytes after the header. */
   readonly bodyLength: number
-  readonly body: ByteReader
 }
 
 /** Sends a connect request and reads its response. */
@@ -21,16 +16,9 @@ export async function openSession(connection: RawConnection, options: RawClientO
   return readConnectResponse(await connection.nextFrame())
 }
 
-export function parseReply(payload: Uint8Array): RawReplyFrame {
-  const body = new ByteReader(payload)
-  const xid = body.readInt()
-  const zxid = body.readNumber()
-  const err = body.readInt()
-  return { xid, zxid, err, bodyLength: body.remaining(), body }
-}
-
 export async function nextReply(connection: RawConnection): Promise<RawReplyFrame> {
-  return parseReply(await connection.nextFrame())
+  const reply = parseReply(await connection.nextFrame())
+  return { ...reply, bodyLength: reply.body.remaining() }
 }
 
 export async function nextReplies(connection: RawConnection, count: number): Promise<RawReplyFrame[]> {

@@ -63,8 +63,9 @@ export interface RawClientOptions {
   readonly sessionId?: bigint
   /** The password of the session to resume: 16 bytes. */
   readonly password?: Uint8Array | null
-  /** `null` leaves the byte out of the request, like the oldest clients. */
-  readonly readOnly?: boolean | null
+  /** `null` leaves the byte out of the request, like the oldest clients. A number is sent as the byte. */
+  readonly readOnly?: boolean | number | null
+  readonly protocolVersion?: number
   readonly lastZxidSeen?: number
   /** Milliseconds between pings; 0 for none. Default: a third of the negotiated time-out. */
   readonly pingIntervalMs?: number
@@ -107,12 +108,12 @@ export interface ConnectRecord {
 /** The payload of a connect request. */
 export function connectRequest(options: RawClientOptions): Uint8Array {
   const writer = new ByteWriter()
-  writer.writeInt(0)
+  writer.writeInt(options.protocolVersion ?? 0)
   writer.writeNumber(options.lastZxidSeen ?? 0)
   writer.writeInt(options.timeoutMs ?? 10_000)
   writer.writeLong(options.sessionId ?? 0n)
   writer.writeBuffer(options.password === undefined ? new Uint8Array(16) : options.password)
-  if (options.readOnly !== null) writer.writeBoolean(options.readOnly ?? false)
+  if (options.readOnly !== null) writer.writeByte(Number(options.readOnly ?? 0))
   return writer.toBytes()
 }
 
@@ -133,6 +134,12 @@ export function requestPayload(xid: number, op: number, writeBody?: (writer: Byt
   writer.writeInt(op)
   writeBody?.(writer)
   return writer.toBytes()
+}
+
+/** Reads the header of a reply or event. */
+export function parseReply(payload: Uint8Array): Omit<RawReply, 'order'> {
+  const body = new ByteReader(payload)
+  return { xid: body.readInt(), zxid: body.readNumber(), err: body.readInt(), body }
 }
 
 export class RawClient {
@@ -446,10 +453,7 @@ export class RawClient {
   }
 
   #receive(payload: Buffer): void {
-    const body = new ByteReader(payload)
-    const xid = body.readInt()
-    const zxid = body.readNumber()
-    const err = body.readInt()
+    const { xid, zxid, err, body } = parseReply(payload)
     const order = this.#arrivals++
     if (xid === XID_EVENT) {
       this.#receiveEvent(body, zxid, order)

@@ -41,6 +41,19 @@ export function frame(payload: Uint8Array): Uint8Array {
   return bytes
 }
 
+/** For proxies and taps: takes the chunks of a stream, and passes on each complete frame with its length before it. */
+export function frameSplitter(onFrame: (frame: Buffer) => unknown): (chunk: Uint8Array) => void {
+  let rest = Buffer.alloc(0)
+  return (chunk) => {
+    rest = Buffer.concat([rest, chunk])
+    while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0)) {
+      const frame = rest.subarray(0, 4 + rest.readInt32BE(0))
+      rest = rest.subarray(frame.length)
+      onFrame(frame)
+    }
+  }
+}
+
 export class RawConnection {
   readonly socket: Socket
   /** Resolves when either side has closed the connection, for any reason. */

@@ -1,4 +1,5 @@
 import { Op } from '@tskeeper/protocol'
+import { frameSplitter } from '../../support/raw-connection.ts'
 import { type ProxyLink, TcpProxy } from '../../support/tcp-proxy.ts'
 
 const WRITES: readonly number[] = [Op.create, Op.create2, Op.createContainer, Op.delete, Op.setData, Op.setACL, Op.multi]
@@ -16,7 +17,7 @@ export class RequestGate extends TcpProxy {
     server.on('close', () => awaited?.resolve(null))
     server.on(
       'data',
-      frames((frame) => (frame.readInt32BE(4) === awaited?.xid ? awaited.resolve(frame) : client.write(frame))),
+      frameSplitter((frame) => (frame.readInt32BE(4) === awaited?.xid ? awaited.resolve(frame) : client.write(frame))),
     )
     const pass = async (frame: Buffer): Promise<void> => {
       const [xid, op] = [frame.readInt32BE(4), frame.readInt32BE(8)]
@@ -31,19 +32,7 @@ export class RequestGate extends TcpProxy {
     }
     client.on(
       'data',
-      frames((frame) => (this.idle = this.idle.then(() => pass(frame)))),
+      frameSplitter((frame) => (this.idle = this.idle.then(() => pass(frame)))),
     )
-  }
-}
-
-function frames(take: (frame: Buffer) => unknown): (chunk: Buffer) => void {
-  let rest = Buffer.alloc(0)
-  return (chunk) => {
-    rest = Buffer.concat([rest, chunk])
-    while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0)) {
-      const end = 4 + rest.readInt32BE(0)
-      take(rest.subarray(0, end))
-      rest = rest.subarray(end)
-    }
   }
 }

@@ -1,6 +1,6 @@
 // A proxy that understands frames, so that a test can drop one request or one reply.
 
-import type { Socket } from 'node:net'
+import { frameSplitter } from '../../../../tests/support/raw-connection.ts'
 import { type ProxyLink, TcpProxy } from '../../../../tests/support/tcp-proxy.ts'
 
 const UNIMPLEMENTED = -6
@@ -48,8 +48,8 @@ export class UnreliableProxy extends TcpProxy {
 
   protected override relay(link: ProxyLink): void {
     const relay = new Relay(this, link)
-    readFrames(link.client, (frame) => relay.onRequest(frame))
-    readFrames(link.server, (frame) => relay.onReply(frame))
+    link.client.on('data', frameSplitter((frame) => relay.onRequest(frame)))
+    link.server.on('data', frameSplitter((frame) => relay.onReply(frame)))
   }
 }
 
@@ -101,18 +101,4 @@ class Relay {
       this.#link.client.write(frame)
     }
   }
-}
-
-/** Calls `onFrame` with each complete frame, including its length prefix. */
-function readFrames(socket: Socket, onFrame: (frame: Buffer) => void): void {
-  let rest = Buffer.alloc(0)
-  socket.on('data', (chunk: Buffer) => {
-    rest = Buffer.concat([rest, chunk])
-    while (rest.length >= 4 && rest.length >= 4 + rest.readInt32BE(0)) {
-      const end = 4 + rest.readInt32BE(0)
-      const frame = Buffer.from(rest.subarray(0, end))
-      rest = rest.subarray(end)
-      onFrame(frame)
-    }
-  })
 }

@@ -1,9 +1,11 @@
 // A complete server with virtual time, and an in-memory disk and network. The test controls the order of all events.
 
 import { SESSION_PASSWORD_LENGTH, sessionPassword } from '@tskeeper/core'
-import { ByteReader, ByteWriter, Op } from '@tskeeper/protocol/server'
+import { ByteReader, ByteWriter, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { onTestFinished, vi } from 'vitest'
+import { connectRequest as rawConnectRequest, requestPayload } from '../../../../tests/support/raw-client.ts'
+import { openAcl, writeCreate } from '../../../../tests/support/raw-records.ts'
 import { FixedRandom } from '../../../protocol/test/basics/manual-runtime.ts'
 import { ManualTime } from '../../../protocol/test/basics/manual-time.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
@@ -331,27 +333,12 @@ export class VirtualServer {
 export function connectRequest(sessionId: bigint, timeoutMs: number): Uint8Array {
   const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
   if (sessionId !== 0n) sessionPassword(sessionId, password)
-  const out = new ByteWriter(64)
-  out.writeInt(0)
-  out.writeNumber(0)
-  out.writeInt(timeoutMs)
-  out.writeLong(sessionId)
-  out.writeBuffer(password)
-  out.writeBoolean(false)
-  return out.toBytes()
+  return rawConnectRequest({ sessionId, timeoutMs, password })
 }
 
 /** Builds a create request. Like the following builders, it takes the xid first. */
 export function createRequest(xid: number, path: string, data: Uint8Array | null = null, flags = 0): Uint8Array {
-  const out = header(xid, Op.create)
-  out.writeString(path)
-  out.writeBuffer(data)
-  out.writeInt(1)
-  out.writeInt(31)
-  out.writeString('world')
-  out.writeString('anyone')
-  out.writeInt(flags)
-  return out.toBytes()
+  return requestPayload(xid, Op.create, (out) => writeCreate(out, path, data, openAcl, flags))
 }
 
 /** For tests of the limits behind the budget for writes. A server reaches those once its budget has grown. */
@@ -361,11 +348,7 @@ export function liftWriteBudget(): void {
 }
 
 export function setDataRequest(xid: number, path: string, data: Uint8Array | null = null): Uint8Array {
-  const out = header(xid, Op.setData)
-  out.writeString(path)
-  out.writeBuffer(data)
-  out.writeInt(-1)
-  return out.toBytes()
+  return requestPayload(xid, Op.setData, (out) => writeSetDataRequest(out, { path, data, version: -1 }))
 }
 
 export function existsRequest(xid: number, path: string): Uint8Array {
@@ -373,25 +356,16 @@ export function existsRequest(xid: number, path: string): Uint8Array {
 }
 
 export function readRequest(xid: number, op: number, path: string, isWatched = false): Uint8Array {
-  const out = header(xid, op)
-  out.writeString(path)
-  out.writeBoolean(isWatched)
-  return out.toBytes()
+  return requestPayload(xid, op, (out) => {
+    out.writeString(path)
+    out.writeBoolean(isWatched)
+  })
 }
 
 export function syncRequest(xid: number, path: string): Uint8Array {
-  const out = header(xid, Op.sync)
-  out.writeString(path)
-  return out.toBytes()
+  return requestPayload(xid, Op.sync, (out) => out.writeString(path))
 }
 
 export function bareRequest(xid: number, op: number): Uint8Array {
-  return header(xid, op).toBytes()
-}
-
-function header(xid: number, op: number): ByteWriter {
-  const out = new ByteWriter(64)
-  out.writeInt(xid)
-  out.writeInt(op)
-  return out
+  return requestPayload(xid, op)
 }

@@ -3,6 +3,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { FifoQueue } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
+import { frameSplitter } from '../../../../tests/support/raw-connection.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { Fleet, sleep } from './fleet.ts'
 
@@ -10,12 +11,8 @@ const [LIST, PING, MULTI, EVENT] = [8, 11, 14, -1]
 
 /** Splits a stream into the frames that follow the handshake. */
 function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void {
-  let [rest, count] = [Buffer.alloc(0), 0]
-  return (bytes) => {
-    rest = Buffer.concat([rest, bytes])
-    for (; rest.length >= 4 && rest.length - 4 >= rest.readInt32BE(); rest = rest.subarray(4 + rest.readInt32BE()))
-      if (count++ > 0) onFrame(rest.subarray(4))
-  }
+  let count = 0
+  return frameSplitter((frame) => count++ > 0 && onFrame(frame.subarray(4)))
 }
 
 /** Counts the traffic of the clients that connect from now on. */

@@ -124,16 +124,7 @@ export class SchedulePlayer {
 }
 
 function connectPayload(step: ConnectStep, known: KnownSession | null): Uint8Array {
-  const payload = connectRequest({
-    timeoutMs: step.timeoutMs,
-    lastZxidSeen: step.lastZxidSeen,
-    sessionId: known?.id ?? 0n,
-    password: passwordOf(step, known),
-    readOnly: step.readOnly === null ? null : false,
-  })
-  new DataView(payload.buffer, payload.byteOffset).setInt32(0, step.protocolVersion)
-  if (step.readOnly !== null) payload[payload.length - 1] = step.readOnly
-  return payload
+  return connectRequest({ ...step, sessionId: known?.id ?? 0n, password: passwordOf(step, known) })
 }
 
 function passwordOf(step: ConnectStep, known: KnownSession | null): Uint8Array | null {
