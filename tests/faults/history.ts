@@ -2,6 +2,7 @@
 // (its reply came) or unknown (the connection ended before a reply). The server must not have any other write.
 
 import type { ByteReader, ByteWriter } from '@tskeeper/protocol'
+import type { Outcome } from '../../packages/core/test/txn/model-server.ts'
 import { connectRequest, parseReply, readConnectResponse, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
 import { RawConnection } from '../support/raw-connection.ts'
 import {
@@ -16,7 +17,6 @@ import {
   writeCreate,
   writeMulti,
 } from '../support/raw-records.ts'
-import type { Outcome } from '../../packages/core/test/txn/model-server.ts'
 
 const XID_EVENT = -1
 const XID_PING = -2

@@ -10,6 +10,9 @@
 
 import { type Acl, ByteReader, type MultiPart, OPEN_ACL, Op } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
+import type { TreeModel } from '../../packages/core/test/tree/tree-model.ts'
+import { ModelServer, type Outcome } from '../../packages/core/test/txn/model-server.ts'
+import type { Write } from '../../packages/core/test/txn/workbench.ts'
 import {
   type RawMultiOp,
   type RawMultiResult,
@@ -21,9 +24,6 @@ import {
 } from '../support/raw-records.ts'
 import { type History, type Operation, type ReadRequest, type RecordedRead, type RecordedWrite, writeKey } from './history.ts'
 import { type LogEntry, type LogFile, TransactionType } from './transaction-log.ts'
-import type { TreeModel } from '../../packages/core/test/tree/tree-model.ts'
-import { ModelServer, type Outcome } from '../../packages/core/test/txn/model-server.ts'
-import type { Write } from '../../packages/core/test/txn/workbench.ts'
 import { WatchModel } from './watch-model.ts'
 
 /** More messages than this give no new information. */

@@ -2,9 +2,9 @@
 // order of their zxids, and compares the events that follow from them with those that the clients got.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { Operation, RecordedEvent, RecordedRead } from './history.ts'
-import type { Outcome } from '../../packages/core/test/txn/model-server.ts'
 import { parentOf } from '../../packages/core/test/tree/tree-model.ts'
+import type { Outcome } from '../../packages/core/test/txn/model-server.ts'
+import type { Operation, RecordedEvent, RecordedRead } from './history.ts'
 
 const EventType = { created: 1, deleted: 2, dataChanged: 3, childrenChanged: 4 } as const
 

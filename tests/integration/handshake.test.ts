@@ -1,5 +1,12 @@
 import { expect, test } from 'vitest'
-import { connectRequest, type RawClientOptions, RawCreateMode, RawOp, requestPayload, SessionRefusedError } from '../support/raw-client.ts'
+import {
+  connectRequest,
+  type RawClientOptions,
+  RawCreateMode,
+  RawOp,
+  requestPayload,
+  SessionRefusedError,
+} from '../support/raw-client.ts'
 import { frame } from '../support/raw-connection.ts'
 import { openAcl, readText, writeCreate } from '../support/raw-records.ts'
 import { until } from '../support/waiting.ts'

@@ -1,6 +1,13 @@
 // Sessions on bare connections. A test sends and reads each frame itself, so it controls the order of all data.
 
-import { type ConnectRecord, connectRequest, parseReply, type RawClientOptions, type RawReply, readConnectResponse } from '../support/raw-client.ts'
+import {
+  type ConnectRecord,
+  connectRequest,
+  parseReply,
+  type RawClientOptions,
+  type RawReply,
+  readConnectResponse,
+} from '../support/raw-client.ts'
 import type { RawConnection } from '../support/raw-connection.ts'
 import { RawErrorName } from '../support/raw-records.ts'
 

@@ -63,7 +63,12 @@ import type { Identity } from '../../src/acl/auth-id.ts'
 import * as core from '@tskeeper/core'
 import { parentOf } from '../tree/tree-model.ts'
 import { schemes } from './workbench.ts'`
-  expect(importedRules('packages/core/test/txn/model-server.ts', text)).toEqual(['validatePath', 'isAllowed', '* as core', 'schemes'])
+  expect(importedRules('packages/core/test/txn/model-server.ts', text)).toEqual([
+    'validatePath',
+    'isAllowed',
+    '* as core',
+    'schemes',
+  ])
 })
 
 test("the simulator and the fault tests never ask a server's configuration what a quorum is", () => {

@@ -64,7 +64,8 @@ export class RawClient {
       void this.connection.ask(
         op,
         (out) => writeRecord(out, request),
-        ({ code, body }) => this.replies.push({ xid, err: code, path: code === ErrorCode.OK && op === Op.create ? body.readString() : null }),
+        ({ code, body }) =>
+          this.replies.push({ xid, err: code, path: code === ErrorCode.OK && op === Op.create ? body.readString() : null }),
       )
     }
   }

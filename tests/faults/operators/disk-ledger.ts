@@ -82,7 +82,8 @@ export class DiskLedger {
       required[field] = reachedByQuorum(values, null)
     }
     required.lastZxid = Math.max(required.lastZxid, this.#acknowledgedZxid())
-    for (const { id, source, worth } of changes) disks.set(id, worth === 'own' && source !== null ? readDiskFacts(source) : NO_FACTS)
+    for (const { id, source, worth } of changes)
+      disks.set(id, worth === 'own' && source !== null ? readDiskFacts(source) : NO_FACTS)
     const hasAll = (disk: DiskFacts = NO_FACTS): boolean => FIELDS.every((field) => disk[field] >= required[field])
     const fresh = changes.filter(({ worth }) => worth === 'new').map(({ id }) => id)
     // A member with an unfilled disk may no longer take it for new.

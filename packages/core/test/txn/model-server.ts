@@ -81,7 +81,9 @@ export class ModelServer {
       case Op.createContainer:
       case Op.createTTL: {
         const created = this.create(write, isPart)
-        return typeof created === 'number' ? bare(created) : { ...bare(ErrorCode.OK), path: created, stat: this.model.stat(created) }
+        return typeof created === 'number'
+          ? bare(created)
+          : { ...bare(ErrorCode.OK), path: created, stat: this.model.stat(created) }
       }
       case Op.delete:
         return bare(this.delete(path, write.request.version))
@@ -189,7 +191,8 @@ export class ModelServer {
     const { identities } = this.origin
     if (identities.some(({ scheme }) => scheme === 'super')) return true
     const isHeld = ({ scheme, id }: Acl): boolean =>
-      scheme === 'world' || identities.some((own) => own.scheme === scheme && (scheme === 'ip' ? isInNetwork(own.id, id) : own.id === id))
+      scheme === 'world' ||
+      identities.some((own) => own.scheme === scheme && (scheme === 'ip' ? isInNetwork(own.id, id) : own.id === id))
     return acl.some((entry) => (entry.perms & perm) !== 0 && isHeld(entry))
   }
 }

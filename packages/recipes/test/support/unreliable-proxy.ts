@@ -48,8 +48,14 @@ export class UnreliableProxy extends TcpProxy {
 
   protected override relay(link: ProxyLink): void {
     const relay = new Relay(this, link)
-    link.client.on('data', frameSplitter((frame) => relay.onRequest(frame)))
-    link.server.on('data', frameSplitter((frame) => relay.onReply(frame)))
+    link.client.on(
+      'data',
+      frameSplitter((frame) => relay.onRequest(frame)),
+    )
+    link.server.on(
+      'data',
+      frameSplitter((frame) => relay.onReply(frame)),
+    )
   }
 }
 

@@ -16,12 +16,12 @@ import {
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
 import { hasSmallChunks, shrinkChunks, shrinkLimits } from '../run/small-limits.ts'
+import { NO_SESSION, RawConnection } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
 import { ServerNode, serverAddress } from '../world/server-node.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
 import { Interruptions } from './interruptions.ts'
-import { NO_SESSION, RawConnection } from '../workload/raw-connection.ts'
 import { checkRace, type RaceRead, type RaceWrite } from './race-ledger.ts'
 
 const DURATION_MS = 2000
@@ -99,9 +99,16 @@ class Race {
     const { world, machine } = this
     const address = await this.startServers(world.seed % 2 === 1 ? [1] : [1, 2, 3])
     machine.boot()
-    const parts = { machine, network: this.network, sessionTimeoutMs: SESSION_TIMEOUT_MS, onViolation: (error: unknown) => world.fail(error) }
-    const onLost = (): void => world.fail(new Violation('sessions live with their clients', 'a server without faults has closed a connection'))
-    const connect = (): RawConnection => new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, isPassive: true, onLost })
+    const parts = {
+      machine,
+      network: this.network,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+      onViolation: (error: unknown) => world.fail(error),
+    }
+    const onLost = (): void =>
+      world.fail(new Violation('sessions live with their clients', 'a server without faults has closed a connection'))
+    const connect = (): RawConnection =>
+      new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, isPassive: true, onLost })
     const writer = connect()
     const readers = [true, false].flatMap((isWatching) => USERS.map((user) => ({ client: connect(), user, isWatching })))
     const clients = [writer, ...readers.map(({ client }) => client)]

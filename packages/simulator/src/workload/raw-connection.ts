@@ -143,9 +143,9 @@ export class RawConnection {
     this.parts.machine.after(this.parts.sessionTimeoutMs / 4, () => {
       if (this.isLost || ++this.silentBeats > 4) return this.lose()
       if (this.isOpen && !this.isRetired) {
- this.addRequest(Xid.ping, Op.ping)
- this.flush()
- }
+        this.addRequest(Xid.ping, Op.ping)
+        this.flush()
+      }
       this.beat()
     })
   }

@@ -43,9 +43,9 @@ export class VirtualTransport implements Transport {
         onData: (bytes, view, length) => handler.onData(bytes, view, length),
         onDrain: () => handler.onDrain(),
         onEnd: () => {
- handler.onEnd?.()
- connection?.end()
- },
+          handler.onEnd?.()
+          connection?.end()
+        },
         onClose: close,
       },
       (error, made) => {
