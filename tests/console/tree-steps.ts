@@ -121,6 +121,16 @@ export async function edit(stage: Stage): Promise<void> {
   await page.getByLabel('Data').getByText('"max": 2').waitFor()
   assert.equal((await stage.client.get('/app/limits')).text(), '{"max":2,"min":0}')
 
+  // A node that is created again has the same ACL version. One transaction keeps the page from seeing it absent.
+  await page.getByRole('button', { name: 'Change access' }).click()
+  await stage.client.multi([
+    { type: 'delete', path: '/app/limits' },
+    { type: 'create', path: '/app/limits', data: '{"max":2,"min":0}' },
+  ])
+  await page.getByRole('button', { name: 'Save' }).click()
+  await page.getByText('Somebody has changed /app/limits meanwhile.').waitFor()
+  await page.getByRole('button', { name: 'Cancel' }).click()
+
   await page.getByRole('button', { name: 'Change access' }).click()
   await stage.client.setAcl('/app/limits', [
     { scheme: 'world', id: 'anyone', perms: 31 },

@@ -1,4 +1,4 @@
-// The console's restore and delete on random nodes. They send their requests inside the server, so the other client writes
+// The console's restore, delete and edits on random nodes. They send their requests inside the server, so the other client writes
 // between the preview and the confirmation.
 
 import { ZooKeeper } from '@tskeeper/client'
@@ -83,5 +83,29 @@ test('a deletion removes only the subtree that the operator confirmed', async ()
     const before = (await readTree(client, path)).size
     const { status } = await visitor.post('delete', { path, count, version, czxid: Number(czxid) })
     expect([status, (await readTree(client, path)).size], change).toEqual(change === 'none' ? [200, 0] : [409, before])
+  }
+})
+
+test('an edit changes only the node that the operator saw', async () => {
+  await using stage = await start()
+  const { client, visitor } = stage
+  const random = new SeededRandom(SEED)
+  const edits = {
+    'set-data': { data: btoa('edited') },
+    'set-acl': { acl: [{ scheme: 'world', id: 'anyone', permissions: 'r' }] },
+  }
+  for (const [name, edit] of Object.entries(edits)) {
+    for (const isReplaced of [false, true]) {
+      const path = `/app/${name}-${isReplaced}`
+      const create = (value: string) =>
+        createNodes(client, new Map([[path, { value, size: 0, acl: pick(random, ACLS.slice(1)) }]]))
+      const read = async () => textOf((await readTree(client, path)).get(path))
+      await create('old')
+      const czxid = Number((await client.get(path)).stat.czxid)
+      if (isReplaced) await client.delete(path).then(() => create('other'))
+      const before = await read()
+      const { status } = await visitor.post(name, { path, ...edit, version: 0, czxid })
+      expect([status, (await read()) === before], path).toEqual([isReplaced ? 409 : 200, isReplaced])
+    }
   }
 })

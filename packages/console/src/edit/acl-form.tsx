@@ -11,6 +11,7 @@ interface AclFormProps {
   readonly acl: readonly AclEntryView[]
   /** The `aversion` of `acl`. */
   readonly version: number
+  readonly czxid: number
   readonly onSaved: () => void
   readonly onClose: () => void
 }
@@ -18,15 +19,15 @@ interface AclFormProps {
 const ALL = PERMISSIONS.map(([letter]) => letter).join('')
 
 /** Edits the ACL of a node, with one row for each entry. */
-export function AclForm({ path, acl, version, onSaved, onClose }: AclFormProps): JSX.Element {
+export function AclForm({ path, acl, version, czxid, onSaved, onClose }: AclFormProps): JSX.Element {
   const [entries, setEntries] = useState<readonly AclEntryRequest[]>(() => acl.map((entry) => ({ ...entry, password: null })))
-  // Polling continues while the dialog is open, so remember the version that the user started from.
-  const [seenVersion] = useState(version)
+  // Polling continues while the dialog is open, so remember the node that the user started from.
+  const [seen] = useState({ version, czxid })
   const { isSending, problem, send } = useChange<unknown>()
   const replace = (index: number, entry: AclEntryRequest): void => setEntries(entries.map((each, at) => (at === index ? entry : each)))
   const save = (event: Event): void => {
     event.preventDefault()
-    const request: SetAclRequest = { path, acl: entries, version: seenVersion }
+    const request: SetAclRequest = { path, acl: entries, ...seen }
     send('set-acl', request, () => {
       onSaved()
       onClose()

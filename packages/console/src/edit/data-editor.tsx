@@ -13,12 +13,13 @@ interface DataEditorProps {
   /** The node's current data. Both `text` and `version` can change while the user types. */
   readonly text: string
   readonly version: number
+  readonly czxid: number
   readonly onSaved: () => void
   readonly onClose: () => void
 }
 
 /** Edits text data in three steps: type, review the diff, save. */
-export function DataEditor({ path, text, version, onSaved, onClose }: DataEditorProps): JSX.Element {
+export function DataEditor({ path, text, version, czxid, onSaved, onClose }: DataEditorProps): JSX.Element {
   const [base, setBase] = useState({ text, version })
   const [draft, setDraft] = useState(() => draftOf(text))
   const [isReviewing, setReviewing] = useState(false)
@@ -29,7 +30,7 @@ export function DataEditor({ path, text, version, onSaved, onClose }: DataEditor
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
   const jsonProblem = useMemo(() => brokenJson(base.text, edited), [base, edited])
   const save = (): void => {
-    const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version }
+    const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid }
     send('set-data', request, () => {
       onSaved()
       onClose()

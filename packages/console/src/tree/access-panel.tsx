@@ -10,18 +10,19 @@ interface AccessPanelProps {
   readonly acl: readonly AclEntryView[]
   /** The `aversion` of `acl`. */
   readonly version: number
+  readonly czxid: number
   readonly canEdit: boolean
   readonly onChanged: () => void
 }
 
-export function AccessPanel({ path, acl, version, canEdit, onChanged }: AccessPanelProps): JSX.Element {
+export function AccessPanel({ path, acl, version, czxid, canEdit, onChanged }: AccessPanelProps): JSX.Element {
   return (
     <section class="panel">
       <header class="panel-head">
         <h2>Access</h2>
         {canEdit && (
           <DialogButton label="Change access" title="Edit the ACL" isWide>
-            {(close) => <AclForm path={path} acl={acl} version={version} onSaved={onChanged} onClose={close} />}
+            {(close) => <AclForm path={path} acl={acl} version={version} czxid={czxid} onSaved={onChanged} onClose={close} />}
           </DialogButton>
         )}
       </header>

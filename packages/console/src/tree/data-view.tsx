@@ -23,12 +23,13 @@ interface DataViewProps {
   /** The length of the node's whole data. `data` may be only a prefix. */
   readonly length: number
   readonly version: number
+  readonly czxid: number
   readonly editing: VisitReply['editing']
   readonly onWantAll: () => void
   readonly onChanged: () => void
 }
 
-export function DataView({ path, data, length, version, editing, onWantAll, onChanged }: DataViewProps): JSX.Element {
+export function DataView({ path, data, length, version, czxid, editing, onWantAll, onChanged }: DataViewProps): JSX.Element {
   const [chosen, setChosen] = useState<Form | null>(null)
   const [isEditing, setEditing] = useState(false)
   const bytes = useMemo(() => bytesOfBase64(data ?? ''), [data])
@@ -62,7 +63,7 @@ export function DataView({ path, data, length, version, editing, onWantAll, onCh
       </header>
       {isWhole && length > 0 && !isEditing && <MeaningPanel path={path} bytes={bytes} text={text} />}
       {isEditing && text !== null && isWhole ? (
-        <DataEditor path={path} text={text} version={version} onSaved={onChanged} onClose={() => setEditing(false)} />
+        <DataEditor path={path} text={text} version={version} czxid={czxid} onSaved={onChanged} onClose={() => setEditing(false)} />
       ) : length === 0 ? (
         <p class="data-empty">{data === null ? 'The data is null.' : 'The data is empty.'}</p>
       ) : (

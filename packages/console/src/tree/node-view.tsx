@@ -60,12 +60,13 @@ export function NodeView({ path, editing, onChildren }: NodeViewProps): JSX.Elem
         data={data}
         length={stat.dataLength}
         version={stat.version}
+        czxid={stat.czxid}
         editing={editing}
         onWantAll={() => setDataBytes(stat.dataLength)}
         onChanged={refresh}
       />
       <div class="node-columns">
-        <AccessPanel path={path} acl={acl} version={stat.aversion} canEdit={editing === 'on'} onChanged={refresh} />
+        <AccessPanel path={path} acl={acl} version={stat.aversion} czxid={stat.czxid} canEdit={editing === 'on'} onChanged={refresh} />
         <WatchesPanel path={path} />
         {quota !== null && <QuotaPanel quota={quota} />}
       </div>

@@ -7,7 +7,7 @@ import type { CreateNodeReply } from './api.ts'
 import { type Call, type CallHandler, type Calls, type ConsoleParts, inquiryOf, json, pathOf } from './call.ts'
 import { Refused } from './refused.ts'
 import { bytesOf, checkedPath, numberOf, type RequestBody, textOf } from './request-body.ts'
-import { type Editor, TreeEditor } from './tree-editor.ts'
+import { type Editor, type Seen, TreeEditor } from './tree-editor.ts'
 import type { TreeReader } from './tree-reader.ts'
 import { requireLogin, treeOf } from './visible-tree.ts'
 
@@ -33,21 +33,19 @@ export class EditRequests {
       return { path: await this.editor.create(editor, pathIn(body), bytesOf(body, 'data'), flags) }
     }),
     'POST set-data': this.edit((editor, { body }) =>
-      this.editor.setData(editor, pathIn(body), bytesOf(body, 'data'), numberOf(body, 'version')),
+      this.editor.setData(editor, pathIn(body), bytesOf(body, 'data'), seenIn(body)),
     ),
     'POST set-acl': this.edit((editor, call) =>
-      this.editor.setAcl(editor, pathIn(call.body), this.aclOf(call), numberOf(call.body, 'version')),
+      this.editor.setAcl(editor, pathIn(call.body), this.aclOf(call), seenIn(call.body)),
     ),
     'GET deletion': json((call) => {
       const reader = treeOf(this.parts, inquiryOf(call))
       requireLogin(reader.access)
       return this.editor.forecastDeletion(reader, pathOf(call.query))
     }),
-    'POST delete': this.edit((editor, { body }, reader) => {
-      const czxid = body['czxid'] === undefined ? null : numberOf(body, 'czxid')
-      const expected = { count: numberOf(body, 'count'), version: numberOf(body, 'version'), czxid }
-      return this.editor.delete(editor, reader, pathIn(body), expected)
-    }),
+    'POST delete': this.edit((editor, { body }, reader) =>
+      this.editor.delete(editor, reader, pathIn(body), { count: numberOf(body, 'count'), ...seenIn(body) }),
+    ),
   }
 
   /** Wraps `act` in a handler that requires a serving server and an operator who may edit. */
@@ -93,4 +91,8 @@ export class EditRequests {
 
 function pathIn(body: RequestBody): string {
   return checkedPath(textOf(body, 'path'))
+}
+
+function seenIn(body: RequestBody): Seen {
+  return { version: numberOf(body, 'version'), czxid: body['czxid'] === undefined ? null : numberOf(body, 'czxid') }
 }

@@ -48,6 +48,12 @@ export interface Editor {
   readonly name: string
 }
 
+/** The node as a request names it. Without `czxid`, any node with this version will do. */
+export interface Seen {
+  readonly version: number
+  readonly czxid: number | null
+}
+
 export interface TreeEditorParts {
   readonly takeClient: TakeClient
   readonly database: () => Database
@@ -96,14 +102,16 @@ export class TreeEditor {
   }
 
   /** `version` is the data version that the operator saw. */
-  async setData(editor: Editor, path: string, data: Uint8Array, version: number): Promise<void> {
+  async setData(editor: Editor, path: string, data: Uint8Array, { version, czxid }: Seen): Promise<void> {
+    this.refuseReplaced(path, czxid)
     const reply = await this.ask(editor, Op.setData, (out) => writeSetDataRequest(out, { path, data, version }))
     check(reply.code, path)
     this.tell(editor, `changed the data of ${path}`)
   }
 
   /** `version` is the ACL version that the operator saw. */
-  async setAcl(editor: Editor, path: string, acl: readonly Acl[], version: number): Promise<void> {
+  async setAcl(editor: Editor, path: string, acl: readonly Acl[], { version, czxid }: Seen): Promise<void> {
+    this.refuseReplaced(path, czxid)
     const reply = await this.ask(editor, Op.setACL, (out) => writeSetAclRequest(out, { path, acl, version }))
     check(reply.code, path)
     this.tell(editor, `changed the ACL of ${path}`)
@@ -190,7 +198,7 @@ export class TreeEditor {
     editor: Editor,
     reader: TreeReader,
     path: string,
-    { count, version, czxid: seenZxid }: { readonly count: number; readonly version: number; readonly czxid: number | null },
+    { count, version, czxid: seenZxid }: Seen & { readonly count: number },
   ): Promise<void> {
     const top = reader.find(path)
     const czxid = top === 0 ? 0 : this.parts.database().tree.nodes.getNumber(top, NodeField.CZXID)
@@ -259,6 +267,13 @@ export class TreeEditor {
       walk.close()
     }
     return { paths, ephemeralCount }
+  }
+
+  private refuseReplaced(path: string, seenZxid: number | null): void {
+    const { tree } = this.parts.database()
+    const node = tree.findPath(path)
+    if (node !== 0 && seenZxid !== null && tree.nodes.getNumber(node, NodeField.CZXID) !== seenZxid)
+      check(ErrorCode.BAD_VERSION, path)
   }
 
   private ask(editor: Editor, op: number, write: Parameters<InnerClient['request']>[1]): Promise<InnerReply> {

@@ -14,16 +14,21 @@ export interface CreateNodeReply {
   readonly path: string
 }
 
-export interface SetDataRequest {
+/** The node that the operator saw. */
+interface SeenNode {
   readonly path: string
+  /** A node that was created again can have the same versions. */
+  readonly czxid?: number
+}
+
+export interface SetDataRequest extends SeenNode {
   /** Base64. */
   readonly data: string
   /** The data version that the operator saw. */
   readonly version: number
 }
 
-export interface SetAclRequest {
-  readonly path: string
+export interface SetAclRequest extends SeenNode {
   readonly acl: readonly AclEntryRequest[]
   /** The ACL version (`aversion`) that the operator saw. */
   readonly version: number
@@ -42,11 +47,8 @@ export interface DeletionReply {
   readonly ephemeralCount: number
 }
 
-export interface DeleteNodeRequest {
-  readonly path: string
+export interface DeleteNodeRequest extends SeenNode {
   /** The count that the operator confirmed. The server refuses the deletion if the subtree now has another size. */
   readonly count: number
   readonly version: number
-  /** The czxid of the node that the operator saw. A node that was created again can have the same version. */
-  readonly czxid?: number
 }
