@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect, type ZooKeeper } from '@tskeeper/client'
@@ -113,12 +113,16 @@ test('watch prints the state and each change at once', async () => {
   ])
 })
 
-test('watch ends when its reader has', async () => {
-  await zk.create('/busy', '')
+test.each([
+  ['', '= /busy'],
+  ['-- cat', 'x\n'],
+  ["-- sh -c 'cat; exit $?'", 'x\n'],
+])('watch /busy %s ends when its reader has', async (command, first) => {
+  await zk.put('/busy', 'x\n')
   let isOver = false
-  const watching = script('t watch /busy | head -1').finally(() => (isOver = true))
-  await until(() => zk.set('/busy', 'x').then(() => isOver))
-  expect(await watching).toEqual({ code: 0, out: expect.stringContaining('= /busy'), error: '' })
+  const watching = script(`set -o pipefail; t watch /busy ${command} | head -1`).finally(() => (isOver = true))
+  await until(() => zk.set('/busy', 'x\n').then(() => isOver))
+  expect(await watching).toEqual({ code: 0, out: expect.stringContaining(first), error: '' })
 })
 
 test('watch does not blame the connection for skipped values', async () => {
@@ -157,11 +161,33 @@ test('watch runs its command one at a time, with the data as input, and always f
 })
 
 test('watch ends its command before it dies of a signal', async () => {
-  const watch = watchWith('/parent', 'trap "echo ended; exit" TERM; echo began; while :; do sleep 0.02; done')
+  const watch = watchWith('/parent', 'trap "echo ended; exit" TERM; echo began; while :; do sleep 0.02; done 2>/dev/null')
   await until(() => watch.out.includes('began'))
   watch.child.kill('SIGTERM')
   expect([await watch.ended, watch.out]).toEqual([[null, 'SIGTERM'], 'began\nended\n'])
 })
+
+test('watch goes on if another pipe than its output has ended the command', async () => {
+  await zk.create('/piping')
+  const watch = watchWith('-n 1 /piping', 'kill -PIPE $$')
+  await until(() => watch.out.includes('exit code 141'))
+  await zk.set('/piping', 'x')
+  expect([await watch.ended, watch.out.match(/exit code 141/g)?.length]).toEqual([[141, null], 2])
+})
+
+test.runIf(process.platform === 'linux').each(['SIGTERM', 'SIGHUP'] as const)(
+  'watch passes %s to the children of its command, and waits for them',
+  async (signal) => {
+    const directory = mkdtempSync(join(tmpdir(), 'tskeeper-watch-'))
+    onTestFinished(() => rmSync(directory, { recursive: true }))
+    const onSignal = `sleep 0.2; mkdir ${directory}/ended; exit`
+    const inner = `trap "${onSignal}" TERM HUP; echo began; while [ -e ${directory} ]; do sleep 0.02; done`
+    const watch = watchWith('/parent', `(sh -c '${inner}' 2>/dev/null; true); true`)
+    await until(() => watch.out.includes('began'))
+    watch.child.kill(signal)
+    expect([await once(watch.child, 'exit'), readdirSync(directory)]).toEqual([[null, signal], ['ended']])
+  },
+)
 
 test('the command of watch gets a subtree as JSON, need not read its input, and must exist', async () => {
   await zk.create('/big', 'x'.repeat(500_000))

@@ -8,7 +8,7 @@ import type { SpawnOptions } from 'node:child_process'
 import { once } from 'node:events'
 import { constants } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import { readStatus } from './process-group.ts'
+import { readStatus } from '../command/process-status.ts'
 
 export interface Ending {
   /** As a shell reports it: 128 + N for signal N. */

@@ -1,17 +1,7 @@
 // The processes of a command that leads its own process group and session. On Linux they include the other groups of that
 // session, because programs such as `timeout` start a group of their own.
 
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
-
-interface ProcessStatus {
-  readonly pid: string
-  readonly parentId: number
-  readonly groupId: number
-  readonly sessionId: number
-  readonly isZombie: boolean
-  /** Of a zombie, as `waitpid` reports it. It is 0 for another user's process. */
-  readonly waitStatus: number
-}
+import { type ProcessStatus, processIds, readStatus } from '../command/process-status.ts'
 
 export class ProcessGroup {
   readonly id: number
@@ -49,20 +39,6 @@ export class ProcessGroup {
   }
 }
 
-/** Null if the process is gone, and without Linux's /proc. */
-export function readStatus(pid: string): ProcessStatus | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-    const at = (index: number): number => Number(fields[index])
-    // A process whose main thread has ended looks like a zombie while its other threads run.
-    const isZombie = fields[0] === 'Z' && at(17) <= 1
-    return { pid, parentId: at(1), groupId: at(2), sessionId: at(3), isZombie, waitStatus: at(49) }
-  } catch {
-    return null
-  }
-}
-
 /** Returns false if the group has no process. */
 function signalGroup(id: number, signal: NodeJS.Signals | 0): boolean {
   try {
@@ -71,14 +47,5 @@ function signalGroup(id: number, signal: NodeJS.Signals | 0): boolean {
   } catch (error) {
     // With EPERM the processes exist, but belong to another user.
     return (error as NodeJS.ErrnoException).code !== 'ESRCH'
-  }
-}
-
-/** Empty without Linux's /proc, and if that shows another PID namespace. */
-function processIds(): string[] {
-  try {
-    return readlinkSync('/proc/self') === `${process.pid}` ? readdirSync('/proc').filter((name) => /^\d+$/.test(name)) : []
-  } catch {
-    return []
   }
 }

@@ -7,11 +7,13 @@ import { constants } from 'node:os'
 import { isZooKeeperError } from '@tskeeper/client'
 import { shownText } from '@tskeeper/protocol/basics'
 import { callersVariables } from '../../command/inheritance.ts'
+import { descendantsOf, readStatus } from '../../command/process-status.ts'
 import { dataJson } from '../../text/json-values.ts'
 import type { Answer, CommandCall, NodeContext } from '../command.ts'
 import { watchSteps } from './watch-view.ts'
 
 const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const
+const EXIT_POLL_MS = 20
 /** Linux's flag for a file without a name. Node has no constant for it. */
 const O_TMPFILE = 0o20000000 | fileFlags.O_DIRECTORY
 
@@ -22,9 +24,14 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   const stopped = new AbortController()
   let child: ChildProcess | null = null
   let [runCount, exitCode] = [0, 0]
-  // The command must not outlive this process, or it could run beside that of the next `watch`.
+  // The command must not outlive this process, or it could run beside that of the next `watch`. It has no process group of its own,
+  // because it would lose the terminal, at which sudo or ssh may ask for a password.
+  let descendants: number[] = []
   const stop = (signal: NodeJS.Signals): void => {
+    // Ctrl-C has already reached the descendants, and a script's background jobs ignore it.
+    if (signal !== 'SIGINT' && child?.pid !== undefined) descendants = [...new Set([...descendants, ...descendantsOf(child.pid)])]
     child?.kill(signal)
+    if (signal !== 'SIGINT') for (const pid of descendants) signalIfAble(pid, signal)
     stopped.abort(signal)
   }
   for (const signal of SIGNALS) process.on(signal, stop)
@@ -53,7 +60,15 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
       exitCode = await new Promise<number>((resolve, reject) => {
         running.on('error', reject).on('exit', (code, signal) => resolve(code ?? 128 + constants.signals[signal ?? 'SIGKILL']))
       }).finally(() => running.stdin?.destroy())
+      child = null
+      while (descendants.length > 0) {
+        await environment.sleep(EXIT_POLL_MS)
+        descendants = descendants.filter((pid) => readStatus(`${pid}`)?.isZombie === false)
+      }
       if (stopped.signal.aborted) break
+      // The reader may have ended, as in `watch /app -- cat | head -1`. Only a write shows whether the broken pipe is ours.
+      if (exitCode === 128 + constants.signals.SIGPIPE) context.print('')
+      if (context.signal.aborted) return { json: null }
       if (exitCode !== 0) context.warn(`Warning: ${shownText(program)} has failed with exit code ${exitCode}`)
       if (++runCount >= runsMax) break
     }
@@ -70,6 +85,14 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
   const signal = stopped.signal.reason as NodeJS.Signals
   process.kill(process.pid, signal)
   return { json: null, exitCode: 128 + constants.signals[signal] }
+}
+
+function signalIfAble(pid: number, signal: NodeJS.Signals): void {
+  try {
+    process.kill(pid, signal)
+  } catch {
+    // The process has ended, or belongs to another user.
+  }
 }
 
 /** Node's pipes are sockets, which Linux cannot open as /dev/stdin. Returns a descriptor, or null if a socket has to do. */
