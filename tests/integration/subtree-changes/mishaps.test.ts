@@ -137,6 +137,35 @@ test('mv says that its next step keeps a node that a client has deleted, and rep
   expect(err).toMatch(/stay in the copy: delete them there, too\nTo finish, .* cp -r -a -f -c -counters none \/app \/moved,/)
 })
 
+test.each(['', '-counters none '])('mv %sdoes not bring back a node that a client deletes during the copy', async (option) => {
+  await using stage = await start()
+  const { client, gate, shell } = stage
+  for (const name of ['done', 'waiting']) await client.create(`/app/${name}`, '', { withParents: true })
+  gate.afterWrite = async () => {
+    if ((await client.exists('/moved')) && (await client.exists('/app/done'))) await client.delete('/app/done')
+  }
+  const { exitCode, err } = await shell.enter(`mv ${option}/app /moved`)
+  expect([exitCode, err]).toEqual([
+    1,
+    expect.stringMatching(/^\/app is in use: the children of \/app changed.*stay in the copy/s),
+  ])
+  expect(await client.children('/app')).toEqual(['waiting'])
+})
+
+test('setAcl -R changes the nodes after one that it may not change', async () => {
+  await using stage = await start()
+  const { client, shell } = stage
+  // More nodes than there are requests in flight sort after the read-only /zookeeper/config.
+  const paths = ['/zz', ...Array.from({ length: 100 }, (_, index) => `/zz/n${index}`)]
+  await client.multi(paths.map((path) => ({ type: 'create', path })))
+  const { exitCode, err } = await shell.enter('setAcl -R / world:anyone:cdrw')
+  expect([exitCode, err]).toEqual([
+    1,
+    expect.stringMatching(/^Insufficient permission : \/zookeeper\/config\n.* 104 of 105 nodes/),
+  ])
+  for (const path of paths) expect((await client.getAcl(path)).acl).toEqual(CLOSED)
+})
+
 test('revert raises a counter at a full quota', async () => {
   await using stage = await start()
   const { client, shell } = stage

@@ -87,7 +87,8 @@ class Application {
   private readonly unguarded = new Set<Unit>()
   private hasChecks = false
   private hasConflict = false
-  private hasRefusal = false
+  /** The error that the command ends with, after it has tried the other steps of the same stage. */
+  private refusal: Error | null = null
   private hasFreedRoom = false
   private hasOpenedParents = false
 
@@ -128,12 +129,15 @@ class Application {
     // The second pass then finds only the transactions that were refused.
     if (batchSize < PIPELINE.batchSizeMax) await forEachWide(batches(), (batch) => this.attempt(batch), PIPELINE.width)
     for (const batch of batches()) await this.commit(batch)
-    if (this.hasRefusal) throw plan.refusal
+    this.stopIfRefused()
     await access.end((path, stat) => this.hasOwnData(path, stat))
     const closed = await this.openNodes.end(this.done, operation, this.context.warn)
     // The first node is alone, so that a wrong version there changes nothing.
     const lists = steps.filter((step) => step.type === 'set-acl')
-    for (const some of [lists.slice(0, 1), lists.slice(1)]) await forEachWide(some, (step) => this.setAcl(step))
+    for (const some of [lists.slice(0, 1), lists.slice(1)]) {
+      await forEachWide(some, (step) => this.setAcl(step))
+      this.stopIfRefused()
+    }
     await checkRaises(
       client,
       [...raises.values()].filter(({ path }) => !this.blocking.create.has(path)),
@@ -144,6 +148,10 @@ class Application {
 
   private stopIfInterrupted(): void {
     if (this.context.operation.signal?.aborted === true) throw interrupted()
+  }
+
+  private stopIfRefused(): void {
+    if (this.refusal !== null) throw this.refusal
   }
 
   private async commit(batch: readonly Unit[]): Promise<void> {
@@ -258,7 +266,7 @@ class Application {
     else if (code === 'NO_NODE' && this.mayBeGone(unit)) await this.dropGone(unit, units)
     else if (code === 'NODE_EXISTS' && baseName(unit.path) === PIN_NAME && unit.type === 'create') this.record(unit, undefined)
     else if (plan.refusal !== undefined) {
-      this.hasRefusal = true
+      this.refusal = plan.refusal
       for (const each of units) this.finished.add(each)
     } else if (CONFLICTS.has(code) || isUnreadable) this.onConflict(unit, error)
     else throw error
@@ -348,8 +356,10 @@ class Application {
       await client.setAcl(path, acl, { ...operation, version: seen?.aversion ?? step.version ?? -1 })
       this.note(path)
     } catch (error) {
-      if (!isZooKeeperError(error) || !CONFLICTS.has(error.code)) throw error
-      if (error.code !== 'NO_NODE' || seen !== undefined || step === this.plan.steps[0]) this.onConflict(step, error)
+      // One forbidden node, such as /zookeeper/config, must not leave the later ones open.
+      if (isZooKeeperError(error, 'NO_AUTH')) this.refusal ??= error
+      else if (!isZooKeeperError(error) || !CONFLICTS.has(error.code)) throw error
+      else if (error.code !== 'NO_NODE' || seen !== undefined || step === this.plan.steps[0]) this.onConflict(step, error)
     }
   }
 

@@ -1,3 +1,4 @@
+import { parentPath } from '@tskeeper/protocol'
 import { ShellError } from '../../command/shell-error.ts'
 import { applyPlan } from '../../subtree/apply-plan.ts'
 import type { ChangePlan, Step } from '../../subtree/change-plan.ts'
@@ -46,7 +47,7 @@ async function move(call: CommandCall, outer: CommandContext): Promise<Answer> {
     const copied = await inSteps(target.path, async (note) => {
       note(`copied ${nodes.size} nodes, and deleted none\n${STALE_NODES}\nTo finish, ${copyingAgain}`)
       const again = await checkCopy(source, target, { context, hasAcl: true, isDeep: true, closed })
-      if (hasCounters) refuseUsedCounters(source, nodes, again)
+      refuseChangedChildren(source, nodes, again, hasCounters)
       return again
     })
     // A client may have created ephemeral nodes meanwhile. They stay, and so do their ancestors.
@@ -97,16 +98,19 @@ function refuseEphemerals(source: Place, nodes: ReadonlyMap<string, SourceNode>)
 }
 
 /**
- * Throws if a child was created and deleted in the source during the copy. Both sides then look equal, but the copy would issue
- * that child's sequence number again.
+ * Throws if a child was deleted in the source during the copy, which would bring it back. If it was also created meanwhile, both
+ * sides look equal, but the copy would issue that child's sequence number again.
  */
-function refuseUsedCounters(
+function refuseChangedChildren(
   source: Place,
   before: ReadonlyMap<string, SourceNode>,
   after: ReadonlyMap<string, SourceNode>,
+  hasCounters: boolean,
 ): void {
-  const used = [...after.values()].find(({ path, stat }) => before.has(path) && before.get(path)?.stat.cversion !== stat.cversion)
-  if (used === undefined) return
-  const path = placedPath(source.path, used.path)
-  throw new ShellError(`${source.text} is in use: the children of ${path} changed during the copy`, { code: 'NOT_EQUAL', path })
+  for (const [each, { stat }] of before) {
+    const now = after.get(each)
+    if (now !== undefined && (!hasCounters || now.stat.cversion === stat.cversion)) continue
+    const path = placedPath(source.path, now === undefined ? parentPath(each) : each)
+    throw new ShellError(`${source.text} is in use: the children of ${path} changed during the copy`, { code: 'NOT_EQUAL', path })
+  }
 }
