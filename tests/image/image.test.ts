@@ -7,6 +7,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { parse } from 'yaml'
 import { REPOSITORY } from '../release/released.ts'
 import { type Container, Engine, procFile } from './containers.ts'
+import { BASE_PATH } from './image.ts'
+import { imageVariables } from './variables.ts'
 
 const engine = await Engine.build()
 afterAll(() => engine[Symbol.asyncDispose]())
@@ -45,6 +47,11 @@ async function expectEnsemble(members: readonly Container[]): Promise<void> {
   expect(await members[2]?.until('zkCli.sh get /shared')).toContain('one\n')
   expect(await Promise.all(members.map((member) => member.stop()))).toEqual([0, 0, 0])
 }
+
+test("the image has the variables that the chart's tests assume", () => {
+  const assumed = Object.entries(imageVariables(BASE_PATH)).map(([name, value]) => `${name}=${value}`)
+  expect(engine.image.settings.Env.toSorted()).toEqual(assumed.toSorted())
+})
 
 test("under buildah, the image's own command serves a client as the user zookeeper, and stops at its signal", async () => {
   const { Entrypoint, Cmd, StopSignal } = engine.image.settings

@@ -9,7 +9,7 @@ import { REPOSITORY } from '../release/released.ts'
 import { installRuntime, NODE_24 } from '../runtimes/runtimes.ts'
 
 const BASE = 'docker.io/library/node:24-slim'
-const PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+export const BASE_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
 /** It takes a minute to make, so it is kept between runs. */
 const DEBIAN = join(REPOSITORY, '.tmp', 'debian.tar')
 
@@ -48,7 +48,7 @@ export async function buildImage(directory: string): Promise<Image> {
 
   const base = await buildah('from', 'scratch')
   await fillBase(await buildah('mount', base), directory)
-  await buildah('config', '--env', `PATH=${PATH}`, base)
+  await buildah('config', '--env', `PATH=${BASE_PATH}`, base)
   await buildah('commit', '--quiet', '--rm', '--format', 'docker', base, BASE)
 
   // Only Docker's format has a health check.

@@ -15,6 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { imageVariables } from '../image/variables.ts'
 import type { ContainerNetwork } from '../release/container-network.ts'
 import { API_ADDRESS, API_PORT, CORE, type ControlPlane } from './control-plane.ts'
 import { DNS_ADDRESS, DOMAIN } from './name-server.ts'
@@ -131,7 +132,7 @@ export class Sandbox {
       ['ro', process.execPath, '/opt/node/node'],
       ...(await this.updateVolumes()),
     ]
-    this.#variables = await this.#environment(image)
+    this.#variables = await this.#environment()
     const script = [join(import.meta.dirname, 'container.sh'), join(this.#folder, 'root'), this.#pod.metadata.name]
     const words = [...script, ...mounts.flat(), '--', ...this.#asUser([...command, ...args])]
     const child = this.#host.network.start(
@@ -211,15 +212,10 @@ export class Sandbox {
     return this.#host.plane.call('GET', `${CORE}/${path}`)
   }
 
-  async #environment(image: string): Promise<Texts> {
+  async #environment(): Promise<Texts> {
     const { metadata, spec } = this.#pod
-    const instructions =
-      readFileSync(join(image, 'docker', 'Dockerfile'), 'utf8')
-        .replaceAll('\\\n', ' ')
-        .match(/^ENV .*/gm) ?? []
-    const variables: Record<string, string> = { HOME: '/data', HOSTNAME: metadata.name }
-    for (const [, name = '', value = ''] of instructions.join(' ').matchAll(/(\w+)=(\S+)/g))
-      variables[name] = value.replace('$PATH', '/opt/node:/usr/sbin:/usr/bin')
+    const variables = imageVariables('/opt/node:/usr/sbin:/usr/bin')
+    Object.assign(variables, { HOME: '/data', HOSTNAME: metadata.name })
     for (const service of spec.enableServiceLinks ? await this.#host.plane.list<Service>(`${CORE}/services`) : []) {
       const { clusterIP, ports } = service.spec
       if (clusterIP === 'None') continue
