@@ -115,6 +115,11 @@ describe.each([
     await open('')
     await save('home')
     if (size === 'phone') await page.getByRole('button', { name: 'Menu', exact: true }).click()
+    const cutOff = await page.locator('.VPSidebar').evaluate((bar) => {
+      const links = [...bar.querySelectorAll('a')]
+      return links.filter((link) => link.getBoundingClientRect().right > bar.getBoundingClientRect().right).map(({ text }) => text)
+    })
+    expect(cutOff).toEqual([])
     await page.locator('.VPSidebar a[href$="/recipes.html"]').first().click()
     await page.waitForSelector('h2#take-a-lock')
     await save('page')
