@@ -1,11 +1,12 @@
-// Damage that neither the zxids nor the sizes of files show.
+// Damage that neither the zxids nor the sizes of files show, and torn writes, which are no damage.
 
+import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
 import { text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'
-import { create } from './raw-client.ts'
-import { Trio } from './trio.ts'
+import { create, exists } from './raw-client.ts'
+import { ARRIVAL_MS, Trio } from './trio.ts'
 
 const DATA = '/data/version-2'
 
@@ -58,3 +59,52 @@ test('a member still checks the content of its log after a truncation', async ()
   await trio.until(() => trio.log.includes('The disk has all data again'))
   expect(disk.exists(path)).toBe(false)
 })
+
+/** Each ends all servers while they write an entry of many sectors. */
+const OUTAGES: Readonly<Record<string, (trio: Trio, send: () => void) => Promise<void>>> = {
+  async 'power failure'(trio, send) {
+    trio.slowDown()
+    send()
+    await trio.pass(ARRIVAL_MS)
+    for (const node of trio.nodes) node.crash()
+  },
+  async 'full disks'(trio, send) {
+    for (const { disk } of trio.nodes)
+      disk.disk.failNext({ operation: 'write', code: 'ENOSPC', pathPart: '/log.', partialBytes: 700 })
+    send()
+    await trio.pass(500)
+    for (const node of trio.nodes) node.killProcess()
+  },
+  async 'killed processes'(trio, send) {
+    send()
+    await trio.pass(ARRIVAL_MS)
+    for (const node of trio.nodes) node.killProcess()
+  },
+}
+
+test.each([1, 2, 3])('no start takes the torn write of an earlier outage for damage (seed %i)', async (seed) => {
+  const random = new SeededRandom(seed)
+  const trio = await Trio.start({ tickTime: '2000' })
+  const rounds = [0, 1, 2, 3, 4]
+  for (const round of rounds) {
+    await write(trio, `/${round}`, random.between(1, 3))
+    const { old } = await trio.openSession(random.between(1, 3), 40_000)
+    await trio.pass(random.pick([0, 2500]))
+    const send = (): void => old.send({ ...create(1, `/torn-${round}`), data: new Uint8Array(4000).fill(1) })
+    await random.pick(Object.values(OUTAGES))(trio, send)
+
+    for (const node of trio.nodes) {
+      node.disk.disk.clearFaults()
+      trio.world.after(0, () => node.start())
+    }
+    await trio.until(() => trio.errors.some(isAlarm) || trio.nodes.every(({ server }) => typeof server?.mode === 'string'))
+    expect(trio.errors.filter(isAlarm)).toEqual([])
+  }
+  const client = trio.connect(1, 0n, ...rounds.map((round) => exists(round, `/${round}`)))
+  await trio.until(() => client.replies.length === rounds.length)
+  expect(client.replies.map(({ err }) => err)).toEqual(rounds.map(() => ErrorCode.OK))
+})
+
+function isAlarm(message: string): boolean {
+  return /incomplete|damaged|is lost/.test(message)
+}

@@ -25,6 +25,7 @@ export class Trio {
   /** The lines of level info from all servers. */
   readonly log: string[] = []
   readonly warnings: string[] = []
+  readonly errors: string[] = []
   /** The machine of the clients. */
   readonly machine: Machine
 
@@ -60,7 +61,8 @@ export class Trio {
       if (message.startsWith('LEADING in epoch')) this.leaderId = id
       if (message.startsWith('FOLLOWING in epoch')) this.followerCount++
     }
-    return { ...silentLogger, info, warn: (message) => void this.warnings.push(message) }
+    const warn = (message: string): void => void this.warnings.push(message)
+    return { ...silentLogger, info, warn, error: (message) => void this.errors.push(message) }
   }
 
   get followerIds(): readonly [number, number] {

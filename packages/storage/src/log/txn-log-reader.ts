@@ -76,13 +76,13 @@ class LogReading {
   }
 
   run(): ReadLogsResult {
-    const { disk, directory, afterZxid } = this.options
+    const { disk, directory, afterZxid, floor = 0 } = this.options
     const files = selectLogFiles(listStoredFiles(disk, directory, LOG_PREFIX), afterZxid + 1)
     for (const [i, file] of files.entries()) {
       if (i === files.length - 1 && this.removeIfEmpty(file)) continue
       if (!this.readFile(file)) break
     }
-    for (const end of this.ends) this.judge(end)
+    for (const end of this.ends) this.judge(end, floor)
     if (this.repeatedCount > 0) this.options.logger.warn(`Skipped ${this.repeatedCount} log entries with duplicate zxids`)
     return { lastZxid: this.lastZxid, entryCount: this.entryCount, repeatedCount: this.repeatedCount }
   }
@@ -138,10 +138,11 @@ class LogReading {
 
   /**
    * Called when an entry follows in a later file. Within an epoch, consecutive zxids prove that nothing is missing. The first
-   * zxid of a new epoch proves nothing, so the endings of the earlier files must then be checked.
+   * zxid of a new epoch proves nothing, so the endings of the earlier files must then be checked. The floor says nothing about
+   * them, because a torn write stays in its file while the floor rises. `epochGaps` knows where they must end.
    */
   private dismissEnds(zxid: number): void {
-    if (epochOf(zxid) !== epochOf(this.lastZxid)) for (const end of this.ends) this.judge(end)
+    if (epochOf(zxid) !== epochOf(this.lastZxid)) for (const end of this.ends) this.judge(end, 0)
     this.ends = []
   }
 
@@ -176,8 +177,8 @@ class LogReading {
    * Checks the end of a file when no following entry proves that nothing is missing. Warns about a torn write, and throws for
    * corruption.
    */
-  private judge(end: UnjudgedEnd): void {
-    const { disk, logger, entryLengthMax, floor = 0 } = this.options
+  private judge(end: UnjudgedEnd, floor: number): void {
+    const { disk, logger, entryLengthMax } = this.options
     const cursor = new LogCursor(disk, end.path, entryLengthMax)
     try {
       const droppedBytes = cursor.judge(end.ending, this.lastZxid)
