@@ -48,8 +48,8 @@ export interface RepairedReplica {
 }
 
 interface Repair {
-  /** The last transaction that only the damaged files may have. */
-  readonly zxid: number
+  /** The last transaction that only the damaged files may have. Infinity while the server still appends to one of them. */
+  zxid: number
   readonly paths: readonly string[]
   readonly problem: string
   isStored: boolean
@@ -255,11 +255,19 @@ export class DiskKeeper implements LogWatcher {
     const { replica, repair } = this
     if (replica === null || replica.log.failure !== null) return
     this.report('A file that the next start needs is lost. The server writes its data again from memory', problem)
-    this.repair = { zxid: this.record.loggedZxid, paths: [...(repair?.paths ?? []), path], problem, isStored: false }
+    this.repair = { zxid: Number.POSITIVE_INFINITY, paths: [...(repair?.paths ?? []), path], problem, isStored: false }
+    this.leaveLog(replica.log, this.repair)
+  }
+
+  /** Ends the open log, which may be a damaged or deleted file. Returns false if that must be tried again. */
+  private leaveLog(log: TxnLog, repair: Repair): boolean {
     this.attempt(() => {
       // A log that cannot be created would end the server, whose memory has the only copy.
-      if (this.makeDirectories()) replica.log.roll()
+      if (Number.isFinite(repair.zxid) || log.failure !== null || !this.makeDirectories()) return
+      log.roll()
+      repair.zxid = this.record.loggedZxid
     })
+    return Number.isFinite(repair.zxid)
   }
 
   /** The directories themselves may have been deleted. Returns whether a log can be created. */
@@ -283,8 +291,10 @@ export class DiskKeeper implements LogWatcher {
     const { replica, repair } = this
     if (repair === null || replica === null || !replica.isTreeOfDisk) return
     if (repair.isStored) return this.attempt(() => this.endRepair(repair))
+    const warn = (): void => this.parts.metrics.sideJobs.failed('repair', this.parts.logger, UNSTORED)
+    if (!this.leaveLog(replica.log, repair)) return warn()
     if (replica.database.lastZxid < repair.zxid || replica.snapshots.isPending) return
-    if (repair.isTried === true) this.parts.metrics.sideJobs.failed('repair', this.parts.logger, UNSTORED)
+    if (repair.isTried === true) warn()
     repair.isTried = true
     this.attempt(() => {
       if (this.makeDirectories()) replica.snapshots.begin()

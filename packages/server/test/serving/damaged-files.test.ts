@@ -298,9 +298,11 @@ test.each([true, false])('a server outlives the removal of its directory (may cr
   expect(site.server.logger.text('error').includes('do not stop this server')).toBe(!mayCreate)
   isWritable.mockRestore()
   await site.pass(3000)
+  site.write(5)
 
   const crashed = site.copy()
   crashed.disk.crash()
   expect([await crashed.outcome(), site.server.metric('failed_side_jobs')]).toEqual([0, 0])
   await site.server.stop()
+  expect(await site.outcome()).toBe(0)
 })
