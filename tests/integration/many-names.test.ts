@@ -18,6 +18,7 @@ const RECEIPTS_MAX = 64
 /** A client removes abandoned watches from time to time, and less often the more watches are in use. */
 const WATCHES_MAX = 16 + 4 * AT_ONCE
 const SETTLED = { timeout: 20_000 + NAMES, interval: 20 }
+const SNAPSHOT = { timeout: 300_000 + 20 * NAMES }
 const HERE = { address: '10.0.0.7', port: 8080, payload: null }
 
 vi.setConfig({ testTimeout: 60_000 + 20 * NAMES })
@@ -215,7 +216,8 @@ test.each(Object.entries(USES))('many names of a %s leave no nodes or watches in
   }, SETTLED)
 })
 
-test('the clients remember only a bounded number of those names', async () => {
+// The snapshot also covers what earlier test files have left in this worker, and can take over a minute on a busy machine.
+test('the clients remember only a bounded number of those names', SNAPSHOT, async () => {
   const paths = new Set((await text(getHeapSnapshot())).match(/\/[A-Z]\w+\/name-\d+/g))
   const counts = Object.keys(USES).map((recipe) => ({
     recipe,
