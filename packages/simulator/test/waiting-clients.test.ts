@@ -54,9 +54,9 @@ async function start(mode: string, settings: Settings, isOnlyOwnDisk = false) {
       setSyncs(1)
     },
     /** Asks for the session, and then closes the connection, or asks with a wrong password and stays. */
-    knock: (hasPassword: boolean) => {
+    knock: (hasPassword: boolean, knockingId = sessionId) => {
       const out = new ByteWriter(64)
-      const request = connectRequest(sessionId, TIMEOUT_MS)
+      const request = connectRequest(knockingId, TIMEOUT_MS)
       out.writeBuffer(hasPassword ? request : request.fill(0, -9))
       const options = { host: serverAddress(id), port: CLIENT_PORT, timeoutMs: 1000, noDelay: true, keepAlive: false }
       network.of(clientMachine).connect(options, { onData() {}, onDrain() {}, onEnd() {}, onClose() {} }, (error, connection) => {
@@ -116,6 +116,18 @@ describe.each<[string, Settings]>([
     knock(hasPassword)
     await pass(LIFE_MS)
     expect(isExpired()).toBe(true)
+  })
+
+  test.each(['maxClientCnxns', 'maxCnxns'])('handshakes that clients have left make room under %s', async (limit) => {
+    const { client, stall, knock, resume, pass, isExpired } = await start(mode, { ...own, [limit]: '4' })
+    await stall(STALL_MS)
+    for (let count = 0; count < 4; count++) {
+      knock(true, 0n)
+      await pass(50)
+    }
+    const waiting = resume()
+    await pass(STALL_MS)
+    expect([waiting.sessionId, isExpired()]).toEqual([client.sessionId, false])
   })
 
   test('a wait counts for at most eight timeouts', async () => {

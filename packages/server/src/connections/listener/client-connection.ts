@@ -72,6 +72,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   readonly memory: RequestMemory
   private readonly service: ConnectionService
   private readonly clock: Clock
+  /** Called if the client closes its side while the server owes it a response. */
+  private readonly onLeft: ((connection: ClientConnection) => void) | undefined
   state: ConnectionState = ConnectionState.FRESH
   session: Session<ClientConnection> | null = null
   /** The zxid at which the leader logged that this connection has resumed its session; 0 if there is no such record. */
@@ -129,7 +131,9 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     identities: readonly Identity[],
     clock: Clock,
     memory: RequestMemory,
+    onLeft?: (connection: ClientConnection) => void,
   ) {
+    this.onLeft = onLeft
     this.service = service
     this.memory = memory
     this.socket = socket
@@ -189,6 +193,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
     this.hasClientLeft = true
     this.endsWhenDone = true
     this.service.inputEnded(this)
+    if (this.isOpen && this.state !== ConnectionState.FRESH) this.onLeft?.(this)
   }
 
   /** Handles the requests in `input` if they no longer have to wait. */

@@ -49,6 +49,9 @@ export class ClientListener {
   onClosed: ((connection: ClientConnection) => void) | null = null
   /** Closing connections, and surplus ones that may only send a four-letter word. They do not count against the client limits. */
   private readonly ending: ConnectionList<ClientConnection> = new ConnectionList()
+  /** The open connections whose clients have closed their side, oldest first. */
+  private readonly left: Set<ClientConnection> = new Set()
+  private readonly onLeft = (connection: ClientConnection): void => void this.left.add(connection)
   private readonly parts: ClientListenerParts
   private readonly countByAddress: Map<string, number> = new Map()
   private listener: Listener | null = null
@@ -138,18 +141,32 @@ export class ClientListener {
   admits(address: string, comingCount: number): boolean {
     const { warnings, metrics, connectionsPerAddressMax, connectionsMax } = this.parts
     const count = (this.countByAddress.get(address) ?? 0) + comingCount
-    if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax) {
+    if (connectionsPerAddressMax > 0 && count >= connectionsPerAddressMax && !this.closeLeft(address)) {
       metrics.connections.rejected++
       const message = `Too many connections from /${address} - max is ${connectionsPerAddressMax} (maxClientCnxns)`
       warnings.warn('maxClientCnxns', address, message)
       return false
     }
-    if (connectionsMax > 0 && this.connections.size >= connectionsMax) {
+    if (connectionsMax > 0 && this.connections.size >= connectionsMax && !this.closeLeft(null)) {
       metrics.connections.rejected++
       warnings.warn('maxCnxns', address, `Too many connections - max is ${connectionsMax} (maxCnxns): refused /${address}`)
       return false
     }
     return true
+  }
+
+  /**
+   * Closes a connection that its client has left, from this address or from any. Returns false if there is none. During a stall, the
+   * abandoned attempts of clients would otherwise lock out their next ones, and their sessions would expire.
+   */
+  private closeLeft(address: string | null): boolean {
+    for (const connection of this.left) {
+      if (address !== null && connection.socket.remoteAddress !== address) continue
+      this.release(connection)
+      connection.destroy()
+      return true
+    }
+    return false
   }
 
   /** Records that a client was refused for lack of file descriptors. */
@@ -188,13 +205,13 @@ export class ClientListener {
     }
     const known = identities ?? authentication.identitiesAtStart(socket)
     // The console's internal clients, which come with identities, use no file descriptor.
-    if (identities === null && this.connections.size >= descriptors.clientsMax) {
+    if (identities === null && this.connections.size >= descriptors.clientsMax && !this.closeLeft(null)) {
       this.keepBriefly(new ClientConnection(surplusService, socket, known, runtime.clock, memory))
       return
     }
     this.countByAddress.set(address, (this.countByAddress.get(address) ?? 0) + 1)
     this.countOpen(socket, 1)
-    this.connections.add(new ClientConnection(this.service, socket, known, runtime.clock, memory))
+    this.connections.add(new ClientConnection(this.service, socket, known, runtime.clock, memory, this.onLeft))
   }
 
   /** Logs whether native handles are in use. They are undocumented, so the server uses them only on tested versions of Node. */
@@ -235,6 +252,7 @@ export class ClientListener {
   /** Stops counting the connection against the limits. False if it was not counted. */
   private release(connection: ClientConnection): boolean {
     if (!this.connections.delete(connection)) return false
+    this.left.delete(connection)
     const address = connection.socket.remoteAddress
     this.countOpen(connection.socket, -1)
     const count = (this.countByAddress.get(address) ?? 1) - 1
