@@ -1,7 +1,7 @@
 // Enforces the limits on requests in progress, and queues the connections that wait because of them:
 //
 // - The `WriteBudget` holds writes back, also in the middle of a chunk. The held connections then take turns.
-// - `globalOutstandingLimit` stops the reading of each connection that has requests in progress.
+// - `globalOutstandingLimit` stops the reading of each connection that has writes in progress.
 // - `requestThrottleLimit` stops the handling of all requests.
 
 import { Ring } from '@tskeeper/core'
@@ -32,7 +32,9 @@ export interface RequestLimitsParts {
   readonly metrics: ServerMetrics
   readonly writes: WritePath
   readonly leases: SessionLeases
-  /** When more requests than this are in progress, the server pauses every connection that has a request in progress. */
+  /** See `MemoryGuard`. */
+  readonly writeRoom: () => number
+  /** When more requests than this are in progress, the server pauses every connection that has a write in progress. */
   readonly outstandingLimit: () => number
   /** With this many requests in progress, no further ones are handled. 0 or less means no limit. */
   readonly requestThrottleLimit: number
@@ -72,7 +74,7 @@ export class RequestLimits {
   constructor(parts: RequestLimitsParts, resume: Resume) {
     this.parts = parts
     this.resume = resume
-    this.budget = new WriteBudget(parts.metrics.flow, parts.leases.hasGrantor)
+    this.budget = new WriteBudget(parts.metrics.flow, parts.leases.hasGrantor, parts.writeRoom)
     parts.leases.onAsk = () => this.echoSent()
   }
 
@@ -97,9 +99,9 @@ export class RequestLimits {
     if (this.pause(connection, PauseReason.REQUEST_LIMIT)) this.throttled.push(connection)
   }
 
-  /** Call after handling a connection's input. Pauses the connection if `globalOutstandingLimit` is exceeded. */
+  /** Call after handling input. Above `globalOutstandingLimit`, pauses the connection until its writes are answered. */
   inputHandled(connection: ClientConnection): void {
-    if (connection.queue.size === 0 || this.outstanding <= this.parts.outstandingLimit()) return
+    if (connection.queue.writeCount === 0 || this.outstanding <= this.parts.outstandingLimit()) return
     if (this.pause(connection, PauseReason.OUTSTANDING_LIMIT)) this.unread.add(connection)
   }
 

@@ -179,6 +179,8 @@ const BATCH_WRITES = 2500
 const BATCH_BYTES = 3 * 1024 * 1024
 /** A member keeps a copy of each unanswered write. */
 const UNANSWERED_BYTES_MAX = 32 * 1024 * 1024
+/** Even a server without free memory admits this much. The copies of all members' writes must fit into the leader's reserve. */
+const MEMORY_BYTES_MIN = 1024 * 1024
 /** While writes meet no queue, this triples the window with each measurement. */
 const TARGET_BASES = 4
 /** An efficient batch is expected to add at most this to the base. */
@@ -202,9 +204,13 @@ class CommitWindow extends Window {
   private ceiling: number
   private certainBaseMs = 0
   private readonly firstCeiling: number
+  /** The limit that follows from the last look at the memory. */
+  private memoryBytes = UNANSWERED_BYTES_MAX
+  private readonly writeRoom: () => number
 
-  constructor(flow: WriteFlow, firstCeiling: number) {
+  constructor(flow: WriteFlow, firstCeiling: number, writeRoom: () => number) {
     super(flow)
+    this.writeRoom = writeRoom
     this.firstCeiling = firstCeiling
     this.ceiling = firstCeiling
   }
@@ -214,9 +220,8 @@ class CommitWindow extends Window {
   }
 
   protected get limit(): number {
-    return Math.floor(
-      Math.min(this.ceiling, this.drainedEnd < 0 ? Math.max(this.floor, this.measuredLimit) : this.floor / TARGET_BASES),
-    )
+    const limit = this.drainedEnd < 0 ? Math.max(this.floor, this.measuredLimit) : this.floor / TARGET_BASES
+    return Math.floor(Math.min(this.ceiling, this.memoryBytes, limit))
   }
 
   protected get targetMs(): number {
@@ -251,6 +256,8 @@ class CommitWindow extends Window {
     const ownMs = isLight ? 0 : (BATCH_MS * bytes) / this.floor
     if (isLight || bytes <= this.floor) this.baseMs = Math.max(this.baseMs, this.unexplainedMs(mark, bytes, nowMs) - ownMs)
     this.measureCeiling(mark, bytes, nowMs)
+    // A look at the memory takes system calls, which a light load does not need.
+    if (bytes >= MEMORY_BYTES_MIN / 2) this.memoryBytes = Math.max(MEMORY_BYTES_MIN, this.writeRoom())
     // Even without a backlog, a write can take twice the base, because it waits for the disk's previous sync.
     const waitMs = this.targetMs / TARGET_BASES
     return Math.min(
@@ -286,9 +293,10 @@ export class WriteBudget {
   /** A round lasts until a write that was admitted during it is answered. */
   private roundEnd = 0
 
-  constructor(flow: WriteFlow, hasLinks: boolean) {
+  /** `writeRoom` returns the bytes of writes for which the server has memory. */
+  constructor(flow: WriteFlow, hasLinks: boolean, writeRoom: () => number) {
     // The first bursts of all members add up.
-    this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES)
+    this.commits = new CommitWindow(flow, hasLinks ? BATCH_BYTES / 2 : BATCH_BYTES, writeRoom)
     this.links = hasLinks ? new LinkWindow(flow) : null
   }
 

@@ -109,6 +109,7 @@ class StandaloneServer implements RunningServer {
       isReadOnly: false,
       syncsOf: null,
       outstandingLimit: () => config.globalOutstandingLimit,
+      writeRoom: () => replica.memory.writeRoom(),
       words: endpoints,
       threads: endpoints.threads,
       onEnding: (connection) => listener.ended(connection),

@@ -53,6 +53,8 @@ export interface ServingStackParts<Writes extends WritePath> {
   readonly serverId: number
   /** The server stops reading from connections when this many requests are in process. */
   readonly outstandingLimit: () => number
+  /** See `MemoryGuard`. */
+  readonly writeRoom: () => number
   readonly words: WordService
   /** Null without I/O threads. */
   readonly threads: IoThreads | null
@@ -215,6 +217,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       },
       frameLengthMax: config.juteMaxBuffer,
       outstandingLimit: parts.outstandingLimit,
+      writeRoom: parts.writeRoom,
       requestThrottleLimit: config.requestThrottleLimit,
       isLatencyStale: config.requestStaleLatencyCheck,
       isStaleDropped: config.requestThrottleDropStale,

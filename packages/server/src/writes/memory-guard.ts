@@ -42,6 +42,8 @@ const WINDOW_SHARE_MAX = 0.1
 const WINDOW_SHARE_MIN = 0.01
 /** The window's fraction of the free memory. A learner that catches up needs as much again, and data must still fit. */
 const WINDOW_FREE_SHARE = 1 / 3
+/** A write in flight has copies for its resending, in its batch, in the window and in the buffers of links. */
+const WRITE_COPIES = 4
 
 export interface MemoryGuardParts {
   /** Without a meter, nothing is refused. */
@@ -153,6 +155,11 @@ export class MemoryGuard implements MemoryRoom, RequestMemory {
     const { level } = this.measure(({ freeBytes }) => freeBytes, MARGIN_BYTES)
     const bytes = (level.freeBytes - (level.mappedBytes ?? 0) + heldBytes) * WINDOW_FREE_SHARE
     return Math.max(level.limitBytes * WINDOW_SHARE_MIN, Math.min(level.limitBytes * WINDOW_SHARE_MAX, bytes))
+  }
+
+  /** The bytes of writes that this server may have in flight. */
+  writeRoom(): number {
+    return this.windowRoom(0) / WRITE_COPIES
   }
 
   // --- requests --------------------------------------------------------------------------------

@@ -5,7 +5,9 @@ import { Op } from '@tskeeper/protocol/server'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { ConnectionStatistics } from '../../src/connections/listener/connection-statistics.ts'
 import { WriteBudget } from '../../src/requests/write-budget.ts'
+import { DEFAULT_LIMITS } from '../../src/runtime/scheduler.ts'
 import { LargestWrite, WriteFlow } from '../../src/telemetry/metrics/write-flow.ts'
+import { MIB, meterOf } from '../fake-memory.ts'
 import { createRequest, existsRequest, readRequest, setDataRequest, VirtualServer } from './virtual-server.ts'
 
 /** One such write fills the budget of a standalone server. */
@@ -27,7 +29,7 @@ const REPORTED_MS = 10_000
 /** Keeps the budgets of members full, in front of a common bottleneck. They begin 5 s apart. Reports on the end of the flood. */
 function saturate({ cost, bytesPerMs, baseMs, isLink = false, memberCount = 1 }: Path) {
   const flow = new WriteFlow()
-  const budgets = Array.from({ length: memberCount }, () => new WriteBudget(flow, isLink))
+  const budgets = Array.from({ length: memberCount }, () => new WriteBudget(flow, isLink, () => Number.POSITIVE_INFINITY))
   const flying = new Ring<{ dueMs: number; arrive: (nowMs: number) => void }>()
   let [freeMs, bytes, longestMs] = [0, 0, 0]
   const echo = (budget: WriteBudget, nowMs: number) =>
@@ -195,6 +197,46 @@ test('above `globalOutstandingLimit`, a connection is read again as soon as its 
   quiet.resume = () => void loads.push(inFlight())
   commit()
   expect(loads).toEqual([3])
+})
+
+test('above `globalOutstandingLimit`, a connection is still read if only its reads are unanswered', async () => {
+  const limits = { ...DEFAULT_LIMITS, turnMs: 0, requestsPerClockRead: 2 }
+  const server = await VirtualServer.start({ globalOutstandingLimit: 100 }, 0, undefined, undefined, limits)
+  onTestFinished(() => server.stop())
+  const [reader, ...writers] = [server.connect(), ...Array.from({ length: 55 }, () => server.connect())] as const
+  server.isDiskHeld = true
+  reader.send(setDataRequest(1, '/'), ...Array.from({ length: 50 }, () => existsRequest(2, '/')))
+  server.settle()
+  while (reader.takeReplies().length === 0) server.turn()
+  for (const writer of writers) writer.send(...writes(2, 10))
+  reader.send(existsRequest(3, '/'))
+  server.settle()
+  expect([reader.takeReplies().at(-1)?.xid, reader.isRead]).toEqual([3, true])
+})
+
+test.each([
+  [260, 6],
+  [340, 1],
+])('with %i of 400 MiB in use, slow syncs settle at %i MiB of writes in flight', async (usedMib, flyingMib) => {
+  const server = await VirtualServer.start(
+    {},
+    0,
+    undefined,
+    meterOf(() => usedMib * MIB),
+  )
+  onTestFinished(() => server.stop())
+  const busy = server.connect(30_000)
+  server.isDiskHeld = true
+  let mostCount = 0
+  for (let sync = 0; sync < 8; sync++) {
+    if (busy.isRead) busy.send(...writes(12, MIB - 1024))
+    server.advance(300)
+    if (sync > 2) mostCount = Math.max(mostCount, server.metric('outstanding_requests'))
+    server.turn()
+  }
+  // The turn of each round may add one write.
+  expect([flyingMib, flyingMib + 1]).toContain(mostCount)
+  busy.cut()
 })
 
 const pairs = (count: number, op: number) =>

@@ -58,6 +58,7 @@ export function stackPartsOf(
     journal,
     database: replica.database,
     serverId: idByteOf(serverId),
+    writeRoom: () => replica.memory.writeRoom(),
     words: endpoints,
     threads: endpoints.threads,
     onEnding: (connection) => listener.ended(connection),
