@@ -5,6 +5,19 @@ import { anchorOf } from '../../scripts/manual.ts'
 
 const { base, outDir, sidebar } = JSON.parse(readFileSync(new URL('../pages/site.json', import.meta.url), 'utf8'))
 
+/** A table with many columns and long texts fits no window. So its cells get their headings, and the style shows each row as a block. */
+function markRecords({ tokens }) {
+  for (const [start, table] of tokens.entries()) {
+    if (table.type !== 'table_open') continue
+    const end = tokens.findIndex(({ type }, index) => index > start && type === 'table_close')
+    const cellsOf = (type) =>
+      tokens.slice(start, end).flatMap((cell, at) => (cell.type === type ? { cell, text: tokens[start + at + 1].content } : []))
+    const [headings, cells] = [cellsOf('th_open'), cellsOf('td_open')]
+    if (headings.length < 5 || !cells.some(({ text }) => text.length > 150)) continue
+    for (const [index, { cell }] of cells.entries()) cell.attrSet('data-heading', headings[index % headings.length].text)
+  }
+}
+
 export default {
   title: 'tskeeper',
   description: 'A coordination service that is compatible with Apache ZooKeeper',
@@ -19,6 +32,7 @@ export default {
     anchor: { slugify: anchorOf },
     attrs: { disable: true },
     config(markdown) {
+      markdown.core.ruler.push('records', markRecords)
       for (const rule of ['text', 'code_inline']) {
         const render = markdown.renderer.rules[rule]
         markdown.renderer.rules[rule] = (...words) => {

@@ -117,7 +117,9 @@ describe.each([
     if (size === 'phone') await page.getByRole('button', { name: 'Menu', exact: true }).click()
     const cutOff = await page.locator('.VPSidebar').evaluate((bar) => {
       const links = [...bar.querySelectorAll('a')]
-      return links.filter((link) => link.getBoundingClientRect().right > bar.getBoundingClientRect().right).map(({ text }) => text)
+      return links
+        .filter((link) => link.getBoundingClientRect().right > bar.getBoundingClientRect().right)
+        .map(({ text }) => text)
     })
     expect(cutOff).toEqual([])
     await page.locator('.VPSidebar a[href$="/recipes.html"]').first().click()
@@ -139,6 +141,10 @@ describe.each([
     await page.waitForURL(/configuration\.html#/)
     await page.locator('main table', { hasText: 'maxClientCnxns' }).first().waitFor()
     await save('result')
+    const hiddenWidths = await page
+      .locator('main table')
+      .evaluateAll((all) => all.map((one) => one.scrollWidth - one.clientWidth))
+    expect(Math.max(...hiddenWidths), 'the explanations of the settings need no scrolling').toBeLessThanOrEqual(1)
   })
 
   test('the playground runs, and links back', async () => {
