@@ -187,11 +187,13 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([, { sid, phase }]) => (sid === null || phase === 'broadcast' ? [] : [sid]))
   }
 
-  /** Whether the connected servers may yet establish the epoch. They cannot if all have promised, but too few of their disks count. */
+  /** Whether the joining servers may yet establish the epoch. They cannot if all have promised, but too few of their disks count. */
   get isQuorumJoining(): boolean {
     if (this.state === 'epoch') return false
     if (this.state === 'promises' && [...this.learners].every(([, { phase }]) => phase === 'quorum')) return false
-    return this.configs.committed.containsQuorum(new Set([this.options.sid, ...this.synchronisingSids()]))
+    // A follower that waits for a slower one leaves after `syncLimit`, but its ACK of NEWLEADER still counts.
+    const acknowledged = this.state === 'newLeader' ? this.quorum.acks : []
+    return this.configs.committed.containsQuorum(new Set([this.options.sid, ...acknowledged, ...this.synchronisingSids()]))
   }
 
   /**

@@ -218,6 +218,19 @@ test.each([
   expect(bench.leader.isQuorumJoining).toBe(isJoining)
 })
 
+test('a quorum is still joining if a follower has acknowledged NEWLEADER and left, while a slower one is synchronised', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  const [two, three] = [bench.greet(2), bench.greet(3)]
+  for (const link of [two, three]) bench.promise(link, 1, zxidOf(1, 4))
+  bench.synchronise(two)
+  bench.ack(two, 2, 0)
+
+  bench.leader.linkClosed(two)
+  expect(bench.leader.isQuorumJoining).toBe(true)
+  bench.leader.linkClosed(three)
+  expect(bench.leader.isQuorumJoining).toBe(false)
+})
+
 test('a disk that is new since the promises does not complete the quorum for NEWLEADER (rule late-disk-is-doubtful)', () => {
   const bench = new Bench()
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
