@@ -72,6 +72,8 @@ export class LearnerSync {
   private lastShared = -1
   private needsSnapshot = false
   private hasClients = false
+  /** Bytes of the transactions that were sent since `beginPeriod`. */
+  private periodBytes = 0
 
   constructor(window: CommittedWindow, learnerZxid: number, sink: SyncSink) {
     this.window = window
@@ -153,9 +155,15 @@ export class LearnerSync {
     const { window } = this
     // Under a heavy load, a stream may never gain on the commits. So it may leave as much to the link's buffer as has been proposed
     // meanwhile, which a learner in the broadcast would have got in the same way. The window limits that amount.
+    // A buffer shows no progress, so it gets no more than the link has just proved to carry in time.
     const isNear = window.indexAfter(this.queued) >= window.extraCount
-    const loadBytes = isNear ? window.appendedBytes - this.appendedBytesAtStart : 0
+    const loadBytes = isNear ? Math.min(window.appendedBytes - this.appendedBytesAtStart, this.periodBytes) : 0
     return !this.isBehindWindow && this.endOfPiece(loadBytes) >= window.committedCount
+  }
+
+  /** Begins a new measurement of the link. A period must be well below the time for which the learner may be silent. */
+  beginPeriod(): void {
+    this.periodBytes = 0
   }
 
   /** Sends the next committed transactions to a learner that is not behind the window. */
@@ -178,8 +186,7 @@ export class LearnerSync {
     // An epoch that began after the plan follows the whole history of that time, which the log may lack after a leader's snapshot.
     const predecessor = this.predecessors.get(zxid) ?? (zxid > this.lastProcessed ? this.lastProcessed : 0)
     if (!isSuccessor(this.queued, zxid) || this.queued < predecessor) return false
-    this.sink.committed(zxid, bytes, start, end)
-    this.queued = zxid
+    this.send(zxid, bytes, start, end)
     return true
   }
 
@@ -193,11 +200,15 @@ export class LearnerSync {
   }
 
   private sendCommitted(endIndex: number): void {
-    const { window, sink } = this
-    for (let index = window.indexAfter(this.queued); index < endIndex; index++) {
-      sink.committed(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
-      this.queued = window.zxidAt(index)
-    }
+    const { window } = this
+    for (let index = window.indexAfter(this.queued); index < endIndex; index++)
+      this.send(window.zxidAt(index), window.chunkAt(index), window.startAt(index), window.endAt(index))
+  }
+
+  private send(zxid: number, bytes: Uint8Array, start: number, end: number): void {
+    this.sink.committed(zxid, bytes, start, end)
+    this.queued = zxid
+    this.periodBytes += end - start
   }
 
   /**

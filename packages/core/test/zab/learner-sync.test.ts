@@ -257,7 +257,10 @@ test('a synchronisation fails if the log lacks the planned transactions, and goe
   for (const zxid of [zxidOf(1, 4), zxidOf(1, 5), zxidOf(2, 1)]) expect(sync.offerFollowing(zxid, BYTES, 0, 4)).toBe(true)
 })
 
-test('a learner is handed over although the leader commits as fast as the stream sends', () => {
+test.each([
+  ['is handed over although the leader commits as fast as the stream sends', 100, [20, 40]],
+  ['is not handed over while its link needs more than a period for the rest', 10, [80, 100]],
+])('a learner %s', (_, periodPieces, zxids) => {
   const window = new CommittedWindow()
   const entry = new Uint8Array(300_000)
   let lastZxid = 0
@@ -279,7 +282,8 @@ test('a learner is handed over although the leader commits as fast as the stream
   while (!sync.isCaughtUp && lastZxid < 100) {
     sync.sendPiece()
     commit()
+    if (lastZxid % periodPieces === 0) sync.beginPeriod()
   }
 
-  expect([sync.lastQueued, lastZxid]).toEqual([20, 40])
+  expect([sync.lastQueued, lastZxid]).toEqual(zxids)
 })

@@ -27,7 +27,7 @@ import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import { OPEN_ROOT_ADVICE, type Replica } from '../../../serving/replica.ts'
 import type { QuorumMetrics, ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
-import { writeTruncation } from '../link/master-packets.ts'
+import { writeLifeSign, writeTruncation } from '../link/master-packets.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 import { snapshotPump } from '../link/snapshot-stream.ts'
 import type { RoleParts } from '../role-parts.ts'
@@ -57,6 +57,8 @@ export interface SyncSenderParts {
    */
   readonly snapshotSizeFactor: number
   readonly isSnapshotForced: boolean
+  /** The longest time that the link should need for what is left at the hand-over. */
+  readonly handOverMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
   readonly transactionAt: (zxid: number) => OwnTransaction
 }
@@ -89,6 +91,7 @@ export function beginSynchronisation(
     learnerLimit: isForArchive ? { ...limits.of(link), hasClients: true } : limits.of(link),
     snapshotSizeFactor: isForArchive ? 0 : config.quorum.snapshotSizeFactor,
     isSnapshotForced: config.quorum.isSnapshotSyncForced || isOtherTree,
+    handOverMs: (Math.min(config.initLimit, config.syncLimit) * config.tickTimeMs) / 2,
     transactionAt: (zxid) => (learner.knowsFingerprints ? lineage.transactionAt(zxid) : 'unknown'),
   }
   link.window = replica.window
@@ -116,6 +119,8 @@ export class SyncSender implements SyncSink {
   private plannedBytes = 0
   /** The most bytes of transactions that the log may supply. With clients, those of the window count too. */
   private bytesMax = Number.POSITIVE_INFINITY
+  /** The monotonic time at which the current measurement of the link ends. */
+  private periodEndMs = Number.NEGATIVE_INFINITY
 
   constructor(parts: SyncSenderParts, link: QuorumLink, learnerZxid: number, isParticipant: boolean) {
     this.parts = parts
@@ -192,7 +197,15 @@ export class SyncSender implements SyncSink {
   }
 
   private *readRest(log: LogEntries): Steps {
-    while (this.readSlice(log)) yield
+    const { link } = this
+    while (this.readSlice(log)) {
+      // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
+      if (this.parts.learnerLimit.hasLeases) {
+        writeLifeSign(link.out, 0, true, false)
+        link.flushLater()
+      }
+      yield
+    }
   }
 
   /** Returns true if more of the log remains to be read. */
@@ -283,10 +296,19 @@ export class SyncSender implements SyncSink {
       writeTo: (out) => {
         this.out = out
       },
-      onProgress: () => leader.progressed(link),
+      onProgress: () => this.pieceSent(),
       onCaughtUp: () => this.handOver(),
       onFailed: (reason) => leader.close(link, reason),
     })
+  }
+
+  private pieceSent(): void {
+    const { leader, scheduler, handOverMs } = this.parts
+    leader.progressed(this.link)
+    const nowMs = scheduler.clock.monotonicMs()
+    if (nowMs < this.periodEndMs) return
+    this.periodEndMs = nowMs + handOverMs
+    this.sync.beginPeriod()
   }
 
   /**
@@ -323,7 +345,9 @@ export class SyncSender implements SyncSink {
 /** Reads log entries in slices, starting with the file that may contain a given zxid. */
 export class LogEntries {
   private readonly parts: SyncSenderParts
-  private readonly files: StoredFile[]
+  private files: StoredFile[]
+  /** The zxid in the name of the last file that was opened. */
+  private fileZxid = -1
   private readonly epochGaps: EpochGaps
   private bytesLeft: number
   private reader: LogCursor | null = null
@@ -338,7 +362,11 @@ export class LogEntries {
     this.lastZxid = zxid
     const logEnds = parts.replica.disk.record.current?.logEnds ?? []
     this.epochGaps = new EpochGaps(parts.disk, parts.replica.directories.snapshotDirectory, logEnds)
-    this.files = selectLogFiles(listStoredFiles(parts.disk, parts.replica.directories.logDirectory, LOG_PREFIX), zxid)
+    this.files = selectLogFiles(this.listLogs(), zxid)
+  }
+
+  private listLogs(): StoredFile[] {
+    return listStoredFiles(this.parts.disk, this.parts.replica.directories.logDirectory, LOG_PREFIX)
   }
 
   /**
@@ -383,8 +411,11 @@ export class LogEntries {
   }
 
   private openNext(): boolean {
+    // New logs may have begun while the earlier ones were read.
+    if (this.files.length === 0) this.files = this.listLogs().filter(({ zxid }) => zxid > this.fileZxid)
     const file = this.files.shift()
     if (file === undefined) return false
+    this.fileZxid = file.zxid
     const { disk, entryLengthMax } = this.parts
     this.reader = new LogCursor(disk, file.path, entryLengthMax)
     return true

@@ -1,0 +1,90 @@
+// A member is far behind, and its link needs several times `initLimit` for all that it lacks. Each seed draws the voters, how many of
+// them are down, the kind of synchronisation, and a load that the link can carry. The member must never start over.
+
+import { SeededRandom } from '@tskeeper/core'
+import { type ByteWriter, Op } from '@tskeeper/protocol/server'
+import { silentLogger } from '@tskeeper/server'
+import { expect, test } from 'vitest'
+import { SteadySession } from '../src/workload/burst-work.ts'
+import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
+import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
+import { World } from '../src/world/world.ts'
+import { placeServers } from './virtual-servers.ts'
+
+const LINK_BYTES_PER_MS = 1000
+const WRITE_BYTES = 50_000
+const MISSED_COUNT = 80
+/** More transactions than a leader keeps in memory. */
+const MANY = 501
+const SEED_COUNT = Number(process.env['TSKEEPER_SCENARIOS'] ?? 3)
+
+function drawJoin(seed: number) {
+  const random = new SeededRandom(seed)
+  const voterCount = random.pick([3, 4, 5])
+  const spareCount = Math.floor((voterCount - 1) / 2)
+  return {
+    seed,
+    voterCount,
+    isSnapshot: random.isLikely(0.5),
+    // With all spare voters down, there is no quorum without the late member.
+    downCount: random.pick([0, spareCount]),
+    loadShare: random.pick([0.5, 0.7]),
+  }
+}
+
+test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))(
+  'a member on a slow link joins with one transfer: %j',
+  async ({ seed, voterCount, isSnapshot, downCount, loadShare }) => {
+    const world = new World(seed)
+    const log: string[] = []
+    const note = (line: string): void => void log.push(line)
+    const { network, nodes, clientMachine } = placeServers(world, voterCount, {
+      properties: { initLimit: '15', syncLimit: '10', maxSessionTimeout: '60000' },
+      loggerOf: () => ({ ...silentLogger, info: note, warn: note }),
+    })
+    network.weather.splitRate = 0
+    const until = async (isDone: () => boolean) => expect(await world.runUntil(world.nowMs + 30_000, isDone)).toBe(true)
+    const isServing = ({ server }: ServerNode): boolean => typeof server?.mode === 'string'
+    for (const node of nodes) world.after(0, () => node.start())
+    await until(() => nodes.every(isServing))
+    const leader = nodes.find(({ server }) => server?.mode === 'leader') as ServerNode
+    const [late, ...others] = nodes.filter((node) => node !== leader) as [ServerNode, ...ServerNode[]]
+
+    let doneCount = 0
+    const done = () => void doneCount++
+    const parts = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation: () => {} }
+    const address = serverAddress(leader.id)
+    const writer = new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, onResponse: done, onLost: () => {} })
+    const creator = new SteadySession(parts, leader.id, done)
+    await until(() => doneCount === 2)
+    await world.runUntil(world.nowMs + 100)
+    late.killProcess()
+    const count = MISSED_COUNT + (isSnapshot ? MANY : 0)
+    for (let index = 0; index < count; index++) creator.create(`/${index}`, index < MISSED_COUNT ? WRITE_BYTES : 0, done)
+    await until(() => doneCount === 2 + count)
+
+    const record = (out: ByteWriter): void => {
+      out.writeString('/0')
+      out.writeBuffer(new Uint8Array(WRITE_BYTES))
+      out.writeInt(-1)
+    }
+    const keepWriting = (): void => {
+      void writer.ask(Op.setData, record, () => {})
+      world.after(WRITE_BYTES / LINK_BYTES_PER_MS / loadShare, keepWriting)
+    }
+    if (downCount === 0) keepWriting()
+    for (const node of others.slice(0, downCount)) node.killProcess()
+    for (const { machine } of [leader, ...others]) network.narrow(machine.address, late.machine.address, LINK_BYTES_PER_MS)
+    await world.runUntil(world.nowMs + 1000)
+    log.length = 0
+    world.after(0, () => late.start())
+    const transfers = () => log.filter((line) => line.startsWith(`Sending server ${late.id},`))
+    await until(() => isServing(late) || transfers().length > 1)
+    expect(transfers()).toEqual([expect.stringContaining(isSnapshot ? 'a snapshot' : 'the missing transactions')])
+    // A voter that has waited for the transfer may have left, which costs one more election.
+    await world.runUntil(world.nowMs + 2000)
+
+    expect(nodes.filter(isServing)).toHaveLength(voterCount - downCount)
+    if (downCount === 0) expect(transfers()).toHaveLength(1)
+  },
+)
