@@ -95,6 +95,14 @@ export class LifeSigns<Link extends object> {
   }
 
   /**
+   * Call before `stop` if the leader goes silent on purpose, and must win the next election. Its followers then wait for `syncLimit`,
+   * instead of giving it up and passing it over.
+   */
+  forbidFailover(): void {
+    for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendSign(link, false, false)
+  }
+
+  /**
    * Sends signs of life at once. The new learner needs its first sign. Its arrival may also rule out early failover, and the
    * followers must learn that before the new learner serves clients.
    */

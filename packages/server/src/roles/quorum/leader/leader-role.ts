@@ -229,6 +229,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { serving } = this.phase
     this.parts.metrics.stateObserver?.roleEnded(reason)
     this.parts.logger.warn(`LEADING is over: ${reason}`)
+    this.lifeSigns.forbidFailover()
     this.stopServing()
     for (const link of this.links.all) link.hold()
     this.stopPipeline(serving, () => {

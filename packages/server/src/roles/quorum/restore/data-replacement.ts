@@ -5,6 +5,7 @@
 //
 //     hold back writes, and end sessions in the new data                 only if both have the same sessions: see `restored-sessions.ts`
 //     write the new data into a snapshot without its final name          clients still use the old data
+//     forbid early failover                                              the next step blocks for more than 20 syncs
 //     stop serving clients, and give the snapshot its final name         from now on a restart finds the new data
 //     close the links to the learners, and look for a leader             this server has the latest zxid, and wins
 //     lead in a new epoch                                                the others get a snapshot, because no log leads to the new data
@@ -52,6 +53,7 @@ const PATIENCE_MS_MIN = 30_000
 const WRITING_MARGIN = 1.5
 
 const STOPS = 'this server is stopping'
+const DEPOSED = 'this server is no longer the leader: nothing was changed'
 const NO_ROOM = 'the disk of the leader has no room for the backup in addition to its current data: nothing was changed'
 const LOST = 'the members elected another leader meanwhile, and kept their previous data: try again'
 
@@ -145,7 +147,7 @@ export class DataReplacement implements RestoreTarget {
     const { member } = this
     const { epochs, runtime, replica } = member
     const role = member.servingRole()?.leadership ?? null
-    if (role === null) throw notServing()
+    if (role === null) throw new RestoreRefusedError(503, DEPOSED)
     replica.checkRoomToRestore(0)
     const backupZxid = database.lastZxid
     const zxid = epochEnd(epochs.current)
@@ -236,7 +238,7 @@ export class DataReplacement implements RestoreTarget {
 
   /** Call when a role has ended. */
   roleEnded(): void {
-    this.giveUp(new RestoreRefusedError(503, 'this server is no longer the leader: nothing was changed'))
+    this.giveUp(new RestoreRefusedError(503, DEPOSED))
   }
 
   /** Cancels the restore in progress, and deletes its unpublished snapshot. */

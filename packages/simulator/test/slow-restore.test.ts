@@ -1,0 +1,133 @@
+// Restores on slow disks and with a paused leader, in virtual time. Elsewhere in the simulator a blocking sync takes no time.
+
+import { LifeSigns } from '@tskeeper/core'
+import { expect, onTestFinished, test } from 'vitest'
+import { insteadOf } from '../src/probe/instead-of.ts'
+import { dataCommandsOf } from '../src/run/backups.ts'
+import type { ServerNode } from '../src/world/server-node.ts'
+import { create } from './raw-client.ts'
+import { Trio } from './trio.ts'
+
+const DEFAULTS = { tickTime: '2000', initLimit: '10', syncLimit: '5' }
+
+/** Each blocking sync stops the process for `syncMs`, while the other machines go on. */
+function blockInSyncs({ machine, disk: { disk } }: ServerNode, syncMs: number): void {
+  const block = () => {
+    machine.pause()
+    machine.world.interrupt(syncMs)
+    machine.resume()
+  }
+  const [syncDirectory, open] = [disk.syncDirectory.bind(disk), disk.open.bind(disk)]
+  disk.syncDirectory = (path) => {
+    block()
+    syncDirectory(path)
+  }
+  disk.open = (...args) => {
+    const file = open(...args)
+    const datasyncNow = file.datasyncNow.bind(file)
+    file.datasyncNow = () => {
+      block()
+      datasyncNow()
+    }
+    return file
+  }
+}
+
+/** The backup lacks the last node. */
+async function startSite() {
+  const trio = await Trio.start(DEFAULTS)
+  const command = <T>({ machine, server }: ServerNode, run: (data: ReturnType<typeof dataCommandsOf>) => Promise<T>) => {
+    const call: { outcome?: T | string } = {}
+    machine.deliver(machine.incarnation, async () => {
+      if (server !== null) call.outcome = await run(dataCommandsOf(server)).catch((error: Error) => error.message)
+    })
+    return call
+  }
+  const leader = trio.node(trio.leaderId)
+  const { old } = await trio.openSession(leader.id, 40_000)
+  const pieces: Uint8Array[] = []
+  const backup = command(leader, async (data) => {
+    for await (const piece of (await data.takeSnapshot()).read()) pieces.push(piece.slice())
+    return 'saved'
+  })
+  await trio.until(() => backup.outcome === 'saved')
+  const backupCount = leader.view?.readings.znodeCount ?? 0
+  old.send(create(1, '/later'))
+  await trio.pass(1000)
+  return {
+    trio,
+    leader,
+    restore(through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>) {
+      const upload = async function* () {
+        yield* pieces
+        await end
+      }
+      const options = { isAnew: true, ending: 'changed', skippedEpochs } as const
+      const node = through === 'leader' ? leader : trio.node(trio.followerIds[0])
+      return command(node, (data) => data.restore(upload(), options).then(() => 'restored'))
+    },
+    /** Waits until all members serve, and tells which data they have. */
+    async settle(call: { outcome?: string }) {
+      const isSettled = () => call.outcome !== undefined && trio.nodes.every(({ server }) => server?.mode != null)
+      expect(await trio.world.runUntil(trio.world.nowMs + 60_000, isSettled)).toBe(true)
+      await trio.pass(3000)
+      const added = trio.nodes.map(({ view }) => (view?.readings.znodeCount ?? 0) - backupCount)
+      return { answer: call.outcome, data: { '0,0,0': 'backup', '1,1,1': 'previous' }[added.join()] }
+    },
+  }
+}
+
+test.each([
+  ['leader', 50, undefined],
+  ['follower', 50, 1000],
+  ['leader', 200, 1000],
+  ['follower', 200, undefined],
+] as const)('a restore through a %s succeeds if each sync takes %i ms (skipped epochs: %s)', async (through, syncMs, skip) => {
+  const { trio, restore, settle } = await startSite()
+  trio.slowDown(syncMs)
+  for (const node of trio.nodes) blockInSyncs(node, syncMs)
+  expect(await settle(restore(through, skip))).toEqual({ answer: 'restored', data: 'backup' })
+})
+
+test('planted bug: the followers may give up a leader that puts a backup in place', async () => {
+  onTestFinished(insteadOf(LifeSigns, 'forbidFailover', () => () => {}))
+  const { leader, restore, settle } = await startSite()
+  blockInSyncs(leader, 50)
+  expect(await settle(restore('leader'))).toMatchObject({ data: 'previous' })
+})
+
+test('whenever the leader is paused during a restore, all members have the data that the answer names', async () => {
+  const outcomes = new Set<string>()
+  for (let atMs = 0; atMs < 8; atMs++) {
+    const { trio, leader, restore, settle } = await startSite()
+    const call = restore('leader')
+    await trio.pass(atMs)
+    leader.machine.pause()
+    await trio.pass(2500)
+    leader.machine.resume()
+    const { answer = '', data } = await settle(call)
+    outcomes.add(`${data}: ${/nothing was changed|kept their previous data/.test(answer) ? 'refused' : answer}`)
+  }
+  expect([...outcomes]).toEqual(['previous: refused', 'backup: restored'])
+})
+
+test('a leader that is replaced while it loads a backup says that nothing was changed', async () => {
+  const { trio, leader, restore, settle } = await startSite()
+  let endUpload = () => {}
+  const call = restore('leader', undefined, new Promise((resolve) => (endUpload = resolve)))
+  leader.machine.pause()
+  await trio.until(() => trio.leaderId !== leader.id)
+  leader.machine.resume()
+  await trio.until(() => leader.server?.mode === 'follower')
+  leader.machine.deliver(leader.machine.incarnation, endUpload)
+  expect(await settle(call)).toEqual({ answer: 'this server is no longer the leader: nothing was changed', data: 'previous' })
+})
+
+test('the followers go on with the previous data if the leader hangs while it puts a backup in place', async () => {
+  const { trio, leader, restore, settle } = await startSite()
+  const call = restore('leader')
+  blockInSyncs(leader, 1000)
+  await trio.pass(12_000)
+  expect(trio.leaderId).not.toBe(leader.id)
+  expect(await settle(call)).toMatchObject({ data: 'previous' })
+})
