@@ -104,6 +104,14 @@ test('logs are replayed onto a file, to their end or to a moment, and refused if
   expect(await namesIn(other)).toBe('abcd')
   expect((await restore(other.adminUrl, 'backup', '--logs', 'logs', '--at', '0x6')).code).toBe(0)
   expect(await namesIn(other)).toBe('abc')
+  // A directory may be the last copy, so it only earns a warning.
+  const folder = join(directory, 'folder')
+  cpSync(join(directory, 'backup'), join(folder, 'snapshot.4'))
+  expect(await restore(other.adminUrl, folder, '--logs', 'logs', '--end-sessions')).toMatchObject({ code: 0, error: '' })
+  expect(await restore(other.adminUrl, folder, '--logs', 'foreign', '--end-sessions')).toMatchObject({
+    code: 0,
+    error: expect.stringContaining('the tree contradicts the digests in the logs'),
+  })
 })
 
 test('the newest snapshot and the newest log suffice if the snapshot has the transactions between them', async () => {

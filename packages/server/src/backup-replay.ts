@@ -70,7 +70,9 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
       logger: silentLogger,
     })
     const finishedAt = Math.max(snapshot?.digest?.zxid ?? 0, snapshot?.lastProcessedZxid ?? 0)
-    return { database, replayedCount, lacksLogs: Math.max(finishedAt, record?.floor ?? 0) > lastZxid }
+    const lacksLogs = Math.max(finishedAt, record?.floor ?? 0) > lastZxid
+    // Only the digests show a log that is missing at the end of an epoch, or logs of another history.
+    return { database, replayedCount, lacksLogs, isExact: !database.isDigestDifferent }
   } catch (error) {
     if (!(error instanceof LogGapError)) throw error
     const [snapshot] = listPlausibleSnapshots(disk, directory, 1)

@@ -57,7 +57,7 @@ export interface Backup {
   readonly sessionIds: ReadonlySet<bigint>
   /** The number of logged transactions that were replayed onto the snapshot; null for a snapshot file. */
   readonly replayedCount: number | null
-  /** False if the state at the requested moment could only be approximated: see `PastTree`. */
+  /** False if the tree contradicts the digests in the logs, or could only be approximated: see `PastTree`. */
   readonly isExact: boolean
   /** The point in the log that the requested moment resolved to, if a moment was given. */
   readonly moment?: ResolvedMoment | null
