@@ -5,6 +5,7 @@ import type { SeededRandom } from '@tskeeper/protocol/basics'
 import { judgeHistory } from '../../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../../support/ensemble-load.ts'
 import { ConnectionClosedError } from '../../support/raw-connection.ts'
+import type { RawStat } from '../../support/raw-records.ts'
 import { fourLetterWord } from '../../support/server-process.ts'
 import { delay, expect, FaultFound } from '../suite.ts'
 import { DiskLedger } from './disk-ledger.ts'
@@ -180,7 +181,7 @@ class Sequence implements AsyncDisposable {
     expect(backup !== undefined, 'there is no backup to restore')
     const { members } = this.#site
     const [first = 1, ...others] = through.filter((id) => members.ids.includes(id))
-    let restoredZxid: number | null = null
+    let isConfirmed = false
     const attempt = (id: number): Promise<string> => {
       // A script restores one backup on member after member. A member that restores it again later reports that.
       const isAnew = id === first && this.#restored.has(backup)
@@ -192,31 +193,33 @@ class Sequence implements AsyncDisposable {
         const answer = await attempt(id)
         this.#tell(`restore through ${id}: ${answer}`)
         if (answer === RESTORED) {
-          // The backup replaces the data once more if another server leads by now.
-          restoredZxid = this.#site.restoredZxid()
+          isConfirmed = true
           break
         }
         await delay(RETRY_MS)
       }
     }
     return async () => {
-      const isRestored = await this.#isMissing(marker)
+      const isRestored = (await this.#statOf(marker)) === null
       this.#tell(`the ensemble has the data ${isRestored ? `of backup ${number + 1}` : 'from before the restore'}`)
-      expect(isRestored || restoredZxid === null, 'the restore succeeded, but the old data came back')
+      expect(isRestored || !isConfirmed, 'the restore succeeded, but the old data came back')
       if (!isRestored) return
       this.#restored.add(backup)
-      const zxid = restoredZxid ?? this.#site.restoredZxid()
-      expect(zxid > this.#history.restoredAt, `the restored data is in no snapshot after 0x${zxid.toString(16)}`)
+      const { restoredAt } = this.#history
+      expect(this.#site.restoredZxid() > restoredAt, `the restored data is in no snapshot after 0x${restoredAt.toString(16)}`)
+      // Only the tree tells which attempt counts. One without an answer may have succeeded, and one that failed leaves its snapshot.
+      const zxid = Number((await this.#statOf('/zookeeper/config'))?.pzxid)
+      expect(zxid > restoredAt, `the tree has no mark of a restore after 0x${restoredAt.toString(16)}`)
       this.#history.restored(backup, zxid)
     }
   }
 
-  async #isMissing(path: string): Promise<boolean> {
+  async #statOf(path: string): Promise<RawStat | null> {
     const client = await this.#site.ensemble.connect(this.#site.members.ids[0] ?? 1)
     await client.sync('/')
     const stat = await client.exists(path)
     await client.close()
-    return stat === null
+    return stat
   }
 
   // --- the end of a round ----------------------------------------------------------------------
