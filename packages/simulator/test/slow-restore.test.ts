@@ -38,8 +38,12 @@ async function startSite() {
   const trio = await Trio.start(DEFAULTS)
   const command = <T>({ machine, server }: ServerNode, run: (data: ReturnType<typeof dataCommandsOf>) => Promise<T>) => {
     const call: { outcome?: T | string } = {}
-    machine.deliver(machine.incarnation, async () => {
-      if (server !== null) call.outcome = await run(dataCommandsOf(server)).catch((error: Error) => error.message)
+    machine.deliver(machine.incarnation, () => {
+      if (server === null) throw new Error('the server is down')
+      run(dataCommandsOf(server)).then(
+        (outcome) => (call.outcome = outcome),
+        (error: Error) => (call.outcome = error.message),
+      )
     })
     return call
   }
@@ -57,7 +61,7 @@ async function startSite() {
   return {
     trio,
     leader,
-    restore(through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>) {
+    restore: (through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>) => {
       const upload = async function* () {
         yield* pieces
         await end
@@ -67,7 +71,7 @@ async function startSite() {
       return command(node, (data) => data.restore(upload(), options).then(() => 'restored'))
     },
     /** Waits until all members serve, and tells which data they have. */
-    async settle(call: { outcome?: string }) {
+    settle: async (call: { outcome?: string }) => {
       const isSettled = () => call.outcome !== undefined && trio.nodes.every(({ server }) => server?.mode != null)
       expect(await trio.world.runUntil(trio.world.nowMs + 60_000, isSettled)).toBe(true)
       await trio.pass(3000)
