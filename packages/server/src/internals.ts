@@ -8,6 +8,7 @@
 
 export { LogCursor } from '@tskeeper/storage/log/log-cursor'
 export { TxnLog } from '@tskeeper/storage/log/txn-log'
+export { LogReading } from '@tskeeper/storage/log/txn-log-reader'
 export { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 export { SyncJudge, type SyncReport } from './admin/member-sync.ts'
 export { ChildrenCache } from './connections/children-cache.ts'

@@ -1,6 +1,6 @@
 // Bugs in the record of what a disk must hold, and in its uses.
 
-import { DiskKeeper, LearnerRole, LogEntries, RecordKeeper } from '@tskeeper/server/internals'
+import { DiskKeeper, LearnerRole, LogEntries, LogReading, RecordKeeper } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const DAMAGE: readonly Mutant[] = [
@@ -32,6 +32,27 @@ export const DAMAGE: readonly Mutant[] = [
       function (this: RecordKeeper, lastZxid: number): void {
         this.synced(lastZxid)
         own.call(this, lastZxid)
+      },
+  ),
+  mutant(
+    'old-tear-is-damage',
+    'a start compares the torn end of an earlier epoch with the floor',
+    LogReading,
+    'judge',
+    (own) =>
+      function (this: LogReading, end: unknown): unknown {
+        return own.call(this, end, this['options'].floor ?? 0)
+      },
+  ),
+  mutant(
+    'late-repair-keeps-log',
+    'a repair that cannot begin a new log at once never does',
+    DiskKeeper,
+    'leaveLog',
+    (own) =>
+      function (this: DiskKeeper, log: unknown, repair: { zxid: number }): boolean {
+        if (own.call(this, log, repair) === false) repair.zxid = this.record.loggedZxid
+        return true
       },
   ),
   mutant(

@@ -290,6 +290,12 @@ export class Faults {
           disk.clearFaults()
           this.restart(node)
         }
+      case 'unwritable': {
+        const { incarnation } = node.machine
+        // The operator corrects the rights before the next start.
+        disk.isWritable = (path) => !incarnation.isAlive && disk.exists(path)
+        return () => Reflect.deleteProperty(disk, 'isWritable')
+      }
       case 'full-disk':
         disk.capacityBytes = disk.usedBytes() + fault.spareBytes
         return () => {

@@ -8,7 +8,7 @@ import { SETTINGS } from './setting-features.ts'
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
 
 const DISKS = Object.keys(DISK_CHANGES)
-const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'lasting']
+const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'lasting']
 const STRICT = ['smooth-changes', 'stalls']
 const LOCKS = ['locks', 'leases', 'elections', 'queue']
 const READ_ONLY = ['read-only', 'read-only-reads', 'stranded']

@@ -144,6 +144,7 @@ export const DISK_CHANGES: Features = {
   })),
   'lost-logs': diskChange(0.02, (d, where) => withLogsApart(d, { ...where, kind: 'lost-logs' })),
   damage: [0.16, damages],
+  'late-repair': [0.015, lateRepair],
 }
 
 export const CLIENT_FAULTS: Features = {
@@ -260,6 +261,14 @@ function damages(d: Draft): void {
     return { ...where, kind: 'damage', state, harms: d.some(1, d.pick([1, 3]), () => harm(d)) }
   })
   add(d)
+}
+
+/** A running server notices damage within a second, but often cannot begin its repair yet. */
+function lateRepair(d: Draft): void {
+  const where = { atMs: d.moment() + 500, server: d.server() }
+  const harms: Harm[] = [{ ...harm(d), files: 'logs', way: d.pick(['deleted', d.pick(HARM_WAYS)]) }]
+  d.add({ ...where, kind: 'damage', durationMs: 0, state: 'running', harms })
+  d.add({ ...where, kind: 'unwritable', durationMs: 500 + d.below(2000) })
 }
 
 /** A member misses the end of an epoch. Just before it returns, the leader's logs of that time are damaged. */

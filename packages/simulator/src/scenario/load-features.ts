@@ -56,6 +56,7 @@ export const LOADS: Features = {
   roaming: [0.06, roaming],
   mortals: [0.15, mortals],
   'stale-member': [0.15, staleMember],
+  'torn-writes': [0.015, tornWrites],
   steady: [0.15, steady],
   burst: [0.001, (d) => Object.assign(d.scenario, burstScenario(d.scenario.seed))],
 }
@@ -204,6 +205,16 @@ function staleMember(d: Draft): void {
     return steps
   }
   d.clients.push(d.some(8, 8, requests).flat())
+}
+
+/** The power fails again and again during writes of several sectors. Between the outages, the records move past the torn ends. */
+function tornWrites(d: Draft): void {
+  const times = d.some(2, 3, (index) => d.firstMs + 300 + index * 2000 + d.below(400))
+  for (const atMs of times) {
+    for (const server of d.servers) d.add({ kind: 'slow-disk', atMs: atMs - 20, durationMs: 20, server, syncMs: 100 })
+    d.add({ kind: 'blackout', atMs, durationMs: 20 })
+  }
+  d.clients.push(times.map((atMs) => ({ waitMs: atMs - 5 - d.below(10), kind: 'create-large', bytes: REQUEST_BYTES_MIN })))
 }
 
 /** After hundreds of fast syncs, a standalone server waits for its disk in its event loop. Members never do. */

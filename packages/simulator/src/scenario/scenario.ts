@@ -112,6 +112,8 @@ export type Fault = Timing &
     | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number }
     | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
     | { readonly kind: 'full-disk'; readonly server: number; readonly spareBytes: number }
+    /** The running server finds that it may not write to its directories, which delays a repair. */
+    | { readonly kind: 'unwritable'; readonly server: number }
     /** The server is at its memory limit. This needs `Settings.freeMemoryBytes`. */
     | { readonly kind: 'full-memory'; readonly server: number }
     /** Another program occupies the server's quorum port. The server cannot become the leader, unless it already listens there. */

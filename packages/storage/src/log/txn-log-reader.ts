@@ -59,7 +59,7 @@ interface UnjudgedEnd {
   readonly ending: LogEnding
 }
 
-class LogReading {
+export class LogReading {
   private readonly options: ReadLogsOptions
   private readonly onEntry: OnLogEntry
   private readonly buffer = new LogBuffer()
