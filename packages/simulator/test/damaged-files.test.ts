@@ -2,6 +2,7 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
+import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { expect, test } from 'vitest'
 import { text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -58,6 +59,65 @@ test('a member still checks the content of its log after a truncation', async ()
 
   await trio.until(() => trio.log.includes('The disk has all data again'))
   expect(disk.exists(path)).toBe(false)
+})
+
+/** Stops the member, changes its files, and waits until it serves again. */
+async function restart(trio: Trio, id: number, change: (disk: MemoryDisk) => void): Promise<void> {
+  const node = trio.node(id)
+  node.stop()
+  await trio.until(() => !node.machine.isUp)
+  change(node.disk.disk)
+  trio.world.after(0, () => node.start())
+  await trio.until(() => node.ending !== null || typeof node.server?.mode === 'string')
+  expect(node.ending).toBeNull()
+}
+
+/** Both `/first` and `/second` are the last nodes of their epochs. Member 1 misses the second epoch if `isAway`. */
+async function twoEpochs(isAway: boolean): Promise<Trio> {
+  const trio = await Trio.start({ tickTime: '2000' })
+  await write(trio, '/first', 1)
+  await trio.pass(1500)
+  for (const node of trio.nodes) node.killProcess()
+  const started = trio.nodes.slice(isAway ? 1 : 0)
+  for (const node of started) trio.world.after(0, () => node.start())
+  await trio.until(() => started.every(({ server }) => typeof server?.mode === 'string'))
+  await write(trio, '/second', isAway ? 2 : 1)
+  return trio
+}
+
+async function expectBothNodes(trio: Trio): Promise<void> {
+  const client = trio.connect(1, 0n, exists(1, '/first'), exists(2, '/second'))
+  await trio.until(() => client.replies.length === 2)
+  expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.OK])
+}
+
+test('a new record guards the ends of the epochs that were logged before it', async () => {
+  const trio = await twoEpochs(false)
+  await restart(trio, 1, (disk) => {
+    // Apache's server keeps no record, and as a follower may enter an epoch without a snapshot.
+    for (const name of disk.list(DATA)) if (/^(diskRecord|snapshot\.[1-9])/.test(name)) disk.damage(`${DATA}/${name}`, null)
+  })
+  await restart(trio, 1, (disk) => {
+    const path = `${DATA}/log.100000001`
+    const bytes = Buffer.from(disk.readFile(path))
+    disk.damage(path, bytes.subarray(0, bytes.indexOf('/first')))
+  })
+
+  expect(trio.errors.filter(isAlarm)).toEqual([expect.stringContaining('are incomplete')])
+  await expectBothNodes(trio)
+})
+
+test("a member whose epoch files were deleted adopts another member's files of a later epoch", async () => {
+  const trio = await twoEpochs(true)
+  const source = trio.node(2).disk.disk.clone()
+  await restart(trio, 1, (disk) => {
+    for (const name of disk.list(DATA)) if (/^(log|snapshot)\.|Epoch$/.test(name)) disk.damage(`${DATA}/${name}`, null)
+    for (const name of source.list(DATA))
+      if (/^(log|snapshot)\./.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
+  })
+
+  expect(trio.errors.filter(isAlarm)).toEqual([])
+  await expectBothNodes(trio)
 })
 
 /** Each ends all servers while they write an entry of many sectors. */

@@ -131,7 +131,7 @@ export class DiskKeeper implements LogWatcher {
       const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
       joinOlderLogs({ ...this.store, entryLengthMax }, database, snapshotZxid)
     }
-    this.becomeWhole(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid))
+    this.becomeWhole(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
       if (index === 0 && snapshotZxid >= 0) this.check.snapshotStored(path, lastZxid)
       else if (disk.exists(path)) this.check.addLog(path, lastZxid)
@@ -143,13 +143,15 @@ export class DiskKeeper implements LogWatcher {
     return recovery
   }
 
-  private becomeWhole(zxid: number): void {
+  /** `epochEnds` may be older than the record, as after an upgrade. */
+  private becomeWhole(zxid: number, epochEnds: readonly number[] = []): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
     const known = this.record.current
     this.verdict = { kind: member !== null && isFromElsewhere(disk, snapshotDirectory, member.id) ? 'foreign' : 'whole' }
     this.writtenZxid = zxid
     this.record.follow(zxid, {
+      logEnds: [...new Set([...(known?.logEnds ?? []), ...epochEnds])].sort((a, b) => a - b),
       logBegunMs: Math.max(known?.logBegunMs ?? 0, newestLogOf(this.inspected)?.timeMs ?? 0),
       acceptedEpoch: peekEpochFile(disk, snapshotDirectory, ACCEPTED_EPOCH_FILE) ?? known?.acceptedEpoch ?? 0,
       currentEpoch: peekEpochFile(disk, snapshotDirectory, CURRENT_EPOCH_FILE) ?? known?.currentEpoch ?? 0,

@@ -2,7 +2,7 @@
 // acknowledged transaction must never be lost silently, so the replay ends at any sign of damage, and the result names it.
 
 import type { DiskRecord, SnapshotTarget } from '@tskeeper/core'
-import { type Clock, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
+import { type Clock, epochOf, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
@@ -69,6 +69,8 @@ export interface Recovery<T> {
   readonly damage: Error | null
   /** The snapshot and the logs that were read, with the last zxid of each. */
   readonly files: readonly { readonly path: string; readonly lastZxid: number }[]
+  /** The last transaction of each epoch that the replay has left, ascending. */
+  readonly epochEnds: readonly number[]
 }
 
 /** Like `salvage`, but throws `CorruptLogError` or another error if data are missing or damaged. */
@@ -156,7 +158,16 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
   const { disk, directories, logger } = options
   const { snapshotDirectory, logDirectory } = directories
   const database = options.target.createFresh()
-  const empty = { database, snapshotZxid: -1, snapshot: null, snapshotLoadMs: 0, replayedCount: 0, replayMs: 0, files: [] }
+  const empty = {
+    database,
+    snapshotZxid: -1,
+    snapshot: null,
+    snapshotLoadMs: 0,
+    replayedCount: 0,
+    replayMs: 0,
+    files: [],
+    epochEnds: [],
+  }
   const lost = (problem: string): Recovery<T> => {
     return { ...empty, lastZxid: 0, isSnapshotNeeded: false, damage: new StartupError(problem, 1, { cause: failures[0]?.error }) }
   }
@@ -207,11 +218,12 @@ function replayLogs<T>(
   database: T,
   afterZxid: number,
   isStartTrusted: boolean,
-): Pick<Recovery<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'damage' | 'files'> {
+): Pick<Recovery<T>, 'lastZxid' | 'replayedCount' | 'replayMs' | 'damage' | 'files' | 'epochEnds'> {
   const { disk, directories, entryLengthMax, clock, logger, target, record } = options
   const beganMs = clock.monotonicMs()
   const floor = record?.floor ?? 0
   const files: { path: string; lastZxid: number }[] = []
+  const epochEnds: number[] = []
   let lastZxid = afterZxid
   let replayedCount = 0
   let damage: Error | null = null
@@ -230,6 +242,7 @@ function replayLogs<T>(
       },
       (bytes, start, end, zxid) => {
         target.replay(database, bytes, start, end)
+        if (replayedCount > 0 && epochOf(zxid) > epochOf(lastZxid)) epochEnds.push(lastZxid)
         lastZxid = zxid
         replayedCount++
       },
@@ -241,7 +254,7 @@ function replayLogs<T>(
   // A failed sync says nothing about the content of the files, so it ends the start.
   if (damage === null) syncLogs(disk, directories, afterZxid)
   logger.info(`Replayed ${replayedCount} transactions, the last is ${hexText(lastZxid)}`)
-  return { lastZxid, replayedCount, replayMs: clock.monotonicMs() - beganMs, damage, files }
+  return { lastZxid, replayedCount, replayMs: clock.monotonicMs() - beganMs, damage, files, epochEnds }
 }
 
 /**
