@@ -69,7 +69,7 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
   'log-ends-are-ignored': [1071, 'damage', 'mixed'],
   'floor-before-sync': [71, 'slow-disk', 'mixed'],
   'old-tear-is-damage': [25, 'torn-writes'],
-  'late-repair-keeps-log': [799, 'late-repair'],
+  'late-repair-keeps-log': [918, 'late-repair'],
   'promoted-stores-nothing': [5829, 'reconfigure', 'unlogged-observers', 'aimed'],
   'skips-before-commit': [13],
   'lost-range-resumes': [5],
