@@ -100,6 +100,14 @@ export class DamageWatch {
     return ['acceptedEpoch', 'currentEpoch', 'historyId'].some((name) => this.isDamaged(server, markerPath(name)))
   }
 
+  /** Whether the last log is damaged or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
+  hasDamagedLastLog(server: string): boolean {
+    const paths = [...filesOn(this.diskOf(server)).map(({ path }) => path), ...(this.damaged.get(server)?.keys() ?? [])]
+    const firstZxidOf = (path: string): number => Number.parseInt(/\/log\.([\da-f]+)$/.exec(path)?.[1] ?? '-1', 16)
+    const lastZxid = Math.max(0, ...paths.map(firstZxidOf))
+    return paths.some((path) => firstZxidOf(path) === lastZxid && this.isDamaged(server, path))
+  }
+
   /** The documented limit that keeps a start from noticing what the stopped server has lost, or null. */
   limitOf(server: string): string | null {
     const held = this.heldBy(server)

@@ -109,7 +109,7 @@ export class DiskSteps {
       const { name } = machine
       if (server !== null) damage.checkFloor(name)
       if (!disks.isDamaged(name) || !/leader|follower|observer/.test(server?.mode ?? '')) continue
-      if (damage.hasDamagedMarker(name) || !damage.isWhole(name)) continue
+      if (damage.hasDamagedMarker(name) || damage.hasDamagedLastLog(name) || !damage.isWhole(name)) continue
       disks.healed(name, damage.heldBy(name))
       note(name, 'has healed')
     }
