@@ -17,28 +17,33 @@ type VoterTest = (serverId: number) => boolean
  * each acknowledged write. If no other leader is found, the search continues with all voters.
  */
 export class PassedOver {
+  /** In the order of their last failures. */
   private readonly ids = new Set<number>()
-  /** When the current search began to exclude `ids`; null if it includes them. */
-  private sinceMs: number | null = null
+  /** The part of `ids` that the current search still excludes, in the same order. */
+  private excluded = new Set<number>()
+  /** When the current search began to exclude them. */
+  private sinceMs = 0
   /** For each leader: the voters that have reported it missing during this search. */
   private readonly reports = new Map<number, Set<number>>()
   /** For each voter, the leader that it last reported as silent. The entry is removed when that voter begins its own search. */
   private readonly missedBy = new Map<number, number>()
 
   add(serverId: number): void {
+    this.ids.delete(serverId)
     this.ids.add(serverId)
   }
 
   has(serverId: number): boolean {
-    return this.sinceMs !== null && this.ids.has(serverId)
+    return this.excluded.has(serverId)
   }
 
   forget(): void {
     this.ids.clear()
+    this.excluded.clear()
   }
 
   searchBegun(nowMs: number): void {
-    this.sinceMs = this.ids.size > 0 ? nowMs : null
+    this.excludeAll(nowMs)
     this.reports.clear()
     this.missedBy.clear()
   }
@@ -53,8 +58,8 @@ export class PassedOver {
     if (leader === ownId || !verifier.voters.has(leader) || verifier.containsQuorum(missing)) return false
     this.reports.set(leader, missing.add(from))
     if (!verifier.containsQuorum(missing)) return false
-    this.ids.add(leader)
-    this.sinceMs = nowMs
+    this.add(leader)
+    this.excludeAll(nowMs)
     return true
   }
 
@@ -66,19 +71,35 @@ export class PassedOver {
     const leader = this.missedBy.get(from)
     this.missedBy.delete(from)
     if (leader === undefined || !this.ids.has(leader)) return false
-    this.sinceMs = nowMs
+    this.excludeAll(nowMs)
     return true
   }
 
-  /** Returns true if the search includes all voters again from now on. `isAvailable`: the voter may elect another leader. */
+  /** Returns true if the search includes more voters from now on. `isAvailable`: the voter may elect another leader. */
   expire(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest, nowMs: number): boolean {
-    if (this.sinceMs === null) return false
-    const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.ids.has(id)))
+    const { excluded } = this
+    const elapsedMs = nowMs - this.sinceMs
+    const mayContinue = (): boolean => elapsedMs < PASS_OVER_MS && this.leavesQuorum(verifier, isAvailable, isLooking)
+    if (excluded.size === 0 || elapsedMs < PASS_OVER_ALONE_MS || mayContinue()) return false
+    // A voter that failed earlier may have recovered. If all returned at once, the one that failed last could win for ever.
+    for (const id of excluded) {
+      excluded.delete(id)
+      if (mayContinue()) break
+    }
+    return true
+  }
+
+  private excludeAll(nowMs: number): void {
+    this.excluded = new Set(this.ids)
+    this.sinceMs = nowMs
+  }
+
+  /** Whether a quorum can be formed without the excluded voters and their supporters. */
+  private leavesQuorum(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest): boolean {
+    const others = new Set([...verifier.voters].filter((id) => isAvailable(id) && !this.excluded.has(id)))
     // A voter abandons its silent leader once it hears that a quorum has none. If it stays, it cannot hear, and will elect nobody.
     if (verifier.containsQuorum(new Set([...others].filter((id) => isLooking(id) || this.missedBy.has(id)))))
       for (const id of this.missedBy.keys()) others.delete(id)
-    if (nowMs - this.sinceMs < (verifier.containsQuorum(others) ? PASS_OVER_MS : PASS_OVER_ALONE_MS)) return false
-    this.sinceMs = null
-    return true
+    return verifier.containsQuorum(others)
   }
 }

@@ -30,6 +30,22 @@ test('a server soon votes for a passed-over voter if the others are not a quorum
   expect(subject.effects.last?.leader).toBe(3)
 })
 
+test.each([
+  { failures: [3, 4], leader: 3 },
+  { failures: [3, 4, 3], leader: 4 },
+  { failures: [4, 3, 4], leader: 3 },
+])('if a quorum needs a passed-over voter, the one that failed last stays excluded: $failures', ({ failures, leader }) => {
+  const subject = makeElection(1, majorityOf(4), { maxIntervalMs: 1000 })
+  const { election, effects } = subject
+  for (const id of failures) election.passOver(id)
+  election.lookForLeader(0, 0, 0)
+  for (const id of [2, 3, 4]) election.notification(id, notify(id), 0)
+  runUntil(subject, 400)
+  expect(effects.last?.leader).toBe(2)
+  runUntil(subject, 600)
+  expect(effects.last?.leader).toBe(leader)
+})
+
 test('a server follows a passed-over voter if the other servers keep it as their leader', () => {
   const subject = withoutThree()
   const confirm = (nowMs: number): void => {
