@@ -16,6 +16,7 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   const { servers, network, settings, ledger } = ensemble
   const healthy = drawQuorum(ensemble)
   if (healthy === null) return
+  ensemble.isQuorumChosen = true
   ensemble.tell?.(`HEALTHY are ${healthy.map(({ id }) => id).join()}`)
   storm.heal(healthy)
   const needsApproval = healthy.some(({ id }) => ledger.doubtful.has(id))

@@ -48,6 +48,8 @@ export class Ensemble implements Shared {
   /** A schedule replaces at most one machine. */
   replacement: RunningReplacement | null = null
   onEvent: (event: EventName, server: Server) => void = () => {}
+  /** From now on a leader drops a reconfiguration that has waited for its pause: the healthy servers may be no quorum of it. */
+  isQuorumChosen = false
 
   constructor(settings: Settings, random: SeededRandom, print: ((line: string) => void) | null = null) {
     this.settings = settings

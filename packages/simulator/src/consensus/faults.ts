@@ -84,7 +84,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
     const voters = ids.filter(() => random.isLikely(0.7))
     const observers = ids.filter((id) => !voters.includes(id) && random.isLikely(0.5))
     ensemble.leader?.act(({ leading }) => {
-      if (!leading?.acceptsWrites || voters.length === 0) return
+      if (!leading?.acceptsWrites || voters.length === 0 || ensemble.isQuorumChosen) return
       const { leader } = leading
       const next = membersOf(voters, observers, [`version=${(leader.lastProposed + 1).toString(16)}`])
       if (leader.lastSeen.version !== leader.committed.version || !leader.isQuorumSynced(next)) return

@@ -40,6 +40,10 @@ test('a winner with a blocked port loses to a former leader that was passed over
   expect(lines.join()).toMatch(/4 establishes.*1 wins.*FAULT blocked-port of 1.*HEALTHY are 2,3,4.*4 establishes/)
 })
 
+test('the healthy quorum of a schedule is not replaced by a reconfiguration that has waited for a pause', () => {
+  expect(runSchedule(1798700400931, { voterCount: 4 }).failure).toBeNull()
+})
+
 test('a seed always gives the same schedule, with or without a transcript', () => {
   const lines: string[] = []
   const { world } = runSchedule(7, { print: (line) => lines.push(line) }).ensemble
