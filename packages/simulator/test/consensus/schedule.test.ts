@@ -44,6 +44,14 @@ test('the healthy quorum of a schedule is not replaced by a reconfiguration that
   expect(runSchedule(1798700400931, { voterCount: 4 }).failure).toBeNull()
 })
 
+test('an operator can accept a loss although each search ends within a second', () => {
+  const lines: string[] = []
+  const { failure } = runSchedule(1798710002070, { voterCount: 4, print: (line) => lines.push(line) })
+
+  expect(failure).toBeNull()
+  expect(lines.join()).toMatch(/OPERATOR accepts the losses.*establishes/)
+})
+
 test('a seed always gives the same schedule, with or without a transcript', () => {
   const lines: string[] = []
   const { world } = runSchedule(7, { print: (line) => lines.push(line) }).ensemble

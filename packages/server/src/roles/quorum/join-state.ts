@@ -115,9 +115,15 @@ export class JoinState {
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   watch(): void {
+    const { disk, permission } = this.parts
+    // Only a search can accept a loss, and each may end before the interval with a winner that cannot lead without this disk.
+    this.checkAfter(disk.loss !== null && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
+  }
+
+  private checkAfter(delayMs: number): void {
     if (this.isWatching) return
     this.isWatching = true
-    this.parts.timers.after(CHECK_INTERVAL_MS, () => this.check())
+    this.parts.timers.after(delayMs, () => this.check())
   }
 
   unwatch(): void {
@@ -139,7 +145,7 @@ export class JoinState {
       if (permission.isGranted()) election.approveNewDisk()
       else this.tellWaiting(this.newDiskText(election.machine.awaitedVoters))
     }
-    this.watch()
+    this.checkAfter(CHECK_INTERVAL_MS)
   }
 
   private tellWaiting(text: string): void {
