@@ -10,7 +10,7 @@ import { brokenJson, draftOf, textOfDraft } from './draft.ts'
 
 interface DataEditorProps {
   readonly path: string
-  /** The node's current data. Both `text` and `version` can change while the user types. */
+  /** The node's current data. They can change while the user types. */
   readonly text: string
   readonly version: number
   readonly czxid: number
@@ -20,17 +20,17 @@ interface DataEditorProps {
 
 /** Edits text data in three steps: type, review the diff, save. */
 export function DataEditor({ path, text, version, czxid, onSaved, onClose }: DataEditorProps): JSX.Element {
-  const [base, setBase] = useState({ text, version })
+  const [base, setBase] = useState({ text, version, czxid })
   const [draft, setDraft] = useState(() => draftOf(text))
   const [isReviewing, setReviewing] = useState(false)
   const { isSending, problem, send } = useChange<unknown>()
   // A node that was deleted and created again can have the same version.
-  const hasChangedMeanwhile = version !== base.version || text !== base.text
+  const hasChangedMeanwhile = version !== base.version || czxid !== base.czxid || text !== base.text
   const edited = useMemo(() => (isReviewing ? textOfDraft(draft, base.text) : base.text), [isReviewing, draft, base])
   const lines = useMemo(() => diffLines(base.text, edited), [base, edited])
   const jsonProblem = useMemo(() => brokenJson(base.text, edited), [base, edited])
   const save = (): void => {
-    const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid }
+    const request: SetDataRequest = { path, data: base64OfText(edited), version: base.version, czxid: base.czxid }
     send('set-data', request, () => {
       onSaved()
       onClose()
@@ -61,7 +61,7 @@ export function DataEditor({ path, text, version, czxid, onSaved, onClose }: Dat
           <button
             type="button"
             onClick={() => {
-              setBase({ text, version })
+              setBase({ text, version, czxid })
               setReviewing(true)
             }}
           >

@@ -26,14 +26,15 @@ const STATS_NAME = 'zookeeper_stats'
 interface LimitOption {
   readonly name: string
   readonly field: keyof QuotaLimits
+  /** Part of an error message that equals Apache's. */
   readonly help: string
 }
 
 const limitOptions: readonly LimitOption[] = [
-  { name: 'n', field: 'count', help: 'the soft limit on nodes' },
-  { name: 'b', field: 'bytes', help: 'the soft limit on bytes' },
-  { name: 'N', field: 'countHardLimit', help: 'the hard limit on nodes' },
-  { name: 'B', field: 'byteHardLimit', help: 'the hard limit on bytes' },
+  { name: 'n', field: 'count', help: 'num soft quota' },
+  { name: 'b', field: 'bytes', help: 'bytes soft quota' },
+  { name: 'N', field: 'countHardLimit', help: 'num hard quota' },
+  { name: 'B', field: 'byteHardLimit', help: 'bytes hard quota' },
 ]
 
 export const setQuotaCommand: ShellCommand = {
