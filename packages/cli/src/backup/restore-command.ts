@@ -17,7 +17,7 @@ import {
 import { CommandError } from '../command/command-error.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { isAgreedTo } from '../command/question.ts'
-import { DOUBT, missingText, pointText } from '../history/past-doubt.ts'
+import { missingText, pointText } from '../history/past-doubt.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
 import { comparisonOf } from './comparison.ts'
@@ -33,6 +33,8 @@ const MIB = 1024 * 1024
 const QUESTION = 'This replaces all data of the ensemble, and its clients will have to reconnect. Go on?'
 const LOGS_LACKING =
   'The logs end before the snapshot was finished, or before the last write that their server had, so the backup lacks later transactions and may hold parts of them. Add the later logs, or name their directory with --logs\n'
+const INEXACT =
+  "Warning: the tree contradicts the digests in the logs, so the backup may lack writes or hold later ones. A log may be missing, cut short or another ensemble's. Add the missing logs, or use another member's files\n"
 const NO_LOGS =
   'has no transaction logs, so the backup lacks all writes after its snapshot. If its server had a dataLogDir, name that with --logs\n'
 const OPENS_ROOT =
@@ -90,7 +92,7 @@ async function restore(
   environment.out(backupText(backup, Date.now()))
   if (backup.moment) environment.out(`Moment:    after ${pointText(backup.moment)}\n`)
   if (backup.moment?.missing) environment.error(missingText(backup.moment))
-  if (!backup.isExact) environment.error(DOUBT)
+  if (!backup.isExact) environment.error(INEXACT)
   if (backup.lacksLogs) environment.error(LOGS_LACKING)
   if (backup.isWithoutLogs) environment.error(`Warning: ${given.logs ?? given.backup} ${NO_LOGS}`)
   if (backup.pathsWithoutAcl.length > 0) environment.error(`${missingAclText(backup.pathsWithoutAcl)}\n`)
