@@ -7,13 +7,19 @@ import { Violation } from './violation.ts'
 type Mode = 'exclusive' | 'shared'
 
 interface WatchedLock {
-  readonly holders: Set<{ readonly who: string; readonly mode: Mode }>
+  readonly holders: Set<{ readonly who: string; readonly mode: Mode; readonly fencingToken: bigint }>
   /** The smallest token that the next holder of each mode may have. */
   readonly tokenMin: Record<Mode, bigint>
 }
 
 export class LockWatch {
   private readonly locks = new Map<string, WatchedLock>()
+  private readonly restoreZxid: () => number
+
+  /** A restore in place may end the session of an earlier holder, which then overlaps with the next one until it learns of that. */
+  constructor(restoreZxid: () => number = () => 0) {
+    this.restoreZxid = restoreZxid
+  }
 
   /** Only a grant can begin an overlap, so these checks cover all times. */
   granted(
@@ -26,13 +32,14 @@ export class LockWatch {
     const lock: WatchedLock = this.locks.get(path) ?? { holders: new Set(), tokenMin: { exclusive: 1n, shared: 1n } }
     this.locks.set(path, lock)
     const { holders, tokenMin } = lock
+    for (const other of holders) if (other.fencingToken < this.restoreZxid()) holders.delete(other)
     const rival = [...holders].find((other) => mode === 'exclusive' || other.mode === 'exclusive')
     if (rival !== undefined) throw new Violation('exclusive locks', `${who} acquires ${path} while ${rival.who} holds it`)
     if (fencingToken < tokenMin[mode])
       throw new Violation('fencing tokens grow', `${who} gets ${path} with the token ${fencingToken}, below ${tokenMin[mode]}`)
     if (fencingToken >= tokenMin.exclusive) tokenMin.exclusive = fencingToken + 1n
     if (mode === 'exclusive') tokenMin.shared = fencingToken
-    const holder = { who, mode }
+    const holder = { who, mode, fencingToken }
     holders.add(holder)
     // Reading `aborted` would make the lease check its clock, and so hide a late event. Simulated clients never pause.
     signal.addEventListener('abort', () => holders.delete(holder))

@@ -14,6 +14,8 @@ export class ReplicatedHistory {
   readonly committed: number[] = []
   /** The number of backups that the ensemble has restored. */
   restoreCount = 0
+  /** The zxid of the last of these restores. */
+  restoreZxid = 0
   /** Called for each transaction, in the order of the commits. */
   onCommitted: (transaction: Transaction) => void = () => {}
   /** The leader of an epoch, and the last transaction of its initial history. */
@@ -157,7 +159,10 @@ export class ReplicatedHistory {
     for (const transaction of added.reverse()) {
       transaction.isCommitted = true
       this.committed.push(transaction.zxid)
-      if (transaction.restored !== null) this.restoreCount++
+      if (transaction.restored !== null) {
+        this.restoreCount++
+        this.restoreZxid = transaction.zxid
+      }
       this.onCommitted(transaction)
     }
   }

@@ -162,7 +162,7 @@ class Simulation {
     for (const id of scenario.closedRoots ?? []) putClosedRoot(this.ensemble.node(id))
     this.observe()
     this.promises = new ClientPromises(this.invariants.nodes)
-    const locks = new LockWatch()
+    const locks = new LockWatch(() => this.invariants.history.restoreZxid)
     this.queue = new QueueWatch(this.invariants.nodes)
     this.calls = new CallLedger(
       this.invariants.nodes,
