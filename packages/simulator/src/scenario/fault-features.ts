@@ -172,8 +172,10 @@ export const ENDINGS: Features = {
   lasting: [
     0.35,
     (d) => {
+      // An oracle lets a server continue alone only while the other is missing. A server with an unusable port still votes.
+      const mayLast = ({ kind }: Fault): boolean => d.settings.favouredServer === undefined || !kind.endsWith('-port')
       for (const [index, one] of d.faults.entries())
-        if (LASTING.test(one.kind) && d.chance(0.7)) d.faults[index] = { ...one, isLasting: true }
+        if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
       d.scenario.calmMs = d.endMs + d.duration()
     },
   ],
