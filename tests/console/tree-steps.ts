@@ -118,6 +118,7 @@ export async function edit(stage: Stage): Promise<void> {
   await difference.getByText('−   "min": 1').waitFor()
   await stage.checkWidths('difference')
   await page.getByRole('button', { name: 'Save' }).click()
+  await difference.waitFor({ state: 'detached' })
   await page.getByLabel('Data').getByText('"max": 2').waitFor()
   assert.equal((await stage.client.get('/app/limits')).text(), '{"max":2,"min":0}')
 

@@ -101,6 +101,17 @@ class Site {
     return [...found].map(([, word = '', time]) => ({ word, timeMs: Number(time) }))
   }
 
+  /** `CuratorCache` reports a change only if the version differs, and the next write may bring back the version that it has. */
+  async allSeeRestored(): Promise<void> {
+    await using zk = await this.connect()
+    const value = (await zk.get('/app/setting')).text()
+    for (const kind of KINDS)
+      await this.programs.until(
+        `${kind} sees the restored setting ${value}`,
+        () => this.lines(kind, 'saw').at(-1)?.word === value,
+      )
+  }
+
   /** Changes the setting. Resolves when each program has seen that, and has written under the lock since. */
   async allWork(value: string): Promise<void> {
     await using zk = await this.connect()
@@ -108,7 +119,7 @@ class Site {
     await zk.put('/app/setting', value)
     const works = (kind: string): boolean =>
       this.lines(kind, 'saw').at(-1)?.word === value && (this.lines(kind, 'wrote').at(-1)?.timeMs ?? 0) > sinceMs
-    await this.programs.until(`all programs work with the setting ${value}`, () => KINDS.every(works))
+    for (const kind of KINDS) await this.programs.until(`${kind} works with the setting ${value}`, () => works(kind))
   }
 
   /** The writes that were acknowledged in this period, and whether the ensemble has them. */
@@ -153,6 +164,7 @@ async function drill(site: Site, restore: string, moment = ''): Promise<number> 
   const created = seconds()
   await site.run(restore, moment)
   const restored = seconds()
+  await site.allSeeRestored()
   await site.allWork(`after-${lostMs}`)
   console.log(
     `${NODE_COUNT} nodes: new ensemble after ${created}, restored after ${restored}, all programs work after ${seconds()}`,
