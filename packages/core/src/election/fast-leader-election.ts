@@ -508,7 +508,8 @@ export class FastLeaderElection {
       // though: two servers that lost their link would never reconnect while a third keeps sending to both.
       const isFinalizing = this.phase === 'finalizing'
       this.finalizedByMs = isFinalizing ? Math.min(this.finalizedByMs, nowMs + FINALIZE_WAIT_MAX_MS) : Number.POSITIVE_INFINITY
-      this.schedule(isFinalizing ? Math.min(nowMs + FINALIZE_WAIT_MS, this.finalizedByMs) : this.toldAtMs + this.intervalMs)
+      if (isFinalizing) this.schedule(Math.min(nowMs + FINALIZE_WAIT_MS, this.finalizedByMs))
+      else this.schedule(Math.min(this.toldAtMs + this.intervalMs, this.passedOver.endMs))
       return
     }
   }

@@ -37,6 +37,11 @@ export class PassedOver {
     return this.excluded.has(serverId)
   }
 
+  /** When the current search stops excluding voters at the latest. Infinity if it excludes none. */
+  get endMs(): number {
+    return this.excluded.size === 0 ? Number.POSITIVE_INFINITY : this.sinceMs + PASS_OVER_MS
+  }
+
   forget(): void {
     this.ids.clear()
     this.excluded.clear()
@@ -78,9 +83,8 @@ export class PassedOver {
   /** Returns true if the search includes more voters from now on. `isAvailable`: the voter may elect another leader. */
   expire(verifier: QuorumVerifier, isAvailable: VoterTest, isLooking: VoterTest, nowMs: number): boolean {
     const { excluded } = this
-    const elapsedMs = nowMs - this.sinceMs
-    const mayContinue = (): boolean => elapsedMs < PASS_OVER_MS && this.leavesQuorum(verifier, isAvailable, isLooking)
-    if (excluded.size === 0 || elapsedMs < PASS_OVER_ALONE_MS || mayContinue()) return false
+    const mayContinue = (): boolean => nowMs < this.endMs && this.leavesQuorum(verifier, isAvailable, isLooking)
+    if (excluded.size === 0 || nowMs - this.sinceMs < PASS_OVER_ALONE_MS || mayContinue()) return false
     // A voter that failed earlier may have recovered. If all returned at once, the one that failed last could win for ever.
     for (const id of excluded) {
       excluded.delete(id)

@@ -60,6 +60,21 @@ test('a server follows a passed-over voter if the other servers keep it as their
   expect([subject.election.state, subject.election.currentVote.leader]).toEqual([PeerState.following, 3])
 })
 
+test.each([0, 130, 900, 2500])('a pass-over ends after three seconds, also if a new vote at %i ms shifts the timer', (atMs) => {
+  const subject = makeElection(1, majorityOf(5))
+  const { election, effects } = subject
+  election.passOver(5)
+  election.lookForLeader(0, 0, 0)
+  for (const id of [5, 3]) election.notification(id, notify(id), 0)
+  election.notification(2, notify(2), 0)
+  runUntil(subject, atMs)
+  election.notification(4, notify(4), atMs)
+  runUntil(subject, 2999)
+  expect(effects.last?.leader).toBe(4)
+  runUntil(subject, 3000)
+  expect(effects.last?.leader).toBe(5)
+})
+
 test('a server withdraws its vote for a leader that a quorum reports as silent', () => {
   const { election, effects } = makeElection(1, majorityOf(5))
   election.lookForLeader(0, 0, 0)
