@@ -74,6 +74,27 @@ test.each(KIND_NAMES)('in a %s, jobs that keep failing share the time with a bac
   await fleet.until(() => fleet.done.size === 201, 12_000, 'first attempts starve')
 })
 
+test('a handler gets its signal and the time to clean up, however long the event loop was blocked', async () => {
+  const fleet = await Fleet.start(FIRST_SEED)
+  const events: string[] = []
+  const handler = async (_: string, { signal, attempt }: JobContext, machine: Machine): Promise<void> => {
+    if (attempt > 1) return void events.push('second attempt')
+    await once(signal, 'abort')
+    await sleep(machine, 1_900)
+    events.push('cleaned up')
+  }
+  const { machine } = fleet.addWorker(handler, { timeoutMs: 500, backoff: 0 })
+  for (let pauseMs = 0; pauseMs < 4_500; pauseMs += 100 + fleet.upTo(300)) {
+    fleet.put('job')
+    await fleet.site.pass(200)
+    machine.pause()
+    await fleet.site.pass(pauseMs)
+    machine.resume()
+    await fleet.site.pass(5_000)
+    expect(events.splice(0), `a pause of ${pauseMs} ms`).toEqual(['cleaned up', 'second attempt'])
+  }
+})
+
 test('workers that exit after each job do not starve first attempts either', async () => {
   const fleet = await Fleet.start(FIRST_SEED)
   for (const job of ['fails 50', 'fails 50', 'works 0']) fleet.put(job)
