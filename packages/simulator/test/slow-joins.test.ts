@@ -52,7 +52,9 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
 
     let doneCount = 0
     const done = () => void doneCount++
-    const parts = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation: () => {} }
+    // A leader without a quorum closes its connections.
+    const onViolation = (error: unknown) => others.every(({ machine }) => machine.isUp) && world.fail(error)
+    const parts = { network, machine: clientMachine, sessionTimeoutMs: 60_000, onViolation }
     const address = serverAddress(leader.id)
     const writer = new RawConnection(parts, { address, session: NO_SESSION, lastZxidSeen: 0, onResponse: done, onLost: () => {} })
     const creator = new SteadySession(parts, leader.id, done)

@@ -2,7 +2,7 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
-import { DIRECTORIES, filesOn, isDurable, loggedZxids } from './durable-log.ts'
+import { DIRECTORIES, filesOn, historyFileAt, isDurable, loggedZxids } from './durable-log.ts'
 import type { EpochFile } from './epoch-promises.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { text } from './transaction.ts'
@@ -102,10 +102,10 @@ export class DamageWatch {
 
   /** Whether the last log is damaged or deleted. The server may yet sync, and acknowledge, entries that it has written there. */
   hasDamagedLastLog(server: string): boolean {
-    const paths = [...filesOn(this.diskOf(server)).map(({ path }) => path), ...(this.damaged.get(server)?.keys() ?? [])]
-    const firstZxidOf = (path: string): number => Number.parseInt(/\/log\.([\da-f]+)$/.exec(path)?.[1] ?? '-1', 16)
-    const lastZxid = Math.max(0, ...paths.map(firstZxidOf))
-    return paths.some((path) => firstZxidOf(path) === lastZxid && this.isDamaged(server, path))
+    const damaged = [...(this.damaged.get(server)?.keys() ?? [])].flatMap((path) => historyFileAt(path) ?? [])
+    const logs = [...filesOn(this.diskOf(server)), ...damaged].filter(({ isLog }) => isLog)
+    const lastZxid = Math.max(...logs.map(({ zxid }) => zxid))
+    return logs.some(({ path, zxid }) => zxid === lastZxid && this.isDamaged(server, path))
   }
 
   /** The documented limit that keeps a start from noticing what the stopped server has lost, or null. */

@@ -72,25 +72,22 @@ export function durableEntries(disk: MemoryDisk, count: number): Uint8Array[] {
 /** The first leader names its snapshot of the empty tree after this zxid. */
 const FIRST_EPOCH_START = 2 ** 32
 
+/** Null unless the path names a log or a snapshot. */
+export function historyFileAt(path: string): HistoryFile | null {
+  const [, kind, digits] = FILE_NAME.exec(path) ?? []
+  return digits === undefined ? null : { path, isLog: kind === 'log', zxid: Number.parseInt(digits, 16) }
+}
+
 /** Whether this is a log or a snapshot with transactions. */
 export function holdsTransactions(disk: MemoryDisk, path: string): boolean {
-  const [, kind, digits] = FILE_NAME.exec(path) ?? []
-  return kind === 'log'
-    ? lastIn(disk, path) > 0
-    : digits !== undefined && ![0, FIRST_EPOCH_START].includes(Number.parseInt(digits, 16))
+  const file = historyFileAt(path)
+  return file !== null && (file.isLog ? lastIn(disk, path) > 0 : ![0, FIRST_EPOCH_START].includes(file.zxid))
 }
 
 export function filesOn(disk: MemoryDisk, directories: readonly string[] = DIRECTORIES): HistoryFile[] {
   return directories
     .filter((directory) => disk.exists(directory))
-    .flatMap((directory) =>
-      disk.list(directory).flatMap((name) => {
-        const [, kind, digits] = FILE_NAME.exec(`/${name}`) ?? []
-        return digits === undefined
-          ? []
-          : [{ path: `${directory}/${name}`, isLog: kind === 'log', zxid: Number.parseInt(digits, 16) }]
-      }),
-    )
+    .flatMap((directory) => disk.list(directory).flatMap((name) => historyFileAt(`${directory}/${name}`) ?? []))
 }
 
 function lastIn(disk: MemoryDisk, path: string): number {

@@ -46,7 +46,6 @@ function loss(d: Draft, { server, ...when }: Where): Fault {
 }
 
 /** A known fault of the servers: if `initLimit` ends before twice `leader.silenceLimitMs`, nobody passes over a mute winner. */
-/** A known fault: with the short ticks, `initLimit` ends before a mute winner is passed over, so it wins for ever. */
 function portBlock(d: Draft): PortBlock {
   return d.pick(['refused', 'dropped', d.traits.tickMs > TICK_MS ? 'mute' : 'dropped'])
 }
