@@ -1,9 +1,9 @@
 // The option `timeoutMs` of a queue's consumer and of a scheduled job.
 
-import type { ZooKeeper } from '@tskeeper/client'
+import { afterDeadline, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type Rule, rules } from '../arguments.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { Cancellation, cancellationOf, unlessAborted } from './cancellation.ts'
+import { cancellationOf, unlessAborted } from './cancellation.ts'
 
 /** The time that a handler gets to clean up after its time limit. */
 const GRACE_MS = 2_000
@@ -27,17 +27,22 @@ export async function runLimited(
   )
   using ending = eitherSignal(lease, limit?.signal ?? lease)
   const { signal } = ending
-  const running = (async () => await handler(signal))().catch((error: unknown) => {
-    if (!isConsequence(error, signal)) throw error
-  })
+  using patience = limit && patienceAfter(zk, limit.signal)
   try {
-    await unlessAborted(limit?.signal ?? null, running)
+    await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signal)))
   } catch (error) {
-    if (!limit?.signal.aborted) throw error
-    // A blocked event loop delays the abort, so the time to clean up must not count from the start.
-    using patience = new Cancellation(zk, 'the job, which ignored its signal,', { deadlineMs: GRACE_MS })
-    await unlessAborted(patience.signal, running)
+    if (!isConsequence(error, signal) || error === patience?.signal.reason) throw error
   }
   // A handler may react to its signal by returning early.
   signal.throwIfAborted()
+}
+
+/** Counts `GRACE_MS` from the abort of `limit`. Two deadlines from the start could pass in any order after a blocked event loop. */
+function patienceAfter(zk: ZooKeeper, limit: AbortSignal): Disposable & { readonly signal: AbortSignal } {
+  const controller = new AbortController()
+  const abandon = (): void =>
+    controller.abort(new ZooKeeperError('TIMEOUT', 'the job, which ignored its signal, was cancelled: its deadline has passed'))
+  let timer: TimerHandle | null = null
+  whenAborted(limit, () => (timer = afterDeadline(zk.runtime, GRACE_MS, abandon)))
+  return { signal: controller.signal, [Symbol.dispose]: () => timer?.cancel() }
 }
