@@ -43,15 +43,22 @@ export function healQuorum(ensemble: Ensemble, storm: Storm): void {
   // A disk that does not count can elect a rival, which then waits until the leader notices its silent links.
   const hasDoubtful = servers.some(({ id, member }) => member !== null && ledger.doubtful.has(id))
   const { minSessionTimeoutMs, initLimit, tickTimeMs } = settings.config
-  const isFeeding = ensemble.leader?.member?.leading?.leader.synchronisingSids().length !== 0
-  const silenceMs = hasDoubtful ? Math.max(minSessionTimeoutMs / 2, isFeeding ? initLimit * tickTimeMs : 0) : 0
   storm.jolt(healthy)
-  expectCommit(ensemble, QUICK_MS + silenceMs + 20 * (settings.syncMs + settings.pieceMs))
+  const limitMs = QUICK_MS + (hasDoubtful ? minSessionTimeoutMs / 2 : 0) + 20 * (settings.syncMs + settings.pieceMs)
+  // A link may be silent for `initLimit` during a synchronisation.
+  const isFeeding = ({ member }: Server): boolean => (member?.leading?.leader.synchronisingSids().length ?? 0) > 0
+  expectCommit(ensemble, limitMs, () => (hasDoubtful && healthy.some(isFeeding) ? initLimit * tickTimeMs : 0))
 }
 
-function expectCommit(ensemble: Ensemble, limitMs: number): void {
-  const isLive = runWithWrites(ensemble, limitMs, (write) => contains(ensemble.ledger.committed, write))
-  check(isLive, 'liveness', `a healthy quorum must commit a write within ${limitMs} ms`)
+/** `moreMs` may extend the limit when it is reached. */
+function expectCommit(ensemble: Ensemble, limitMs: number, moreMs = (): number => 0): void {
+  const commitsWithin = (ms: number): boolean =>
+    runWithWrites(ensemble, ms, (write) => contains(ensemble.ledger.committed, write))
+  check(
+    commitsWithin(limitMs) || commitsWithin(moreMs()),
+    'liveness',
+    `a healthy quorum must commit a write within ${limitMs} ms`,
+  )
 }
 
 /** A small quorum of every configuration; null if the rules let all wait. It has new disks only if an operator may approve them. */
