@@ -91,34 +91,75 @@ async function expectBothNodes(trio: Trio): Promise<void> {
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.OK])
 }
 
+function cutFirstLog(disk: MemoryDisk): void {
+  const path = `${DATA}/log.100000001`
+  const bytes = Buffer.from(disk.readFile(path))
+  disk.damage(path, bytes.subarray(0, bytes.indexOf('/first')))
+}
+
 test('a new record guards the ends of the epochs that were logged before it', async () => {
   const trio = await twoEpochs(false)
   await restart(trio, 1, (disk) => {
     // Apache's server keeps no record, and as a follower may enter an epoch without a snapshot.
     for (const name of disk.list(DATA)) if (/^(diskRecord|snapshot\.[1-9])/.test(name)) disk.damage(`${DATA}/${name}`, null)
   })
-  await restart(trio, 1, (disk) => {
-    const path = `${DATA}/log.100000001`
-    const bytes = Buffer.from(disk.readFile(path))
-    disk.damage(path, bytes.subarray(0, bytes.indexOf('/first')))
-  })
+  await restart(trio, 1, cutFirstLog)
 
   expect(trio.errors.filter(isAlarm)).toEqual([expect.stringContaining('are incomplete')])
   await expectBothNodes(trio)
 })
 
-test("a member whose epoch files were deleted adopts another member's files of a later epoch", async () => {
-  const trio = await twoEpochs(true)
-  const source = trio.node(2).disk.disk.clone()
+test('many elections within one log do not push the end of an older log out of the record', async () => {
+  const trio = await twoEpochs(false)
+  for (let count = 0; count < 60; count++) {
+    const leader = serverAddress(trio.leaderId)
+    for (const id of trio.followerIds) trio.network.reset(serverAddress(id), leader)
+    await trio.pass(3000)
+    await write(trio, `/${count}`, 1)
+  }
+  const dropSnapshots = (disk: MemoryDisk): void => {
+    for (const name of disk.list(DATA)) if (/^snapshot\.[1-9]/.test(name)) disk.damage(`${DATA}/${name}`, null)
+  }
+  await restart(trio, 1, dropSnapshots)
   await restart(trio, 1, (disk) => {
-    for (const name of disk.list(DATA)) if (/^(log|snapshot)\.|Epoch$/.test(name)) disk.damage(`${DATA}/${name}`, null)
-    for (const name of source.list(DATA))
-      if (/^(log|snapshot)\./.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
+    dropSnapshots(disk)
+    cutFirstLog(disk)
   })
 
-  expect(trio.errors.filter(isAlarm)).toEqual([])
   await expectBothNodes(trio)
 })
+
+/** Member 1 misses the second epoch. The others begin a new log in it only if they restart. */
+const LATER_EPOCHS: Readonly<Record<string, () => Promise<Trio>>> = {
+  'a restart': () => twoEpochs(true),
+  async 'an election'() {
+    const trio = await Trio.start({ tickTime: '2000' })
+    await write(trio, '/first', 1)
+    await trio.pass(1500)
+    trio.node(1).killProcess()
+    await trio.followAgain(2)
+    await write(trio, '/second', 2)
+    return trio
+  },
+}
+
+test.each(Object.entries(LATER_EPOCHS))(
+  "a member whose epoch files were deleted adopts another member's files from after %s",
+  async (_, begin) => {
+    const trio = await begin()
+    const source = trio.node(2).disk.disk.clone()
+    await restart(trio, 1, (disk) => {
+      for (const name of disk.list(DATA)) if (/^(log|snapshot)\.|Epoch$/.test(name)) disk.damage(`${DATA}/${name}`, null)
+      for (const name of source.list(DATA))
+        if (/^(log|snapshot)\./.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
+    })
+
+    expect(trio.errors.filter(isAlarm)).toEqual(
+      ['accepted', 'current'].map((name) => `${DATA}/${name}Epoch was damaged or missing, and has been written again`),
+    )
+    await expectBothNodes(trio)
+  },
+)
 
 /** Each ends all servers while they write an entry of many sectors. */
 const OUTAGES: Readonly<Record<string, (trio: Trio, send: () => void) => Promise<void>>> = {

@@ -16,7 +16,13 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
-import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
+import {
+  ACCEPTED_EPOCH_FILE,
+  CURRENT_EPOCH_FILE,
+  peekEpochFile,
+  raiseEpochs,
+  repairEpochs,
+} from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { LogPlace } from '@tskeeper/storage/directory/log-place'
@@ -69,6 +75,8 @@ export class DiskKeeper implements LogWatcher {
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
   private writtenZxid = 0
+  /** Until the first load: both epoch files were missing, so the logs may be copies from a later epoch than the record's. */
+  private lackedEpochs = false
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
 
@@ -86,6 +94,7 @@ export class DiskKeeper implements LogWatcher {
     this.check = new FileCheck({ runtime, writtenZxid: () => this.writtenZxid, onDamage: (path, why) => this.damaged(path, why) })
     if (member === null || record === null) return
     const { snapshotDirectory } = directories
+    this.lackedEpochs = [ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE].every((name) => !disk.exists(`${snapshotDirectory}/${name}`))
     for (const name of [
       ...repairEpochs(disk, snapshotDirectory, record),
       ...repairLineageId(disk, snapshotDirectory, record.historyId),
@@ -114,6 +123,8 @@ export class DiskKeeper implements LogWatcher {
     this.forgetFiles()
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
+    if (this.lackedEpochs) raiseEpochs(disk, directories.snapshotDirectory, recovery.lastZxid)
+    this.lackedEpochs = false
     const wasIncomplete = this.loss !== null
     this.verdict = judgeDisk(
       this.record.current,

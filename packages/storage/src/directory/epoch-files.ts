@@ -76,8 +76,8 @@ export function writeEpochFile(disk: Disk, directory: string, name: string, epoc
 }
 
 /**
- * Raises both files to the epoch of the log after a standalone server used the directory. A standalone server ignores the files,
- * but enters a new epoch when it restores a backup or exhausts the zxid counter.
+ * Raises both files to the epoch of the log after the log was copied, or after a standalone server used the directory. That one
+ * ignores the files, but enters a new epoch when it restores a backup or exhausts the zxid counter.
  */
 export function raiseEpochs(disk: Disk, directory: string, lastZxid: number): void {
   const epochOfLog = epochOf(lastZxid)

@@ -69,7 +69,7 @@ export interface Recovery<T> {
   readonly damage: Error | null
   /** The snapshot and the logs that were read, with the last zxid of each. */
   readonly files: readonly { readonly path: string; readonly lastZxid: number }[]
-  /** The last transaction of each epoch that the replay has left, ascending. */
+  /** The last zxids of the replayed logs whose successors begin in a later epoch, ascending. */
   readonly epochEnds: readonly number[]
 }
 
@@ -242,7 +242,8 @@ function replayLogs<T>(
       },
       (bytes, start, end, zxid) => {
         target.replay(database, bytes, start, end)
-        if (replayedCount > 0 && epochOf(zxid) > epochOf(lastZxid)) epochEnds.push(lastZxid)
+        if (epochOf(zxid) > epochOf(lastZxid) && replayedCount > 0 && files.at(-1)?.lastZxid === lastZxid)
+          epochEnds.push(lastZxid)
         lastZxid = zxid
         replayedCount++
       },
