@@ -549,8 +549,8 @@ export class FastLeaderElection {
     if (this.newDisk !== null && from !== this.serverId) this.hearForNewDisk(this.newDisk, from, vote, nowMs)
     // A supporter may change its vote to a candidate that this server passes over. The quorum must then be counted without it.
     const mayWithdraw = vote.state === PeerState.looking && vote.round === this.roundNumber && this.passedOver.has(vote.leader)
-    // An incomplete disk is no better candidate, but forbids an empty start.
-    const isForbidden = vote.zxid === INCOMPLETE_ZXID && !this.maySupport(this.proposal)
+    // A vote that a new disk may not support yet can still show that the proposal lacks a history.
+    const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
       this.takeLateSupport(from, vote)
       return

@@ -787,6 +787,15 @@ test('a server with a new disk supports no candidate that is behind a voter it h
   expect(election.state).toBe(LOOKING)
 })
 
+test('a server with a new disk gives up an empty start if it hears of a history during the last wait', () => {
+  const { election, effects } = makeElection(5, majorityOf(5))
+  election.lookForLeader(0, 0, 0)
+  for (const id of [1, 2]) election.notification(id, notify(5), 0)
+  election.notification(3, notify(3, { zxid: 4, peerEpoch: 1 }), 10)
+  election.timer(effects.dueMs, true)
+  expect([election.state, election.awaitedVoters]).toEqual([LOOKING, [4]])
+})
+
 test('a server with a new disk hears all voters again if the best candidate has lost its history', () => {
   const { election, effects } = lookingServer(2)
   election.notification(1, notify(1, { zxid: 9, peerEpoch: 4 }), 0)
