@@ -206,6 +206,23 @@ test.each([1, 2, 3])('no start takes the torn write of an earlier outage for dam
   expect(client.replies.map(({ err }) => err)).toEqual(rounds.map(() => ErrorCode.OK))
 })
 
+test('a log that replaces one without entries is not taken for its shrunken remains', async () => {
+  const trio = await Trio.start({ tickTime: '2000' })
+  await write(trio, '/first', 1)
+  trio.node(1).killProcess()
+  await restart(trio, 1, (disk) => {
+    // The crash has left the next log with only its header and more padding than a new one gets.
+    const empty = new Uint8Array(1_000_000)
+    empty.set(disk.readFile(`${DATA}/log.100000001`).subarray(0, 16))
+    disk.writeFile(`${DATA}/log.100000003`, empty)
+  })
+  await write(trio, '/second', 1)
+  await trio.pass(3000)
+
+  expect(trio.errors.filter(isAlarm)).toEqual([])
+  expect(trio.node(1).disk.disk.size(`${DATA}/log.100000003`)).toBeLessThan(1_000_000)
+})
+
 function isAlarm(message: string): boolean {
   return /incomplete|damaged|is lost/.test(message)
 }

@@ -145,7 +145,8 @@ export class DiskKeeper implements LogWatcher {
     this.becomeWhole(Math.min(Math.max(recovery.lastZxid, 0), database.lastTransactionZxid), recovery.epochEnds)
     for (const [index, { path, lastZxid }] of recovery.files.entries()) {
       if (index === 0 && snapshotZxid >= 0) this.check.snapshotStored(path, lastZxid)
-      else if (disk.exists(path)) this.check.addLog(path, lastZxid)
+      // A log without entries has nothing to lose, and the next one takes its name.
+      else if (lastZxid >= 0 && disk.exists(path)) this.check.addLog(path, lastZxid)
     }
     if (damage !== null) {
       this.report('A file is damaged, but no transaction is lost', damage.message)
