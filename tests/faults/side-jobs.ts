@@ -1,7 +1,7 @@
 // Each command and background job against each mishap, on all members at once. A job may fail, but the ensemble must serve.
 
 import { execFile, execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, renameSync, symlinkSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
@@ -35,7 +35,7 @@ const MISHAPS: readonly Mishap[] = [
   { name: 'no room', begin: (disk) => disk.leaveBytes(0) },
   { name: 'no inodes', begin: (disk) => disk.leaveNoInodes() },
   { name: 'a read-only directory', begin: (disk) => disk.makeReadOnly() },
-  { name: 'a missing directory', begin: (disk) => hide(join(disk.path, 'data', 'version-2')) },
+  { name: 'a missing directory', begin: (disk) => remove(join(disk.path, 'data', 'version-2')) },
   { name: 'few descriptors', begin: (_, pid) => leaveDescriptors(pid, 6) },
 ]
 
@@ -48,9 +48,10 @@ export const sideJobsSuite: FaultSuite = {
   })),
 }
 
-function hide(path: string): () => void {
-  renameSync(path, `${path}.hidden`)
-  return () => renameSync(`${path}.hidden`, path)
+/** The mishap needs no end, because the server creates the directory again and fills it from memory. */
+function remove(path: string): () => void {
+  renameSync(path, `${path}.gone`)
+  return () => expect(existsSync(path), `${path} was not created again`)
 }
 
 function leaveDescriptors(pid: number, count: number): () => void {
