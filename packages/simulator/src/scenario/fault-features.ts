@@ -171,8 +171,11 @@ export const ENDINGS: Features = {
   lasting: [
     0.35,
     (d) => {
-      // An oracle lets a server continue alone only while the other is missing. A server with an unusable port still votes.
-      const mayLast = ({ kind }: Fault): boolean => d.settings.favouredServer === undefined || !kind.endsWith('-port')
+      const mayLast = ({ kind }: Fault): boolean =>
+        // An oracle lets a server continue alone only while the other is missing. A server with an unusable port still votes.
+        !(kind.endsWith('-port') && d.settings.favouredServer !== undefined) &&
+        // With three writes at a time, a slow leader cannot keep up with the clients, and new sessions time out.
+        !(kind.startsWith('slow-') && d.settings.hasSmallLimits)
       for (const [index, one] of d.faults.entries())
         if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
       d.scenario.calmMs = d.endMs + d.duration()
