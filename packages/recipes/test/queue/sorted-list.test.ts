@@ -14,5 +14,5 @@ test('the list agrees with a sorted set while ranges are added and deleted', () 
       expect([list.first, ...list]).toEqual([sorted[0], ...sorted])
     }
   })
-  fc.assert(property, { numRuns: 40, seed: 1 })
+  fc.assert(property, { numRuns: 40 })
 })

@@ -20,5 +20,5 @@ test('every record can be read until it is released, however the buffer moves an
       }
     }
   })
-  fc.assert(property, { seed: 1 })
+  fc.assert(property)
 })
