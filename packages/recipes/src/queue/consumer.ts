@@ -46,8 +46,9 @@ export interface ProcessOptions {
    */
   readonly backoff?: number | ((attempt: number, error: unknown) => number | null)
   /**
-   * The time limit of an attempt. None by default. A handler that still runs 2 s after the limit is abandoned: it no longer counts
-   * toward `concurrency` or delays a shutdown, and may overlap with the next attempt.
+   * The time limit of an attempt. None by default. If the event loop is blocked at the limit, the signal is aborted up to a second
+   * after the block. A handler that still runs 2 s after that abort is abandoned: it no longer counts toward `concurrency` or
+   * delays a shutdown, and may overlap with the next attempt.
    */
   readonly timeoutMs?: number
   /** Shuts the consumer down. Running jobs finish, and an entry that was claimed but not started keeps its attempts. */

@@ -26,8 +26,9 @@ export interface ScheduledJobOptions extends AccessOptions {
    */
   readonly missed?: 'skip' | 'make-up'
   /**
-   * The time limit of a run, after which it has failed. None by default. A handler that still runs 2 s after the limit is
-   * abandoned, and may overlap with the next run.
+   * The time limit of a run. None by default. It aborts the signal, and the run has then failed. If the event loop is blocked at
+   * the limit, that happens up to a second after the block. A handler that still runs 2 s after the abort is abandoned, and may
+   * overlap with the next run.
    */
   readonly timeoutMs?: number
 }
