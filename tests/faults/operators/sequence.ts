@@ -29,6 +29,8 @@ const RETRY_MS = 1000
 const OUTSIDE = /waits for an operator: its data are of another history/
 /** The message of the elected member if half of the members have another history. */
 const UNDECIDED = /a majority for one of two histories/
+/** The message of a member that has given way to another history. One other member alone cannot elect a leader. */
+const OUTVOTED = /does not belong to the ensemble/
 /** Members that are starting may decide the case themselves. They have this time, which is more than initLimit. */
 const UNDECIDED_MS = 12_000
 
@@ -271,7 +273,8 @@ class Sequence implements AsyncDisposable {
       return
     }
     const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr').catch(() => '')
-    if (isLasting && UNDECIDED.test(answer)) await this.#decide()
+    const isUndecided = UNDECIDED.test(answer) || (OUTVOTED.test(answer) && this.#site.members.ids.length === 2)
+    if (isLasting && isUndecided) await this.#decide()
     if (!OUTSIDE.test(answer)) return
     expect(
       !(await this.#ledger.isFilled(id)),

@@ -164,7 +164,11 @@ export class JoinState {
     if (role !== null) return role.obstacle
     if (this.parts.disk.loss !== null) return this.lossText(this.parts.disk.loss)
     if (!this.isTrusted) {
-      return `the other members to elect a leader: this server's data is incomplete or does not belong to the ensemble. To let it count anyway, create the file ${this.parts.permission.path}`
+      return (
+        "the other members to elect a leader: this server's data is incomplete or does not belong to the ensemble. " +
+        'If the others are no quorum and have the right data, stop it, move its version-2 directory away and start it. ' +
+        `To let it count anyway, create the file ${this.parts.permission.path}`
+      )
     }
     const { port } = this.parts
     const election = this.parts.election()
