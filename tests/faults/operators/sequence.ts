@@ -273,8 +273,8 @@ class Sequence implements AsyncDisposable {
       return
     }
     const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr').catch(() => '')
-    const isUndecided = UNDECIDED.test(answer) || (OUTVOTED.test(answer) && this.#site.members.ids.length === 2)
-    if (isLasting && isUndecided) await this.#decide()
+    const mayBePair = this.#site.members.possibleIds.some((ids) => ids.length === 2)
+    if (isLasting && (UNDECIDED.test(answer) || (mayBePair && OUTVOTED.test(answer)))) await this.#decide()
     if (!OUTSIDE.test(answer)) return
     expect(
       !(await this.#ledger.isFilled(id)),
