@@ -65,6 +65,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private deafAtMs = Number.NEGATIVE_INFINITY
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
+  /** 0 unless the leader already served when it greeted this server. */
+  private leadersHistoryId = 0
 
   constructor(parts: MasterSearchParts) {
     this.parts = parts
@@ -256,6 +258,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const extension = readExtension(input)
     this.introduction.leaderGreeted(extension)
     this.upstream.leaderGreeted(extension)
+    this.leadersHistoryId = extension?.historyId ?? 0
     return !this.isRefused(this.parts.archive?.leaderGreeted(extension?.historyId))
   }
 
@@ -324,7 +327,13 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     )
     this.parts.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     if (this.parts.archive !== null) this.parts.archive.syncedZxid = this.historyEnd
-    if (store(this.parts, () => this.parts.epochs.adopt(epoch))) this.parts.clients.kept.adopt(this.upstream.termOf(epoch))
+    const { lineage, epochs, clients } = this.parts
+    const adopt = (): void => {
+      // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
+      if (lineage.id !== 0 && this.leadersHistoryId !== 0) lineage.adoptId(this.leadersHistoryId)
+      epochs.adopt(epoch)
+    }
+    if (store(this.parts, adopt)) clients.kept.adopt(this.upstream.termOf(epoch))
   }
 
   private get historyEnd(): number {
