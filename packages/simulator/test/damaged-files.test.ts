@@ -97,11 +97,13 @@ function cutFirstLog(disk: MemoryDisk): void {
   disk.damage(path, bytes.subarray(0, bytes.indexOf('/first')))
 }
 
-test('a new record guards the ends of the epochs that were logged before it', async () => {
+test.each([false, true])('a new record guards the ends of older epochs (an empty log between them: %s)', async (hasEmptyLog) => {
   const trio = await twoEpochs(false)
+  trio.node(1).killProcess()
   await restart(trio, 1, (disk) => {
     // Apache's server keeps no record, and as a follower may enter an epoch without a snapshot.
     for (const name of disk.list(DATA)) if (/^(diskRecord|snapshot\.[1-9])/.test(name)) disk.damage(`${DATA}/${name}`, null)
+    if (hasEmptyLog) disk.writeFile(`${DATA}/log.100000003`, disk.readFile(`${DATA}/log.100000001`).slice(0, 16))
   })
   await restart(trio, 1, cutFirstLog)
 
@@ -143,23 +145,48 @@ const LATER_EPOCHS: Readonly<Record<string, () => Promise<Trio>>> = {
   },
 }
 
-test.each(Object.entries(LATER_EPOCHS))(
-  "a member whose epoch files were deleted adopts another member's files from after %s",
-  async (_, begin) => {
-    const trio = await begin()
-    const source = trio.node(2).disk.disk.clone()
-    await restart(trio, 1, (disk) => {
-      for (const name of disk.list(DATA)) if (/^(log|snapshot)\.|Epoch$/.test(name)) disk.damage(`${DATA}/${name}`, null)
-      for (const name of source.list(DATA))
-        if (/^(log|snapshot)\./.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
-    })
+/** Replaces the logs, snapshots and epoch files with the files of `source` that match `copied`. */
+function copyFiles(disk: MemoryDisk, source: MemoryDisk, copied = /^(log|snapshot)\./): void {
+  for (const name of disk.list(DATA)) if (/^(log|snapshot)\.|Epoch$/.test(name)) disk.damage(`${DATA}/${name}`, null)
+  for (const name of source.list(DATA))
+    if (copied.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
+}
 
-    expect(trio.errors.filter(isAlarm)).toEqual(
-      ['accepted', 'current'].map((name) => `${DATA}/${name}Epoch was damaged or missing, and has been written again`),
-    )
-    await expectBothNodes(trio)
-  },
-)
+// A file name of the later epoch voids the record. Otherwise the record repairs the epoch files first.
+test.each([
+  ['a restart', /^(log|snapshot)\./, []],
+  ['a restart', /^(log|snapshot)\.|^currentEpoch$/, []],
+  ['an election', /^(log|snapshot)\./, ['accepted', 'current']],
+  ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted', 'current']],
+])("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
+  const trio = await LATER_EPOCHS[event]()
+  const source = trio.node(2).disk.disk.clone()
+  await restart(trio, 1, (disk) => copyFiles(disk, source, copied))
+
+  expect(trio.errors.filter(isAlarm)).toEqual(
+    repaired.map((name) => `${DATA}/${name}Epoch was damaged or missing, and has been written again`),
+  )
+  await expectBothNodes(trio)
+})
+
+test("a former leader's uncommitted write does not make the copy of a later epoch look incomplete", async () => {
+  const trio = await Trio.start({ tickTime: '2000' })
+  const { old } = await trio.openSession(3)
+  for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
+  old.send(create(1, '/uncommitted'))
+  await trio.pass(10)
+  for (const id of [1, 2]) trio.node(id).crash()
+  await trio.pass(2500)
+  trio.node(3).killProcess()
+  trio.network.mendAll()
+  for (const id of [1, 2]) trio.world.after(0, () => trio.node(id).start())
+  await allServe(trio, 1, 2)
+  await write(trio, '/second', 2)
+  trio.node(2).killProcess()
+  await restart(trio, 3, (disk) => copyFiles(disk, trio.node(1).disk.disk.clone()))
+
+  expect(trio.errors.filter(isAlarm)).toEqual([])
+})
 
 /** Each ends all servers while they write an entry of many sectors. */
 const OUTAGES: Readonly<Record<string, (trio: Trio, send: () => void) => Promise<void>>> = {

@@ -75,7 +75,7 @@ export class DiskKeeper implements LogWatcher {
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
   private writtenZxid = 0
-  /** Until the first load: both epoch files were missing, so the logs may be copies from a later epoch than the record's. */
+  /** Until the first load: `acceptedEpoch` was missing, so the logs may be copies that reach a later epoch than their names show. */
   private lackedEpochs = false
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
@@ -94,7 +94,7 @@ export class DiskKeeper implements LogWatcher {
     this.check = new FileCheck({ runtime, writtenZxid: () => this.writtenZxid, onDamage: (path, why) => this.damaged(path, why) })
     if (member === null || record === null) return
     const { snapshotDirectory } = directories
-    this.lackedEpochs = [ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE].every((name) => !disk.exists(`${snapshotDirectory}/${name}`))
+    this.lackedEpochs = !disk.exists(`${snapshotDirectory}/${ACCEPTED_EPOCH_FILE}`)
     for (const name of [
       ...repairEpochs(disk, snapshotDirectory, record),
       ...repairLineageId(disk, snapshotDirectory, record.historyId),

@@ -242,7 +242,7 @@ function replayLogs<T>(
       },
       (bytes, start, end, zxid) => {
         target.replay(database, bytes, start, end)
-        if (epochOf(zxid) > epochOf(lastZxid) && replayedCount > 0 && files.at(-1)?.lastZxid === lastZxid)
+        if (epochOf(zxid) > epochOf(lastZxid) && replayedCount > 0 && files.some((file) => file.lastZxid === lastZxid))
           epochEnds.push(lastZxid)
         lastZxid = zxid
         replayedCount++
