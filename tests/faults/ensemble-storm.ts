@@ -259,9 +259,11 @@ class Storm implements AsyncDisposable {
   async judge(): Promise<string> {
     await this.#load.stop()
     await this.#ensemble.whenServing(this.#ensemble.ids, PATIENCE_MS)
-    const nodes = await this.#ensemble.checkTrees()
+    // The links go through this process. While it compares large trees, they are silent, which can cause an election.
+    const nodes = await this.#ensemble.readWhenServing('the trees are compared', () => this.#ensemble.checkTrees(), PATIENCE_MS)
+    const tree = await this.#ensemble.readWhenServing('the tree is read', () => this.#ensemble.tree(1), PATIENCE_MS)
     const { history } = this.#load
-    const verdict = judgeHistory(history, LOAD_ROOT, await this.#ensemble.tree(1))
+    const verdict = judgeHistory(history, LOAD_ROOT, tree)
     expect(verdict.violations.length === 0, verdict.violations.join('\n'))
     await Promise.all(this.#ensemble.ids.map((id) => this.#ensemble.stop(id)))
     const compared = compareLogs(this.#ensemble.ids.map((id) => this.#logFolders(id)))

@@ -54,15 +54,7 @@ function startThree(context: FaultContext): Promise<ProcessEnsemble> {
  * connections.
  */
 async function comeIntoStep(ensemble: ProcessEnsemble): Promise<void> {
-  await ensemble.eventually('all members are in sync', async () => {
-    await ensemble.whenServing()
-    try {
-      return await ensemble.checkTrees()
-    } catch (error) {
-      if (error instanceof ConnectionClosedError) return null
-      throw error
-    }
-  })
+  await ensemble.readWhenServing('all members are in sync', () => ensemble.checkTrees())
 }
 
 async function frozenLeader(context: FaultContext): Promise<string> {

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path'
 import { assertThreadsStarted } from './io-threads.ts'
 import { SHORT_LIVED_JAVA_FLAGS } from './java-flags.ts'
 import { RawClient, type RawClientOptions } from './raw-client.ts'
+import { ConnectionClosedError } from './raw-connection.ts'
 import {
   createServerDirectory,
   fourLetterWord,
@@ -281,6 +282,15 @@ export class ProcessEnsemble implements AsyncDisposable {
         throw new Error(`timed out after ${timeoutMs} ms waiting until ${what}\n${this.logTails()}`)
       await new Promise((resolve) => setTimeout(resolve, POLL_MS))
     }
+  }
+
+  /** Reads while all members serve. Starts again if a member closes the connection, as it may in an election. */
+  readWhenServing<T>(what: string, read: () => Promise<T>, timeoutMs: number = PATIENCE_MS): Promise<T> {
+    const ask = async (): Promise<T | null> => {
+      await this.whenServing(this.runningIds, timeoutMs)
+      return read().catch((error: unknown) => (error instanceof ConnectionClosedError ? null : Promise.reject(error)))
+    }
+    return this.eventually(what, ask, timeoutMs)
   }
 
   logTails(characters = 1500): string {
