@@ -132,7 +132,7 @@ test('many elections within one log do not push the end of an older log out of t
 })
 
 /** Member 1 misses the second epoch. The others begin a new log in it only if they restart. */
-const LATER_EPOCHS: Readonly<Record<string, () => Promise<Trio>>> = {
+const LATER_EPOCHS = {
   'a restart': () => twoEpochs(true),
   async 'an election'() {
     const trio = await Trio.start({ tickTime: '2000' })
@@ -158,7 +158,7 @@ test.each([
   ['a restart', /^(log|snapshot)\.|^currentEpoch$/, []],
   ['an election', /^(log|snapshot)\./, ['accepted', 'current']],
   ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted', 'current']],
-])("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
+] as const)("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
   const trio = await LATER_EPOCHS[event]()
   const source = trio.node(2).disk.disk.clone()
   await restart(trio, 1, (disk) => copyFiles(disk, source, copied))
