@@ -3,7 +3,7 @@
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'
 import { create, exists } from './raw-client.ts'
@@ -152,12 +152,12 @@ function copyFiles(disk: MemoryDisk, source: MemoryDisk, copied = /^(log|snapsho
     if (copied.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
 }
 
-// A file name of the later epoch voids the record. Otherwise the record repairs the epoch files first.
+// A file name of the later epoch voids the record. Otherwise the record and the log repair the epoch files.
 test.each([
   ['a restart', /^(log|snapshot)\./, []],
   ['a restart', /^(log|snapshot)\.|^currentEpoch$/, []],
-  ['an election', /^(log|snapshot)\./, ['accepted', 'current']],
-  ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted', 'current']],
+  ['an election', /^(log|snapshot)\./, ['current', 'accepted']],
+  ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted']],
 ] as const)("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
   const trio = await LATER_EPOCHS[event]()
   const source = trio.node(2).disk.disk.clone()
@@ -168,6 +168,29 @@ test.each([
   )
   await expectBothNodes(trio)
 })
+
+test.each(Object.entries(LATER_EPOCHS))(
+  'a kill at any step of the first start with files copied after %s does not prevent the next start',
+  async (_, begin) => {
+    const first = await begin()
+    const moments: MemoryDisk[] = []
+    await restart(first, 1, (disk) => {
+      copyFiles(disk, first.node(2).disk.disk.clone())
+      const rename = disk.rename.bind(disk)
+      vi.spyOn(disk, 'rename').mockImplementation((from, to) => {
+        rename(from, to)
+        moments.push(disk.clone())
+      })
+    })
+
+    expect(moments.length).toBeGreaterThanOrEqual(2)
+    for (const moment of moments) {
+      const trio = await begin()
+      await restart(trio, 1, (disk) => copyFiles(disk, moment, /./))
+      await expectBothNodes(trio)
+    }
+  },
+)
 
 test("a former leader's uncommitted write does not make the copy of a later epoch look incomplete", async () => {
   const trio = await Trio.start({ tickTime: '2000' })

@@ -16,13 +16,7 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
-import {
-  ACCEPTED_EPOCH_FILE,
-  CURRENT_EPOCH_FILE,
-  peekEpochFile,
-  raiseEpochs,
-  repairEpochs,
-} from '@tskeeper/storage/directory/epoch-files'
+import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { LogPlace } from '@tskeeper/storage/directory/log-place'
@@ -75,8 +69,6 @@ export class DiskKeeper implements LogWatcher {
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
   private writtenZxid = 0
-  /** Until the first load: `acceptedEpoch` was missing, so the logs may be copies that reach a later epoch than their names show. */
-  private lackedEpochs = false
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
 
@@ -92,14 +84,6 @@ export class DiskKeeper implements LogWatcher {
     const record = loadRecord(this.inspected)
     this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs }, record)
     this.check = new FileCheck({ runtime, writtenZxid: () => this.writtenZxid, onDamage: (path, why) => this.damaged(path, why) })
-    if (member === null || record === null) return
-    const { snapshotDirectory } = directories
-    this.lackedEpochs = !disk.exists(`${snapshotDirectory}/${ACCEPTED_EPOCH_FILE}`)
-    for (const name of [
-      ...repairEpochs(disk, snapshotDirectory, record),
-      ...repairLineageId(disk, snapshotDirectory, record.historyId),
-    ])
-      this.report(`${snapshotDirectory}/${name} was damaged or missing, and has been written again`)
   }
 
   get loss(): DiskLoss | null {
@@ -123,8 +107,7 @@ export class DiskKeeper implements LogWatcher {
     this.forgetFiles()
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
-    if (this.lackedEpochs) raiseEpochs(disk, directories.snapshotDirectory, recovery.lastZxid)
-    this.lackedEpochs = false
+    if (member !== null && this.replica === null) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
     this.verdict = judgeDisk(
       this.record.current,
@@ -153,6 +136,19 @@ export class DiskKeeper implements LogWatcher {
       this.repair = { zxid: 0, paths: [], problem: damage.message, isStored: false }
     }
     return recovery
+  }
+
+  /** Restores the files of the epochs and the history id, before a starting member reads them. */
+  private repairIdentity(lastZxid: number): void {
+    const { disk, directories } = this.store
+    const { snapshotDirectory } = directories
+    const record = this.record.current
+    if (record === null) return
+    for (const name of [
+      ...repairEpochs(disk, snapshotDirectory, record, lastZxid),
+      ...repairLineageId(disk, snapshotDirectory, record.historyId),
+    ])
+      this.report(`${snapshotDirectory}/${name} was damaged or missing, and has been written again`)
   }
 
   /** `epochEnds` may be older than the record, as after an upgrade. */

@@ -43,15 +43,21 @@ export function peekEpochFile(disk: Disk, directory: string, name: string): numb
   }
 }
 
-/** Rewrites the files that contradict the epochs in the disk's record, and returns their names. */
-export function repairEpochs(disk: Disk, directory: string, { acceptedEpoch, currentEpoch }: Epochs): string[] {
-  // The record may have missed the last adoption.
+/**
+ * Rewrites the files that contradict the epochs in the disk's record, and returns their names. Without `acceptedEpoch`, the log
+ * that ends at `lastZxid` may be a copy from a later epoch, which then counts.
+ */
+export function repairEpochs(disk: Disk, directory: string, recorded: Epochs, lastZxid: number): string[] {
+  const copiedEpoch = disk.exists(`${directory}/${ACCEPTED_EPOCH_FILE}`) ? 0 : epochOf(lastZxid)
+  const acceptedEpoch = Math.max(recorded.acceptedEpoch, copiedEpoch)
+  // `acceptedEpoch` comes last, so that a start after a crash decides the same way.
   const ranges = [
+    [CURRENT_EPOCH_FILE, Math.max(recorded.currentEpoch, copiedEpoch)],
     [ACCEPTED_EPOCH_FILE, acceptedEpoch],
-    [CURRENT_EPOCH_FILE, currentEpoch],
   ] as const
   return ranges.flatMap(([name, least]) => {
     const epoch = peekEpochFile(disk, directory, name)
+    // The record may have missed the last adoption.
     const isIntact =
       epoch === null ? least === 0 && !disk.exists(`${directory}/${name}`) : epoch >= least && epoch <= acceptedEpoch
     if (isIntact) return []
@@ -76,8 +82,8 @@ export function writeEpochFile(disk: Disk, directory: string, name: string, epoc
 }
 
 /**
- * Raises both files to the epoch of the log after the log was copied, or after a standalone server used the directory. That one
- * ignores the files, but enters a new epoch when it restores a backup or exhausts the zxid counter.
+ * Raises both files to the epoch of the log after a standalone server used the directory. A standalone server ignores the files,
+ * but enters a new epoch when it restores a backup or exhausts the zxid counter.
  */
 export function raiseEpochs(disk: Disk, directory: string, lastZxid: number): void {
   const epochOfLog = epochOf(lastZxid)
