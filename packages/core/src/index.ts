@@ -153,6 +153,7 @@ export { LifeSigns } from './zab/life-signs.ts'
 export {
   fingerprintOf,
   type Joining,
+  judgeMissing,
   type LearnerLineage,
   mayDifferInRoot,
   type OwnLineageView,

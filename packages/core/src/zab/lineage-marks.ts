@@ -2,6 +2,7 @@
 // start. A transaction's session, cxid, time and type are the same on all members of an ensemble, and differ between
 // installations.
 
+import { epochOf } from '@tskeeper/protocol/basics'
 import {
   type ByteReader,
   type DiskClaim,
@@ -23,6 +24,14 @@ export type LineageRelation = 'same' | 'other' | 'unknown'
  * the history.
  */
 export type OwnTransaction = number | 'absent' | 'unknown'
+
+/**
+ * Judges a transaction that a server cannot find, although its logs reach back that far. An epoch has no gaps. So if the server
+ * has held that zxid or a later one of the same epoch, a log is damaged, and that says nothing about its history.
+ */
+export function judgeMissing(zxid: number, heldZxids: readonly number[]): OwnTransaction {
+  return heldZxids.some((held) => held >= zxid && epochOf(held) === epochOf(zxid)) ? 'unknown' : 'absent'
+}
 
 /** Access to this server's own history, for comparing it with another server's. */
 export interface OwnLineageView {

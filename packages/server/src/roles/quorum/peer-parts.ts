@@ -129,6 +129,7 @@ export class PeerParts {
     this.lineage = new OwnLineage({
       window: replica.window,
       record: replica.disk.record,
+      heldZxids: () => [...(replica.disk.record.current?.logEnds ?? []), replica.lastTransactionZxid],
       disk: runtime.disk,
       logDirectory: directories.logDirectory,
       snapshotDirectory: directories.snapshotDirectory,

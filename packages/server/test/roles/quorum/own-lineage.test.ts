@@ -17,7 +17,7 @@ function transaction(zxid: number, session = 1): Uint8Array {
   return bytes
 }
 
-function historyOf(zxids: readonly number[], disk = new MemoryDisk()): OwnLineage {
+function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxids): OwnLineage {
   if (!disk.exists(DIRECTORY)) disk.makeDirectory(DIRECTORY)
   const window = new CommittedWindow()
   for (const zxid of zxids) window.append(zxid, transaction(zxid), 0, 32)
@@ -28,6 +28,7 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk()): OwnLineag
     snapshotDirectory: DIRECTORY,
     entryLengthMax: 2_000_000,
     logger: silentLogger,
+    heldZxids: () => held,
   }
   return new OwnLineage(parts)
 }
@@ -46,6 +47,28 @@ test('a transaction of another lineage is distinguished from a local transaction
   expect(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2), 0) })).toBe('same')
   expect(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2, 7), 0) })).toBe('other')
   expect(history.agreementWith({ zxid: 4, fingerprint: 1 })).toBe('unknown')
+})
+
+test('wherever a log is cut, only transactions that the server never had are absent', () => {
+  const epochs = [1, 3, 4].map((epoch) => upTo(3).map((counter) => epoch * 2 ** 32 + counter))
+  const ends = epochs.map((zxids) => Math.max(...zxids))
+  const neverHad = [...ends.map((end) => end + 1), 2 * 2 ** 32 + 1]
+  for (const damaged of epochs) {
+    for (let kept = 0; kept < damaged.length; kept++) {
+      const disk = emptyDisk()
+      for (const zxids of epochs)
+        putFile(
+          disk,
+          `${DIRECTORY}/log.${zxids[0]?.toString(16)}`,
+          sampleLogFile(zxids === damaged ? zxids.slice(0, kept) : zxids),
+        )
+      const history = historyOf([], disk, ends)
+      const having = (answer: string) => [...epochs.flat(), ...neverHad].filter((zxid) => history.transactionAt(zxid) === answer)
+
+      expect(having('absent')).toEqual(neverHad)
+      expect(having('unknown')).toEqual(damaged.slice(kept))
+    }
+  }
 })
 
 test('the lineage id survives a restart, and an invalid file counts as no id', () => {

@@ -390,9 +390,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (this.isRefused(this.parts.archive?.truncationRequested(zxid))) return
     this.link?.hold()
     const own = fingerprint === null ? 'unknown' : this.parts.lineage.transactionAt(zxid)
-    // An epoch has no gaps. So this server has had the transaction, and the log with it is damaged.
-    const isLost = own === 'absent' && epochOf(zxid) === epochOf(this.parts.replica.lastTransactionZxid)
-    if (own !== 'unknown' && own !== fingerprint && !isLost) {
+    if (own !== 'unknown' && own !== fingerprint) {
       const reason = `the leader has a different transaction with the zxid 0x${zxid.toString(16)}`
       this.parts.member.foreignData({ kind: 'replaced', reason })
       this.leaveForSnapshot(reason)
