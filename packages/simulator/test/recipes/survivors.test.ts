@@ -198,11 +198,11 @@ test('every recipe has a routine, or rules of its own', () => {
 })
 
 describe.each(Object.entries(ROUTINES))('with %s', (name, routine) => {
-  test.each(Object.entries(EVENTS))('the survivors keep working through %s', async (title, event) => {
+  describe.each(Object.entries(EVENTS))('the survivors keep working through %s', (title, event) => {
     // Recipes that share code are struck at different moments. An election is struck at its leader and at a candidate.
     const few = routine.hasLeader ? [0, 1] : [(name.length + title.length) % 16]
-    for (const moment of SEEDS === undefined ? few : Array(8 * Number(SEEDS)).keys()) {
-      expect(await longestWaitMs(routine, event, moment), `moment ${moment}`).toBeLessThanOrEqual(WAIT_MS_MAX)
-    }
+    test.each(SEEDS === undefined ? few : [...Array(8 * Number(SEEDS)).keys()])('at moment %i', async (moment) => {
+      expect(await longestWaitMs(routine, event, moment)).toBeLessThanOrEqual(WAIT_MS_MAX)
+    })
   })
 })
