@@ -153,8 +153,8 @@ export { LifeSigns } from './zab/life-signs.ts'
 export {
   fingerprintOf,
   type Joining,
-  judgeMissing,
   type LearnerLineage,
+  lastHeldUpTo,
   mayDifferInRoot,
   type OwnLineageView,
   type OwnTransaction,

@@ -85,8 +85,8 @@ async function twoEpochs(isAway: boolean): Promise<Trio> {
   return trio
 }
 
-async function expectBothNodes(trio: Trio): Promise<void> {
-  const client = trio.connect(1, 0n, exists(1, '/first'), exists(2, '/second'))
+async function expectBothNodes(trio: Trio, serverId = 1): Promise<void> {
+  const client = trio.connect(serverId, 0n, exists(1, '/first'), exists(2, '/second'))
   await trio.until(() => client.replies.length === 2)
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.OK])
 }
@@ -152,10 +152,9 @@ function copyFiles(disk: MemoryDisk, source: MemoryDisk, copied = /^(log|snapsho
     if (copied.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
 }
 
-// A file name of the later epoch voids the record. Otherwise the record and the log repair the epoch files.
 test.each([
-  ['a restart', /^(log|snapshot)\./, []],
-  ['a restart', /^(log|snapshot)\.|^currentEpoch$/, []],
+  ['a restart', /^(log|snapshot)\./, ['current', 'accepted']],
+  ['a restart', /^(log|snapshot)\.|^currentEpoch$/, ['accepted']],
   ['an election', /^(log|snapshot)\./, ['current', 'accepted']],
   ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted']],
 ] as const)("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
@@ -192,8 +191,76 @@ test.each(Object.entries(LATER_EPOCHS))(
   },
 )
 
-test("a former leader's uncommitted write does not make the copy of a later epoch look incomplete", async () => {
+/** Each makes the log of the first epoch lose `/first`. */
+const LOSSES: Readonly<Record<string, (disk: MemoryDisk) => void>> = {
+  cut: cutFirstLog,
+  emptied: (disk) => disk.damage(`${DATA}/log.100000001`, new Uint8Array(0)),
+  deleted: (disk) => disk.damage(`${DATA}/log.100000001`, null),
+}
+
+test.each(Object.entries(LOSSES))(
+  'the record still counts for a copy of a later epoch whose first log is %s',
+  async (_, lose) => {
+    const trio = await twoEpochs(true)
+    await restart(trio, 1, (disk) => {
+      copyFiles(disk, trio.node(2).disk.disk.clone(), /^log\.|^snapshot\.0/)
+      lose(disk)
+    })
+
+    expect(trio.errors).toContainEqual(expect.stringContaining('are incomplete'))
+    await expectBothNodes(trio)
+  },
+)
+
+test.each(['log.300000001', 'snapshot.300000000'])('a copy that broke off at %s is incomplete', async (name) => {
+  const trio = await twoEpochs(false)
+  await trio.pass(1500)
+  trio.node(1).killProcess()
+  await restart(trio, 1, (disk) => {
+    copyFiles(disk, trio.node(2).disk.disk.clone(), /^log\.1|^snapshot\.0/)
+    disk.writeFile(`${DATA}/${name}`, new Uint8Array(0))
+  })
+
+  expect(trio.errors).toContainEqual(expect.stringContaining('are incomplete'))
+  await expectBothNodes(trio)
+})
+
+test.each(Object.entries(LOSSES))('a truncation does not give up a snapshot for an older log that is %s', async (_, lose) => {
   const trio = await Trio.start({ tickTime: '2000' })
+  const start = (id: number) => trio.world.after(0, () => trio.node(id).start())
+  await write(trio, '/first', 1)
+  await trio.pass(1500)
+  for (const node of trio.nodes) node.killProcess()
+  for (const id of [2, 3]) start(id)
+  await allServe(trio, 2, 3)
+  await trio.pass(500)
+  // Only its leader logs the first transaction of the second epoch.
+  trio.network.cut(serverAddress(3), serverAddress(2))
+  trio.connect(3, 0n)
+  await trio.pass(2500)
+  trio.node(3).killProcess()
+  await trio.pass(3000)
+  trio.network.mendAll()
+  lose(trio.node(3).disk.disk)
+  // Member 1 elects the next leader, but stays in the first epoch. That leader dies right after its TRUNC.
+  trio.log.length = 0
+  start(1)
+  await trio.until(() => trio.log.some((line) => line.startsWith('Sending server 1')))
+  trio.node(1).killProcess()
+  start(3)
+  await trio.until(() => trio.warnings.some((line) => line.includes('requested a truncation')))
+  trio.node(2).killProcess()
+  start(1)
+  await allServe(trio, 1, 3)
+
+  await write(trio, '/second', 1)
+  await expectBothNodes(trio)
+})
+
+// The record cannot tell an uncommitted write from a lost one, so such a copy counts as incomplete.
+test('a former leader whose copied files lack its uncommitted write gets its data from the leader', async () => {
+  const trio = await Trio.start({ tickTime: '2000' })
+  await write(trio, '/first', 3)
   const { old } = await trio.openSession(3)
   for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
   old.send(create(1, '/uncommitted'))
@@ -205,10 +272,10 @@ test("a former leader's uncommitted write does not make the copy of a later epoc
   for (const id of [1, 2]) trio.world.after(0, () => trio.node(id).start())
   await allServe(trio, 1, 2)
   await write(trio, '/second', 2)
-  trio.node(2).killProcess()
   await restart(trio, 3, (disk) => copyFiles(disk, trio.node(1).disk.disk.clone()))
 
-  expect(trio.errors.filter(isAlarm)).toEqual([])
+  expect(trio.errors).toContainEqual(expect.stringContaining('are incomplete'))
+  await expectBothNodes(trio, 3)
 })
 
 /** Each ends all servers while they write an entry of many sectors. */

@@ -37,23 +37,17 @@ export const EMPTY_RECORD: DiskRecord = {
 export interface DiskTraces {
   /** Null if the file is missing or unreadable. */
   readonly acceptedEpoch: number | null
-  /** The highest zxid in the name of a log or snapshot. */
-  readonly newestName: number
   /** The first entry of the newest log. */
   readonly newestLog: { readonly zxid: number; readonly timeMs: number } | null
 }
 
 /**
  * Combines the copies of the record that still apply. Another server may have truncated or replaced the data. There are two
- * signs of that: a later promise, and a log that was begun later in the place of recorded transactions. Without
- * `acceptedEpoch`, the files of a later epoch stand for the promise.
+ * signs of that: a later promise, and a log that was begun later in the place of recorded transactions.
  */
-export function recordInForce(copies: readonly DiskRecord[], traces: DiskTraces): DiskRecord | null {
-  const { acceptedEpoch, newestName, newestLog } = traces
+export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, newestLog }: DiskTraces): DiskRecord | null {
   const isOutdated = (copy: DiskRecord): boolean =>
-    (acceptedEpoch === null
-      ? epochOf(newestName) > Math.max(copy.acceptedEpoch, epochOf(copy.floor))
-      : acceptedEpoch > copy.acceptedEpoch) ||
+    (acceptedEpoch ?? 0) > copy.acceptedEpoch ||
     (newestLog !== null && newestLog.zxid <= copy.floor && newestLog.timeMs > copy.logBegunMs)
   const valid = copies.filter((copy) => !isOutdated(copy)).sort((a, b) => b.floor - a.floor)
   const [newest] = valid

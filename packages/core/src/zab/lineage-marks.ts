@@ -2,7 +2,7 @@
 // start. A transaction's session, cxid, time and type are the same on all members of an ensemble, and differ between
 // installations.
 
-import { epochOf } from '@tskeeper/protocol/basics'
+import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   type ByteReader,
   type DiskClaim,
@@ -26,11 +26,12 @@ export type LineageRelation = 'same' | 'other' | 'unknown'
 export type OwnTransaction = number | 'absent' | 'unknown'
 
 /**
- * Judges a transaction that a server cannot find, although its logs reach back that far. An epoch has no gaps. So if the server
- * has held that zxid or a later one of the same epoch, a log is damaged, and that says nothing about its history.
+ * The last transaction up to `zxid` that a server must have had, given some that it has held; 0 if none is known. An epoch has no
+ * gaps, so a later transaction of the same epoch proves `zxid` itself.
  */
-export function judgeMissing(zxid: number, heldZxids: readonly number[]): OwnTransaction {
-  return heldZxids.some((held) => held >= zxid && epochOf(held) === epochOf(zxid)) ? 'unknown' : 'absent'
+export function lastHeldUpTo(zxid: number, heldZxids: readonly number[]): number {
+  if (!isEpochStart(zxid) && heldZxids.some((held) => held >= zxid && epochOf(held) === epochOf(zxid))) return zxid
+  return Math.max(0, ...heldZxids.filter((held) => held < zxid && !isEpochStart(held)))
 }
 
 /** Access to this server's own history, for comparing it with another server's. */

@@ -50,20 +50,10 @@ test('only a disk that has kept its own promises makes a claim', () => {
 
 test('a later promise, or a later log in the place of recorded transactions, voids a record', () => {
   const inForce = (acceptedEpoch: number | null, zxid: number, timeMs: number): boolean =>
-    recordInForce([RECORD], { acceptedEpoch, newestName: zxid, newestLog: { zxid, timeMs } }) !== null
+    recordInForce([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
   expect([inForce(2, EPOCH + 1, 100), inForce(null, EPOCH + 1, 50), inForce(2, EPOCH + 10, 200)]).toEqual([true, true, true])
   expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
-})
-
-test('without the file of the promise, files of an epoch that the record does not know void it', () => {
-  const inForce = (record: DiskRecord): boolean[] =>
-    [1, 2, 3].map(
-      (epoch) => recordInForce([record], { acceptedEpoch: null, newestName: epoch * EPOCH, newestLog: null }) !== null,
-    )
-
-  expect(inForce(RECORD)).toEqual([true, true, false])
-  expect(inForce({ ...RECORD, acceptedEpoch: 0, currentEpoch: 0 })).toEqual([true, false, false])
 })
 
 test('of two copies, the one that asks for more counts', () => {
@@ -73,5 +63,5 @@ test('of two copies, the one that asks for more counts', () => {
     [older, RECORD],
     [RECORD, older],
   ])
-    expect(recordInForce(copies, { acceptedEpoch: 2, newestName: 0, newestLog: null })).toEqual(RECORD)
+    expect(recordInForce(copies, { acceptedEpoch: 2, newestLog: null })).toEqual(RECORD)
 })

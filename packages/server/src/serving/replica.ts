@@ -7,6 +7,7 @@ import {
   CommittedWindow,
   Database,
   DatabaseRestorer,
+  lastHeldUpTo,
   markRestored,
   Preparer,
   type ReconfigAuthority,
@@ -283,6 +284,11 @@ export class Replica {
   /** Like `lastZxid`, but never the start of an epoch. */
   get lastTransactionZxid(): number {
     return this.unapplied.zxids.at(-1) ?? this.database.lastTransactionZxid
+  }
+
+  /** Transactions that this server is known to have had, whatever its logs contain now. */
+  get heldZxids(): number[] {
+    return [...(this.disk.record.current?.logEnds ?? []), this.lastTransactionZxid]
   }
 
   /** Call at the end of a role, when the log is synced. From now on the window holds the history that this server would lead with. */
@@ -598,10 +604,9 @@ export class Replica {
   private cutLogs(zxid: number, appliedZxid: number): boolean {
     const { window, parts } = this
     const entryLengthMax = parts.config.juteMaxBuffer + parts.config.juteMaxBufferExtraSize
-    // The leader may name a transaction that this server never had. Within an epoch, no zxid is left out.
+    // The leader may name a transaction that this server never had.
     const index = window.indexAfter(zxid) - 1
-    const isOwn = !isEpochStart(zxid) && epochOf(zxid) === epochOf(this.lastTransactionZxid)
-    const keptZxid = isOwn ? zxid : index < 0 ? 0 : window.zxidAt(index)
+    const keptZxid = Math.max(lastHeldUpTo(zxid, this.heldZxids), index < 0 ? 0 : window.zxidAt(index))
     try {
       return truncateLogs({ ...this.disk.store, entryLengthMax, appliedZxid, keptZxid }, zxid)
     } catch (error) {

@@ -25,12 +25,10 @@ export interface InspectedDisk {
 export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
   const { disk, directories, member } = inspected
   const isInitialized = member === null && directories.initializeFiles.some((path) => disk.exists(path))
-  const { snapshots, logs } = storedLineage(inspected)
-  if (isInitialized && snapshots.length + logs.length === 0) return null
+  if (isInitialized && Object.values(storedLineage(inspected)).every((files) => files.length === 0)) return null
   const copies = recordPaths(directories).flatMap((path) => readRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
-  const newestName = Math.max(snapshots.at(-1)?.zxid ?? 0, logs.at(-1)?.zxid ?? 0)
-  const record = recordInForce(copies, { acceptedEpoch, newestName, newestLog: newestLogOf(inspected) })
+  const record = recordInForce(copies, { acceptedEpoch, newestLog: newestLogOf(inspected) })
   // An earlier release sets the data aside without changing the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }

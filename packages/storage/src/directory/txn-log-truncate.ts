@@ -24,8 +24,8 @@ export interface TruncateOptions extends HistoryStore {
 
 /**
  * Durably sets aside all transactions after `zxid` and the snapshots that contain any of them. No log may be open for appending.
- * Returns false and changes nothing if the state at `zxid` cannot be rebuilt, because there is no log, or no snapshot that is known
- * to end early enough.
+ * Returns false and changes nothing if the state at `zxid` cannot be rebuilt, because there is no log, no snapshot that is known
+ * to end early enough, or only an older snapshot whose logs end before `zxid`.
  */
 export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const { disk, directories, logger } = options
@@ -41,7 +41,11 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const laterSnapshots = snapshots.filter((file) => file.zxid > last || overrunning.includes(file))
   const laterLogs = logs.filter((file) => file.zxid > last)
   const log = selectLogFiles(logs, last).find((file) => file.zxid <= last)
-  const end = log === undefined ? null : findEnd(options, log, last)
+  const { keptZxid, end } = log === undefined ? { keptZxid: 0, end: null } : splitLog(options, log, last)
+  // Nothing checks the logs before the newest snapshot, so they may have lost transactions that only this snapshot still has.
+  const baseZxid = older.findLast((file) => !overrunning.includes(file))?.zxid ?? 0
+  const mayHaveLostEnd = end === null && !isEpochStart(zxid) && Math.max(keptZxid, baseZxid) < zxid
+  if (laterSnapshots.length > 0 && mayHaveLostEnd) return false
   if (laterSnapshots.length > 0 || laterLogs.length > 0 || end !== null) {
     const change: LineageChange = {
       reason: {
@@ -54,7 +58,7 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
       ),
       snapshots: laterSnapshots,
       logs: laterLogs,
-      record: { kind: 'cut', floor: options.keptZxid ?? 0 },
+      record: { kind: 'cut', floor: Math.max(keptZxid, options.keptZxid ?? 0) },
     }
     if (log === undefined || end === null) changeLineage(options, change)
     else changeLineage(options, { ...change, cut: { log, length: end.from, rest: stageRest(options, log, end) } })
@@ -98,15 +102,21 @@ interface LogEnd {
   readonly firstZxid: number
 }
 
-function findEnd({ disk, entryLengthMax }: TruncateOptions, log: StoredFile, zxid: number): LogEnd | null {
+/** Finds the log's last entry up to `zxid` (0 if there is none), and the entries after it. */
+function splitLog(
+  { disk, entryLengthMax }: TruncateOptions,
+  log: StoredFile,
+  zxid: number,
+): { readonly keptZxid: number; readonly end: LogEnd | null } {
   const reader = new LogCursor(disk, log.path, entryLengthMax)
   try {
+    let keptZxid = 0
     while (reader.next()) {
-      if (reader.zxid <= zxid) continue
       const { offset: from, zxid: firstZxid } = reader
-      return { from, to: endOfEntries(reader), firstZxid }
+      if (firstZxid > zxid) return { keptZxid, end: { from, to: endOfEntries(reader), firstZxid } }
+      keptZxid = firstZxid
     }
-    return null
+    return { keptZxid, end: null }
   } finally {
     reader.close()
   }

@@ -5,6 +5,7 @@ import {
   loadEpochs,
   raiseEpochs,
   readEpochFile,
+  repairEpochs,
   writeEpochFile,
 } from '../../src/directory/epoch-files.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
@@ -47,6 +48,12 @@ test('the epoch files are raised to the epoch that a standalone server has reach
   const earlier = diskWith({ acceptedEpoch: '7', currentEpoch: '6' })
   raiseEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)
   expect(loadEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)).toEqual({ acceptedEpoch: 7, currentEpoch: 6 })
+})
+
+test('a lost promise is at least the adopted epoch, which counts only as far as the record or the log shows it', () => {
+  const disk = diskWith({ currentEpoch: '3' })
+  repairEpochs(disk, DIRECTORY, { acceptedEpoch: 1, currentEpoch: 1 }, 2 * EPOCH + 5)
+  expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 3, currentEpoch: 2 })
 })
 
 test('missing files are created with the epoch of the log', () => {

@@ -1,7 +1,7 @@
 // Looks up this server's transactions, to check that other servers have the same lineage. Recent ones come from memory, older
 // ones from the log. A mark is a transaction's zxid and fingerprint.
 
-import { type CommittedWindow, fingerprintOf, type Joining, judgeMissing, type OwnTransaction } from '@tskeeper/core'
+import { type CommittedWindow, fingerprintOf, type Joining, lastHeldUpTo, type OwnTransaction } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -29,7 +29,7 @@ export interface OwnLineageParts {
   readonly snapshotDirectory: string
   readonly entryLengthMax: number
   readonly logger: Logger
-  /** Transactions that this server is known to have had, whatever its logs contain now. */
+  /** See `Replica.heldZxids`. */
   readonly heldZxids: () => readonly number[]
   readonly record?: Pick<RecordKeeper, 'changeHistoryId'>
 }
@@ -107,7 +107,8 @@ export class OwnLineage {
   /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
   transactionAt(zxid: number): OwnTransaction {
     const own = this.fromDisk(() => this.lookUp(zxid), 'unknown')
-    return own === 'absent' ? judgeMissing(zxid, this.parts.heldZxids()) : own
+    // A transaction that a damaged log has lost is no sign of another history.
+    return own === 'absent' && lastHeldUpTo(zxid, this.parts.heldZxids()) === zxid ? 'unknown' : own
   }
 
   private lookUp(zxid: number): OwnTransaction {

@@ -129,7 +129,7 @@ export class PeerParts {
     this.lineage = new OwnLineage({
       window: replica.window,
       record: replica.disk.record,
-      heldZxids: () => [...(replica.disk.record.current?.logEnds ?? []), replica.lastTransactionZxid],
+      heldZxids: () => replica.heldZxids,
       disk: runtime.disk,
       logDirectory: directories.logDirectory,
       snapshotDirectory: directories.snapshotDirectory,
