@@ -85,8 +85,8 @@ async function twoEpochs(isAway: boolean): Promise<Trio> {
   return trio
 }
 
-async function expectBothNodes(trio: Trio, serverId = 1): Promise<void> {
-  const client = trio.connect(serverId, 0n, exists(1, '/first'), exists(2, '/second'))
+async function expectBothNodes(trio: Trio): Promise<void> {
+  const client = trio.connect(1, 0n, exists(1, '/first'), exists(2, '/second'))
   await trio.until(() => client.replies.length === 2)
   expect(client.replies.map(({ err }) => err)).toEqual([ErrorCode.OK, ErrorCode.OK])
 }
@@ -152,9 +152,10 @@ function copyFiles(disk: MemoryDisk, source: MemoryDisk, copied = /^(log|snapsho
     if (copied.test(name)) disk.writeFile(`${DATA}/${name}`, source.readFile(`${DATA}/${name}`))
 }
 
+// A log that begins in the later epoch voids the record. Otherwise the record and the log repair the epoch files.
 test.each([
-  ['a restart', /^(log|snapshot)\./, ['current', 'accepted']],
-  ['a restart', /^(log|snapshot)\.|^currentEpoch$/, ['accepted']],
+  ['a restart', /^(log|snapshot)\./, []],
+  ['a restart', /^(log|snapshot)\.|^currentEpoch$/, []],
   ['an election', /^(log|snapshot)\./, ['current', 'accepted']],
   ['an election', /^(log|snapshot)\.|^currentEpoch$/, ['accepted']],
 ] as const)("a member adopts another member's files from after %s, if it gets only %s", async (event, copied, repaired) => {
@@ -198,16 +199,21 @@ const LOSSES: Readonly<Record<string, (disk: MemoryDisk) => void>> = {
   deleted: (disk) => disk.damage(`${DATA}/log.100000001`, null),
 }
 
-test.each(Object.entries(LOSSES))(
-  'the record still counts for a copy of a later epoch whose first log is %s',
-  async (_, lose) => {
-    const trio = await twoEpochs(true)
-    await restart(trio, 1, (disk) => {
-      copyFiles(disk, trio.node(2).disk.disk.clone(), /^log\.|^snapshot\.0/)
-      lose(disk)
-    })
+test.each([/^(log|snapshot)\./, /^log\.|^snapshot\.0/])(
+  "all members start with another ensemble's later files %s",
+  async (copied) => {
+    const source = (await twoEpochs(false)).node(1).disk.disk.clone()
+    const trio = await Trio.start({ tickTime: '2000' })
+    for (const path of ['/a', '/b', '/c']) await write(trio, path, 1)
+    await trio.pass(1500)
+    for (const node of trio.nodes) node.killProcess()
+    await trio.pass(50)
+    for (const node of trio.nodes) {
+      copyFiles(node.disk.disk, source, copied)
+      trio.world.after(0, () => node.start())
+    }
+    await allServe(trio, 1, 2, 3)
 
-    expect(trio.errors).toContainEqual(expect.stringContaining('are incomplete'))
     await expectBothNodes(trio)
   },
 )
@@ -257,10 +263,8 @@ test.each(Object.entries(LOSSES))('a truncation does not give up a snapshot for 
   await expectBothNodes(trio)
 })
 
-// The record cannot tell an uncommitted write from a lost one, so such a copy counts as incomplete.
-test('a former leader whose copied files lack its uncommitted write gets its data from the leader', async () => {
+test("a former leader's uncommitted write does not make the copy of a later epoch look incomplete", async () => {
   const trio = await Trio.start({ tickTime: '2000' })
-  await write(trio, '/first', 3)
   const { old } = await trio.openSession(3)
   for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
   old.send(create(1, '/uncommitted'))
@@ -272,10 +276,10 @@ test('a former leader whose copied files lack its uncommitted write gets its dat
   for (const id of [1, 2]) trio.world.after(0, () => trio.node(id).start())
   await allServe(trio, 1, 2)
   await write(trio, '/second', 2)
+  trio.node(2).killProcess()
   await restart(trio, 3, (disk) => copyFiles(disk, trio.node(1).disk.disk.clone()))
 
-  expect(trio.errors).toContainEqual(expect.stringContaining('are incomplete'))
-  await expectBothNodes(trio, 3)
+  expect(trio.errors.filter(isAlarm)).toEqual([])
 })
 
 /** Each ends all servers while they write an entry of many sectors. */

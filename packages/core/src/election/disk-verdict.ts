@@ -43,11 +43,14 @@ export interface DiskTraces {
 
 /**
  * Combines the copies of the record that still apply. Another server may have truncated or replaced the data. There are two
- * signs of that: a later promise, and a log that was begun later in the place of recorded transactions.
+ * signs of that: a later promise, and a log that was begun later in the place of recorded transactions. Without
+ * `acceptedEpoch`, a log that begins in a later epoch stands for the promise. A name alone does not: a copy may have broken off.
  */
 export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, newestLog }: DiskTraces): DiskRecord | null {
   const isOutdated = (copy: DiskRecord): boolean =>
-    (acceptedEpoch ?? 0) > copy.acceptedEpoch ||
+    (acceptedEpoch === null
+      ? epochOf(newestLog?.zxid ?? 0) > Math.max(copy.acceptedEpoch, epochOf(copy.floor))
+      : acceptedEpoch > copy.acceptedEpoch) ||
     (newestLog !== null && newestLog.zxid <= copy.floor && newestLog.timeMs > copy.logBegunMs)
   const valid = copies.filter((copy) => !isOutdated(copy)).sort((a, b) => b.floor - a.floor)
   const [newest] = valid

@@ -56,6 +56,16 @@ test('a later promise, or a later log in the place of recorded transactions, voi
   expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
 })
 
+test('without the file of the promise, a log of an epoch that the record does not know voids it', () => {
+  const inForce = (record: DiskRecord): boolean[] =>
+    [1, 2, 3].map(
+      (epoch) => recordInForce([record], { acceptedEpoch: null, newestLog: { zxid: epoch * EPOCH + 1, timeMs: 0 } }) !== null,
+    )
+
+  expect(inForce(RECORD)).toEqual([true, true, false])
+  expect(inForce({ ...RECORD, acceptedEpoch: 0, currentEpoch: 0 })).toEqual([true, false, false])
+})
+
 test('of two copies, the one that asks for more counts', () => {
   const older = { ...SETTLED, floor: EPOCH + 2 }
 

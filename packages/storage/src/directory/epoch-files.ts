@@ -48,15 +48,12 @@ export function peekEpochFile(disk: Disk, directory: string, name: string): numb
  * that ends at `lastZxid` may be a copy from a later epoch, which then counts.
  */
 export function repairEpochs(disk: Disk, directory: string, recorded: Epochs, lastZxid: number): string[] {
-  const hasPromise = disk.exists(`${directory}/${ACCEPTED_EPOCH_FILE}`)
-  const copiedEpoch = hasPromise ? 0 : epochOf(lastZxid)
-  // An adopted epoch was promised, even if neither the record nor the log shows its history.
-  const adoptedEpoch = hasPromise ? 0 : (peekEpochFile(disk, directory, CURRENT_EPOCH_FILE) ?? 0)
+  const copiedEpoch = disk.exists(`${directory}/${ACCEPTED_EPOCH_FILE}`) ? 0 : epochOf(lastZxid)
   const acceptedEpoch = Math.max(recorded.acceptedEpoch, copiedEpoch)
   // `acceptedEpoch` comes last, so that a start after a crash decides the same way.
   const ranges = [
     [CURRENT_EPOCH_FILE, Math.max(recorded.currentEpoch, copiedEpoch)],
-    [ACCEPTED_EPOCH_FILE, Math.max(acceptedEpoch, adoptedEpoch)],
+    [ACCEPTED_EPOCH_FILE, acceptedEpoch],
   ] as const
   return ranges.flatMap(([name, least]) => {
     const epoch = peekEpochFile(disk, directory, name)

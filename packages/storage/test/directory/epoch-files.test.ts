@@ -50,10 +50,10 @@ test('the epoch files are raised to the epoch that a standalone server has reach
   expect(loadEpochs(earlier, DIRECTORY, 3 * EPOCH + 41)).toEqual({ acceptedEpoch: 7, currentEpoch: 6 })
 })
 
-test('a lost promise is at least the adopted epoch, which counts only as far as the record or the log shows it', () => {
-  const disk = diskWith({ currentEpoch: '3' })
+test('without the file of the promise, an epoch counts only as far as the record or the log shows it', () => {
+  const disk = diskWith({ currentEpoch: '2000000' })
   repairEpochs(disk, DIRECTORY, { acceptedEpoch: 1, currentEpoch: 1 }, 2 * EPOCH + 5)
-  expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 3, currentEpoch: 2 })
+  expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 2, currentEpoch: 2 })
 })
 
 test('missing files are created with the epoch of the log', () => {
