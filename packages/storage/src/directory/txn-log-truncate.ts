@@ -1,10 +1,11 @@
 // Truncates the logs when a leader sends TRUNC, which means that the transactions after a zxid were never committed.
 
 import { assert } from '@tskeeper/core'
-import { hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { hexText, isEpochStart, isSuccessor } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, logName, SNAPSHOT_PREFIX, type StoredFile, stagedName } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
+import { EpochGaps } from '../log/epoch-gaps.ts'
 import { LOG_HEADER_SIZE, LogCursor } from '../log/log-cursor.ts'
 import { selectLogFiles } from '../log/txn-log-reader.ts'
 import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
@@ -20,12 +21,14 @@ export interface TruncateOptions extends HistoryStore {
   readonly appliedZxid: number
   /** A transaction that the files must have after the truncation: the last one that is known, or 0. */
   readonly keptZxid?: number
+  /** The ends of logs in the disk's record. */
+  readonly logEnds?: readonly number[]
 }
 
 /**
  * Durably sets aside all transactions after `zxid` and the snapshots that contain any of them. No log may be open for appending.
  * Returns false and changes nothing if the state at `zxid` cannot be rebuilt, because there is no log, no snapshot that is known
- * to end early enough, or only an older snapshot whose logs end before `zxid`.
+ * to end early enough, or only an older snapshot whose logs may lack a transaction.
  */
 export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const { disk, directories, logger } = options
@@ -42,20 +45,16 @@ export function truncateLogs(options: TruncateOptions, zxid: number): boolean {
   const laterLogs = logs.filter((file) => file.zxid > last)
   const log = selectLogFiles(logs, last).find((file) => file.zxid <= last)
   const { keptZxid, end } = log === undefined ? { keptZxid: 0, end: null } : splitLog(options, log, last)
-  // Nothing checks the logs before the newest snapshot, so they may have lost transactions that only this snapshot still has.
   const baseZxid = older.findLast((file) => !overrunning.includes(file))?.zxid ?? 0
-  const mayHaveLostEnd = end === null && !isEpochStart(zxid) && Math.max(keptZxid, baseZxid) < zxid
-  if (laterSnapshots.length > 0 && mayHaveLostEnd) return false
+  const givenUp = laterSnapshots.at(-1)
+  if (givenUp !== undefined && !areLogsWhole(options, logs, baseZxid, zxid, givenUp)) return false
   if (laterSnapshots.length > 0 || laterLogs.length > 0 || end !== null) {
     const change: LineageChange = {
       reason: {
         word: 'truncated',
         text: `the leader has nothing after ${hexText(zxid)}, and told this server to truncate its log`,
       },
-      lastZxid: Math.max(
-        lastLoggedZxid(disk, directories.logDirectory, options.entryLengthMax),
-        laterSnapshots.at(-1)?.zxid ?? -1,
-      ),
+      lastZxid: Math.max(lastLoggedZxid(disk, directories.logDirectory, options.entryLengthMax), givenUp?.zxid ?? -1),
       snapshots: laterSnapshots,
       logs: laterLogs,
       record: { kind: 'cut', floor: Math.max(keptZxid, options.keptZxid ?? 0) },
@@ -93,6 +92,38 @@ function overrunningSnapshots(
     else base ??= file
   }
   return base === null ? null : overrunning
+}
+
+/**
+ * Whether the logs certainly have all transactions from `baseZxid` to `zxid`. A server checks only the logs after its newest
+ * snapshot, so older ones may have lost what only the snapshot `givenUp` still has.
+ */
+function areLogsWhole(
+  { disk, directories, entryLengthMax, logEnds }: TruncateOptions,
+  logs: readonly StoredFile[],
+  baseZxid: number,
+  zxid: number,
+  givenUp: StoredFile,
+): boolean {
+  if (baseZxid >= zxid) return true
+  const gaps = new EpochGaps(disk, directories.snapshotDirectory, logEnds)
+  let previous = baseZxid
+  for (const { path } of selectLogFiles(logs, baseZxid + 1)) {
+    const reader = new LogCursor(disk, path, entryLengthMax)
+    try {
+      while (reader.next()) {
+        const { zxid: next, offset } = reader
+        if (next <= previous) continue
+        if (!isSuccessor(previous, next) || !gaps.areJoined(previous, next, offset === LOG_HEADER_SIZE)) return false
+        if (next >= zxid) return true
+        previous = next
+      }
+    } finally {
+      reader.close()
+    }
+  }
+  // The start of an epoch is in no log.
+  return isEpochStart(zxid) && gaps.areJoined(previous, givenUp.zxid + 1, true)
 }
 
 /** The byte range of a log's entries after some zxid, and the zxid of the first of them. */

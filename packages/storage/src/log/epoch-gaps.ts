@@ -43,9 +43,15 @@ export class EpochGaps {
     return verdict
   }
 
+  /** Whether it is certain that no end of an epoch is missing between two adjacent entries. */
+  areJoined(previous: number, next: number, isNewFile: boolean): boolean {
+    if (isNewFile && epochOf(previous) !== epochOf(next) && !this.isKnownEnd(previous, next)) return false
+    return this.between(previous, next) === 'sound'
+  }
+
   /** Whether `previous` is known to be the last transaction before the epoch of `next`, so that a log may end with it. */
-  isKnownEnd(previous: number, next: number): boolean {
-    if (previous === 0 || this.loggedZxids.includes(previous)) return true
+  private isKnownEnd(previous: number, next: number): boolean {
+    if ((previous === 0 && epochOf(next) === 1) || this.loggedZxids.includes(previous)) return true
     return this.snapshots.some(
       (file) => previous < file.zxid && file.zxid < next && lastTransactionOf(this.disk, file) === previous,
     )

@@ -1,4 +1,4 @@
-import { silentLogger } from '@tskeeper/protocol/basics'
+import { epochStart, SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
 import { expect, test } from 'vitest'
 import { ManualClock } from '../../../protocol/test/basics/manual-runtime.ts'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
@@ -224,4 +224,37 @@ test('the last logged zxid comes from the entries of the newest file, or else fr
   putFile(disk, `${DIRECTORY}/log.c`, new Uint8Array(0))
   expect(lastLoggedZxid(disk, DIRECTORY, 1 << 20)).toBe(12)
   expect(lastLoggedZxid(emptyDisk(), DIRECTORY, 1 << 20)).toBe(-1)
+})
+
+test('a snapshot is given up only if the older files have all its transactions, and always if they are whole and recorded', () => {
+  for (let seed = 1; seed <= 500; seed++) {
+    const random = new SeededRandom(seed)
+    const disk = emptyDisk()
+    const logs: number[][] = []
+    const logEnds: number[] = []
+    const epochCount = random.between(1, 4)
+    for (let epoch = 1; epoch <= epochCount; epoch++) {
+      const zxids = upTo(4).map((count) => epochStart(epoch) + count)
+      logs.push(...(random.isLikely(0.5) ? [zxids] : [zxids.slice(0, 2), zxids.slice(2)]))
+      logEnds.push(epochStart(epoch) + 4)
+    }
+    const all = logs.flat()
+    const last = Math.max(...all)
+    const next = epochStart(epochCount + 2)
+    const base = random.pick([0, random.pick(all)])
+    putSnapshot(disk, base)
+    putSnapshot(disk, next, last)
+    const damaged = random.isLikely(0.7) ? random.pick(logs) : null
+    for (const log of random.isLikely(0.5) ? logs : [...logs, [next + 1]]) {
+      const kept = log === damaged ? log.slice(0, random.below(log.length)) : log
+      if (kept.length > 0 || random.isLikely(0.5)) putFile(disk, `${DIRECTORY}/log.${log[0]?.toString(16)}`, sampleLogFile(kept))
+    }
+    const isRecorded = random.isLikely(0.5)
+    const options = { ...store(disk), entryLengthMax: 1 << 20, appliedZxid: last, logEnds: isRecorded ? logEnds : [] }
+
+    const isCut = truncateLogs(options, random.pick([last, epochStart(epochCount + 1)]))
+
+    if (isCut) expect(readAll(disk, { afterZxid: base }).zxids, `seed ${seed}`).toEqual(all.filter((zxid) => zxid > base))
+    else expect(damaged !== null || !isRecorded, `seed ${seed}`).toBe(true)
+  }
 })

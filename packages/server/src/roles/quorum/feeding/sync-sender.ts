@@ -15,7 +15,7 @@ import {
   type SyncKind,
   type SyncSink,
 } from '@tskeeper/core'
-import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
+import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
@@ -404,10 +404,7 @@ export class LogEntries {
 
   /** Whether nothing is missing before this entry. The zxids alone would not show that an earlier file has lost its end. */
   private isVouchedFor({ zxid, offset }: LogCursor): boolean {
-    const { lastZxid } = this
-    const isNewFileAndEpoch = offset === LOG_HEADER_SIZE && epochOf(zxid) !== epochOf(lastZxid)
-    if (isNewFileAndEpoch && !this.epochGaps.isKnownEnd(lastZxid, zxid)) return false
-    return this.epochGaps.between(lastZxid, zxid) === 'sound'
+    return this.epochGaps.areJoined(this.lastZxid, zxid, offset === LOG_HEADER_SIZE)
   }
 
   private openNext(): boolean {
