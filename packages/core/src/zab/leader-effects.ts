@@ -91,8 +91,11 @@ export interface LeaderEffects<Link extends object> {
   report(text: string): void
   /** Ends the connection. `reason` is a sentence for the log. */
   closeLink(link: Link, reason: string): void
-  /** Ends the role: back to LOOKING. The shell closes all links. `reason` is a sentence for the log. */
-  resign(reason: string): void
+  /**
+   * Ends the role: back to LOOKING. The shell closes all links. `reason` is a sentence for the log. If this server leads again, it
+   * must exceed `promisedEpoch`, because the voter with that promise may again connect only after the epoch is decided.
+   */
+  resign(reason: string, promisedEpoch: number): void
 }
 
 /** The values with which a leader starts. */

@@ -407,14 +407,18 @@ export class Leader<Link extends object> {
     }
     // A replaced machine must not push its successor out. Only the promise tells the two apart.
     if (this.diskZxidOf(sid) === 0) this.closeOlderLinkOf(sid, link)
-    if (this.turnsAwaySurvivor(link, sid, info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid))) return
+    // The learner's last vote may not have arrived yet.
+    const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
+    if (this.turnsAwaySurvivor(link, sid, adoptedEpoch)) return
     learner.sid = sid
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
-    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, info.hasAdoptedEpoch ? epochOf(zxid) : null)) {
+    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
+        // An outsider's epoch must not be overtaken.
+        adoptedEpoch > this.proposedEpoch ? 0 : epochOf(zxid),
       )
     } else this.tellEpoch(link, learner)
   }
@@ -425,18 +429,15 @@ export class Leader<Link extends object> {
    * connected.
    */
   private isBound(sid: number, acceptedEpoch: number): boolean {
-    return acceptedEpoch > this.proposedEpoch && this.configs.committed.voters.has(sid)
+    return acceptedEpoch > this.proposedEpoch && acceptedEpoch < EPOCH_MAX && this.configs.committed.voters.has(sid)
   }
 
   /**
    * Whether a voter's disk belongs to another history. A server adopts an epoch only after a quorum has promised it, and every
    * quorum contains a follower of this leader. So a disk with a later epoch than this leader's cannot come from this ensemble.
    * The leader sends its epoch as usual, and the voter then disconnects.
-   *
-   * If the voter has not told its adopted epoch, the leader takes it from the voter's last vote, which may not have arrived yet.
    */
-  private isOutsider(sid: number, toldEpoch: number | null): boolean {
-    const adoptedEpoch = toldEpoch ?? this.effects.adoptedEpochOf(sid)
+  private isOutsider(sid: number, adoptedEpoch: number): boolean {
     if (this.state !== 'leading' || adoptedEpoch <= this.proposedEpoch) return false
     this.effects.reportOutsider(sid, adoptedEpoch, this.proposedEpoch)
     return true
@@ -809,12 +810,12 @@ export class Leader<Link extends object> {
 
   // Closing links and resigning.
 
-  private resign(reason: string): void {
+  private resign(reason: string, promisedEpoch = 0): void {
     if (this.state === 'over') return
     this.state = 'over'
     this.learners.clear()
     this.broadcast?.end()
-    this.effects.resign(reason)
+    this.effects.resign(reason, promisedEpoch)
   }
 }
 

@@ -1,5 +1,6 @@
 // Takes an ensemble past the epochs that a restore skips: see `restore-mark.ts`. The leader that finds the restored data committed
 // resigns, wins the next election, and begins an epoch after the skipped ones. If another member wins, that one does the same.
+// A voter's late promise is passed in the same way.
 
 import { epochToSkip, restoreMarkOf } from '@tskeeper/core'
 import { epochEnd } from '@tskeeper/protocol/basics'
@@ -11,6 +12,7 @@ export class EpochSkip {
   private readonly epochs: KeptEpochs
   /** The restore that this server has seen committed as the leader of `epoch`. */
   private committed: { readonly restoredAt: number; readonly epoch: number } | null = null
+  private heardEpoch = 0
 
   constructor(replica: Replica, epochs: KeptEpochs) {
     this.replica = replica
@@ -24,9 +26,14 @@ export class EpochSkip {
     return this.committed !== null
   }
 
+  /** Call with the promise of a voter that could not follow this leader. */
+  heardPromise(epoch: number): void {
+    this.heardEpoch = Math.max(this.heardEpoch, epoch)
+  }
+
   /** The epoch that this server must exceed as a leader. It is not stored, so this server can still follow one of Apache's. */
   get epochToExceed(): number {
-    const { accepted } = this.epochs
+    const accepted = Math.max(this.epochs.accepted, this.heardEpoch)
     const mark = restoreMarkOf(this.replica.database)
     // Rule skip-after-commit.
     return (mark.zxid === this.committed?.restoredAt ? epochToSkip(mark, accepted) : null) ?? accepted

@@ -489,7 +489,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.links.close(link)
   }
 
-  resign(reason: string): void {
+  resign(reason: string, promisedEpoch: number): void {
+    this.parts.skip.heardPromise(promisedEpoch)
     // Deferred, because ending the role may call back into the state machine.
     this.parts.runtime.timers.soon(() => this.end(reason))
   }
