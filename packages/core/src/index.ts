@@ -48,7 +48,10 @@ export {
   type DiskTraces,
   type DiskVerdict,
   EMPTY_RECORD,
+  type Epochs,
+  type FoundEpoch,
   judgeDisk,
+  judgeEpochs,
   type RecordChange,
   recordInForce,
 } from './election/disk-verdict.ts'

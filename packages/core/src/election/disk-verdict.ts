@@ -45,13 +45,17 @@ export interface DiskTraces {
  * Combines the copies of the record that still apply. Another server may have truncated or replaced the data. There are two
  * signs of that: a later promise, and a log that was begun later in the place of recorded transactions. Without
  * `acceptedEpoch`, a log that begins in a later epoch stands for the promise. A name alone does not: a copy may have broken off.
+ *
+ * The second sign does not count for a member that is still in its recorded epoch: that leader gives up nothing that it has
+ * sent. Such a log is a copy from another member, which may lag.
  */
 export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, newestLog }: DiskTraces): DiskRecord | null {
+  const isSameLeader = (copy: DiskRecord): boolean => copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
   const isOutdated = (copy: DiskRecord): boolean =>
     (acceptedEpoch === null
       ? epochOf(newestLog?.zxid ?? 0) > Math.max(copy.acceptedEpoch, epochOf(copy.floor))
       : acceptedEpoch > copy.acceptedEpoch) ||
-    (newestLog !== null && newestLog.zxid <= copy.floor && newestLog.timeMs > copy.logBegunMs)
+    (newestLog !== null && newestLog.zxid <= copy.floor && newestLog.timeMs > copy.logBegunMs && !isSameLeader(copy))
   const valid = copies.filter((copy) => !isOutdated(copy)).sort((a, b) => b.floor - a.floor)
   const [newest] = valid
   if (newest === undefined) return null
@@ -67,6 +71,41 @@ export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, ne
     historyId: valid.every(({ historyId }) => historyId === newest.historyId) ? newest.historyId : 0,
     isUnlogged: valid.some(({ isUnlogged }) => isUnlogged),
   }
+}
+
+export interface Epochs {
+  readonly acceptedEpoch: number
+  readonly currentEpoch: number
+}
+
+/** The content of an epoch file. */
+export type FoundEpoch = number | 'missing' | 'damaged'
+
+/** The least epochs that a member's files must hold. If `areLost`, it may have promised more, and its disk must count as new. */
+export interface EpochVerdict extends Epochs {
+  readonly areLost: boolean
+}
+
+/** Returns null if there is no record and no sign of damage. `logEpoch` is the epoch in which the loaded data end. */
+export function judgeEpochs(
+  record: Epochs | null,
+  accepted: FoundEpoch,
+  current: FoundEpoch,
+  logEpoch: number,
+): EpochVerdict | null {
+  const raisedTo = (epoch: number, areLost: boolean): EpochVerdict => ({
+    acceptedEpoch: Math.max(record?.acceptedEpoch ?? 0, typeof accepted === 'number' ? accepted : 0, epoch),
+    currentEpoch: Math.max(record?.currentEpoch ?? 0, epoch),
+    areLost,
+  })
+  // Without `acceptedEpoch`, the logs may be a copy from a later epoch, which then counts.
+  const known = raisedTo(accepted === 'missing' ? logEpoch : 0, false)
+  const usedEpoch = Math.max(logEpoch, typeof current === 'number' ? current : 0)
+  const isPromiseLost = typeof accepted !== 'number' && usedEpoch > known.acceptedEpoch
+  const isDamageUnrecorded = record === null && (accepted === 'damaged' || current === 'damaged')
+  // Rule lost-logs-forget-epoch: such a disk claims only the epoch of its data, and never epoch 0.
+  if (isPromiseLost || isDamageUnrecorded) return raisedTo(Math.max(logEpoch, 1), true)
+  return record === null ? null : known
 }
 
 /** A change of the files that gives up transactions on purpose. */

@@ -1,5 +1,13 @@
 import { expect, test } from 'vitest'
-import { type DiskFindings, type DiskRecord, EMPTY_RECORD, judgeDisk, recordInForce } from '../../src/election/disk-verdict.ts'
+import {
+  type DiskFindings,
+  type DiskRecord,
+  EMPTY_RECORD,
+  type FoundEpoch,
+  judgeDisk,
+  judgeEpochs,
+  recordInForce,
+} from '../../src/election/disk-verdict.ts'
 
 const EPOCH = 2 ** 32
 const RECORD: DiskRecord = { ...EMPTY_RECORD, floor: EPOCH + 9, logBegunMs: 100, acceptedEpoch: 2, currentEpoch: 2 }
@@ -53,7 +61,33 @@ test('a later promise, or a later log in the place of recorded transactions, voi
     recordInForce([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
   expect([inForce(2, EPOCH + 1, 100), inForce(null, EPOCH + 1, 50), inForce(2, EPOCH + 10, 200)]).toEqual([true, true, true])
-  expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
+  expect([inForce(3, EPOCH + 1, 100), inForce(null, EPOCH + 5, 200)]).toEqual([false, false])
+})
+
+test('a later log does not void the record of a member that has had no other leader since', () => {
+  const inForce = (acceptedEpoch: number, currentEpoch: number): boolean =>
+    recordInForce([{ ...RECORD, acceptedEpoch, currentEpoch }], {
+      acceptedEpoch,
+      newestLog: { zxid: EPOCH + 5, timeMs: 200 },
+    }) !== null
+
+  expect([inForce(2, 2), inForce(3, 2), inForce(0, 0)]).toEqual([true, false, false])
+})
+
+test.each<[string, DiskRecord | null, FoundEpoch, FoundEpoch, number, [number, number, boolean] | null]>([
+  ['a new disk', null, 'missing', 'missing', 0, null],
+  ['data alone', null, 'missing', 'missing', 3, null],
+  ['intact files without a record', null, 4, 3, 2, null],
+  ['damaged files with a record', RECORD, 'damaged', 'damaged', 1, [2, 2, false]],
+  ['data copied from a later epoch', RECORD, 'missing', 3, 3, [3, 3, false]],
+  ['an adoption that the record has missed, without its promise', RECORD, 'missing', 3, 2, [2, 2, true]],
+  ['data that the record has missed, with a damaged promise', RECORD, 'damaged', 'damaged', 3, [3, 3, true]],
+  ['a damaged adoption without a record', null, 5, 'damaged', 3, [5, 3, true]],
+  ['a disk on which all is damaged', null, 'damaged', 'damaged', 0, [1, 1, true]],
+])('the epochs of %s', (_, record, accepted, current, logEpoch, expected) => {
+  const verdict = judgeEpochs(record, accepted, current, logEpoch)
+
+  expect(verdict && [verdict.acceptedEpoch, verdict.currentEpoch, verdict.areLost]).toEqual(expected)
 })
 
 test('without the file of the promise, a log of an epoch that the record does not know voids it', () => {

@@ -15,7 +15,7 @@ import {
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
-import { claimDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
+import { claimDisk, disownDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -107,7 +107,8 @@ export class DiskKeeper implements LogWatcher {
     this.forgetFiles()
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
-    if (member !== null && this.replica === null) this.repairIdentity(recovery.lastZxid)
+    const isStarting = this.replica === null
+    if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
     this.verdict = judgeDisk(
       this.record.current,
@@ -143,10 +144,13 @@ export class DiskKeeper implements LogWatcher {
     const { disk, directories } = this.store
     const { snapshotDirectory } = directories
     const record = this.record.current
-    if (record === null) return
+    const onLost = (): void => {
+      disownDisk(disk, snapshotDirectory)
+      this.report('This server has lost its epochs. Its disk counts as new until a leader has synchronised it')
+    }
     for (const name of [
-      ...repairEpochs(disk, snapshotDirectory, record, lastZxid),
-      ...repairLineageId(disk, snapshotDirectory, record.historyId),
+      ...repairEpochs(disk, snapshotDirectory, record, lastZxid, onLost),
+      ...repairLineageId(disk, snapshotDirectory, record?.historyId ?? 0),
     ])
       this.report(`${snapshotDirectory}/${name} was damaged or missing, and has been written again`)
   }

@@ -1,11 +1,10 @@
 // Keeps the disk's record up to date while the server runs. No write waits for it: the record follows the log's syncs about once a
 // second. It is written first, and durably, only where a record that lags would claim too much.
 
-import { changedRecord, type DiskRecord, EMPTY_RECORD, type RecordChange } from '@tskeeper/core'
+import { changedRecord, type DiskRecord, EMPTY_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { LOG_ENDS_MAX, recordPaths, writeRecordLater, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
-import type { Epochs } from '@tskeeper/storage/directory/epoch-files'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'

@@ -11,8 +11,10 @@ import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
 
 const ALONE_FILE = 'served-alone'
 const ALONE_NOTE = 'A standalone server has written to this directory, which previously belonged to an ensemble member.\n'
-/** Contains the member's server id. Apache's servers do not write this file. Release 0.5.0 writes -1 for a disk that has lost logs. */
+/** Contains the member's server id. Apache's servers do not write this file. */
 const MEMBER_FILE = 'memberId'
+/** The owner of a disk that has lost its epochs. Release 0.5.0 writes it for one that has lost logs. */
+const NO_MEMBER = -1
 
 /** Must be called before a standalone server writes. Does nothing if the directory never belonged to an ensemble member. */
 export function noteServingAlone(disk: Disk, snapshotDirectory: string): void {
@@ -38,6 +40,11 @@ export function isFromElsewhere(disk: Disk, snapshotDirectory: string, serverId:
 export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: number): void {
   if (hasServedAlone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
   recordOwner(disk, snapshotDirectory, serverId)
+}
+
+/** Durably makes the disk count as new, until a leader has synchronised it. */
+export function disownDisk(disk: Disk, snapshotDirectory: string): void {
+  recordOwner(disk, snapshotDirectory, NO_MEMBER)
 }
 
 function recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): void {

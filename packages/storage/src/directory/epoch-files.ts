@@ -1,6 +1,7 @@
 // The two epoch files of an ensemble member, stored with the snapshots. Each contains a decimal number without a newline. A
 // standalone server ignores them.
 
+import { type Epochs, type FoundEpoch, judgeEpochs } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
 import { utf8Read, utf8Write } from '@tskeeper/protocol/server'
 import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
@@ -12,11 +13,6 @@ export const ACCEPTED_EPOCH_FILE = 'acceptedEpoch'
 
 /** Holds the epoch of the last leader that this server synchronized with. */
 export const CURRENT_EPOCH_FILE = 'currentEpoch'
-
-export interface Epochs {
-  readonly acceptedEpoch: number
-  readonly currentEpoch: number
-}
 
 /** Reads an epoch file; null if it is missing. Throws a `StartupError` if it does not contain a number. */
 export function readEpochFile(disk: Disk, directory: string, name: string): number | null {
@@ -44,24 +40,28 @@ export function peekEpochFile(disk: Disk, directory: string, name: string): numb
 }
 
 /**
- * Rewrites the files that contradict the epochs in the disk's record, and returns their names. Without `acceptedEpoch`, the log
- * that ends at `lastZxid` may be a copy from a later epoch, which then counts.
+ * Rewrites the files that contradict the disk's record or the data, which end at `lastZxid`, and returns their names. If the true
+ * epochs are unknown, it first calls `onLost`, which must note that durably.
  */
-export function repairEpochs(disk: Disk, directory: string, recorded: Epochs, lastZxid: number): string[] {
-  const copiedEpoch = disk.exists(`${directory}/${ACCEPTED_EPOCH_FILE}`) ? 0 : epochOf(lastZxid)
-  const acceptedEpoch = Math.max(recorded.acceptedEpoch, copiedEpoch)
+export function repairEpochs(
+  disk: Disk,
+  directory: string,
+  recorded: Epochs | null,
+  lastZxid: number,
+  onLost: () => void,
+): string[] {
+  const foundIn = (name: string): FoundEpoch =>
+    peekEpochFile(disk, directory, name) ?? (disk.exists(`${directory}/${name}`) ? 'damaged' : 'missing')
+  const verdict = judgeEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
+  if (verdict === null) return []
+  if (verdict.areLost) onLost()
   // `acceptedEpoch` comes last, so that a start after a crash decides the same way.
-  const ranges = [
-    [CURRENT_EPOCH_FILE, Math.max(recorded.currentEpoch, copiedEpoch)],
-    [ACCEPTED_EPOCH_FILE, acceptedEpoch],
-  ] as const
-  return ranges.flatMap(([name, least]) => {
-    const epoch = peekEpochFile(disk, directory, name)
+  return ([CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] as const).flatMap((name) => {
+    const found = foundIn(name)
+    const epoch = found === 'missing' ? 0 : found
     // The record may have missed the last adoption.
-    const isIntact =
-      epoch === null ? least === 0 && !disk.exists(`${directory}/${name}`) : epoch >= least && epoch <= acceptedEpoch
-    if (isIntact) return []
-    writeEpochFile(disk, directory, name, least)
+    if (epoch !== 'damaged' && epoch >= verdict[name] && epoch <= verdict.acceptedEpoch) return []
+    writeEpochFile(disk, directory, name, verdict[name])
     return name
   })
 }

@@ -52,7 +52,11 @@ test('the epoch files are raised to the epoch that a standalone server has reach
 
 test('without the file of the promise, an epoch counts only as far as the record or the log shows it', () => {
   const disk = diskWith({ currentEpoch: '2000000' })
-  repairEpochs(disk, DIRECTORY, { acceptedEpoch: 1, currentEpoch: 1 }, 2 * EPOCH + 5)
+  const whenLost: string[] = []
+  repairEpochs(disk, DIRECTORY, { acceptedEpoch: 1, currentEpoch: 1 }, 2 * EPOCH + 5, () =>
+    whenLost.push(textOf(disk, 'currentEpoch')),
+  )
+  expect(whenLost).toEqual(['2000000'])
   expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 2, currentEpoch: 2 })
 })
 

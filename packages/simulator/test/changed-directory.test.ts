@@ -1,0 +1,110 @@
+// One member's directory is changed as a whole, while only it and the absent leader have the last write.
+
+import { SeededRandom } from '@tskeeper/core'
+import { ErrorCode, utf8Bytes } from '@tskeeper/protocol/server'
+import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { describe, expect, test } from 'vitest'
+import { create, exists } from './raw-client.ts'
+import { Trio } from './trio.ts'
+
+const DATA = '/data/version-2'
+const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
+const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_HISTORIES'] ?? 5) }, (_, index) => FIRST_SEED + index)
+
+interface Scene {
+  readonly disk: MemoryDisk
+  /** The disk of the member that lacks the last write. */
+  readonly lagging: MemoryDisk
+  /** The member's own disk in the first epoch. */
+  readonly earlier: MemoryDisk
+  readonly random: SeededRandom
+}
+
+function pathsOn(disk: MemoryDisk, names: RegExp): string[] {
+  return disk.list(DATA).flatMap((name) => (names.test(name) ? `${DATA}/${name}` : []))
+}
+
+function spoil({ disk, random }: Scene, names: RegExp): void {
+  for (const path of pathsOn(disk, names))
+    disk.damage(path, random.pick([new Uint8Array(0), new Uint8Array(disk.size(path)), random.bytes(100)]))
+}
+
+function replace(disk: MemoryDisk, source: MemoryDisk, names: RegExp): void {
+  for (const path of pathsOn(disk, names)) disk.damage(path, null)
+  for (const path of pathsOn(source, names)) disk.writeFile(path, source.readFile(path))
+}
+
+const CHANGES: Readonly<Record<string, (scene: Scene) => void>> = {
+  'all files have lost their content': (scene) => spoil(scene, /./),
+  'the record and epoch files are unreadable'(scene) {
+    spoil(scene, /^diskRecord/)
+    spoil(scene, scene.random.pick([/^accepted/, /^current/, /Epoch$/]))
+    if (scene.random.isLikely(0.5)) spoil(scene, scene.random.pick([/^log/, /^snapshot/]))
+  },
+  'the logs and snapshots come from the lagging member': ({ disk, lagging }) => replace(disk, lagging, /^(log|snapshot)\./),
+  'the record is old, and the promise is unreadable'(scene) {
+    replace(scene.disk, scene.earlier, /^diskRecord/)
+    spoil(scene, /^accepted/)
+  },
+  'the promise is far too high': ({ disk, random }) =>
+    disk.damage(`${DATA}/acceptedEpoch`, utf8Bytes(String(random.between(50, 5000)))),
+}
+
+function serves(trio: Trio, id: number): boolean {
+  return typeof trio.node(id).server?.mode === 'string'
+}
+
+async function start(trio: Trio, ...ids: number[]): Promise<void> {
+  for (const id of ids) trio.world.after(0, () => trio.node(id).start())
+  await trio.pass(6000)
+  expect(trio.nodes.map(({ ending }) => ending)).toEqual([null, null, null])
+}
+
+async function write(trio: Trio, paths: string[]): Promise<void> {
+  const path = `/${paths.length}`
+  const client = trio.connect(trio.leaderId, 0n, create(1, path))
+  await trio.until(() => client.replies[0]?.err === ErrorCode.OK)
+  paths.push(path)
+  await trio.pass(1500)
+}
+
+async function expectNodes(trio: Trio, id: number, paths: readonly string[]): Promise<void> {
+  const client = trio.connect(id, 0n, ...paths.map((path, index) => exists(index, path)))
+  await trio.until(() => client.replies.length === paths.length)
+  expect(client.replies.map(({ err }) => err)).toEqual(paths.map(() => ErrorCode.OK))
+}
+
+describe.each(Object.entries(CHANGES))('%s', (_, change) => {
+  test.each(SEEDS)('no write is lost, and the member heals within a few elections (seed %i)', async (seed) => {
+    const random = new SeededRandom(seed)
+    const trio = await Trio.start({ tickTime: '500' })
+    const paths: string[] = []
+    await write(trio, paths)
+    const earlier = trio.nodes.map(({ disk }) => disk.disk.clone())
+    for (let count = random.between(1, 3); count > 0; count--) {
+      const ids = random.pick([[1], [2], [3], [1, 2, 3]])
+      for (const id of ids) trio.node(id).killProcess()
+      await start(trio, ...ids)
+      if (random.isLikely(0.7)) await write(trio, paths)
+    }
+    const { leaderId } = trio
+    const [one, other] = trio.followerIds
+    const [changedId, laggingId] = random.isLikely(0.5) ? [one, other] : [other, one]
+    trio.node(laggingId).killProcess()
+    await write(trio, paths)
+    for (const id of [changedId, leaderId]) trio.node(id).killProcess()
+    await trio.pass(50)
+    const diskOf = (id: number): MemoryDisk => trio.node(id).disk.disk
+    change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier[changedId - 1] as MemoryDisk, random })
+    trio.log.length = 0
+
+    const [firstId, lastId] = random.isLikely(0.6) ? [changedId, leaderId] : [leaderId, changedId]
+    await start(trio, laggingId, firstId)
+    if (serves(trio, laggingId)) await expectNodes(trio, laggingId, paths)
+    await start(trio, lastId)
+    await trio.until(() => trio.nodes.every(({ id }) => serves(trio, id)))
+
+    for (const { id } of trio.nodes) await expectNodes(trio, id, paths)
+    expect(trio.log.filter((line) => line.startsWith('LEADING in epoch')).length).toBeLessThanOrEqual(3)
+  })
+})
