@@ -36,7 +36,7 @@ const THREAD_TESTS =
   'tests/integration/{access-,back-,client/,closing,ensemble-basics,frames,handshake,limits,lo{cal,ng}-,many-,missed-,move-,ordering,pipelining,read-,retried-,sasl,sessions,tls,watch,wrong-}'
 const OTHER_INSTALLS = 'the command is installed from the repository'
 /** Fault suites that tolerate a busy machine. */
-const CRASHES = 'kill9,full-disk,ensemble-members,fuzz,many,recovery'
+const CRASHES = 'kill9,full-disk,ensemble-members,many,recovery'
 const LIMITS = 'model,limits,silent'
 /** These start a Java process for nearly every case, so they run only at night, with `compatibility`. */
 const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle,locks-command'
