@@ -157,6 +157,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'planted bugs of elections and Zab', command: 'npm run sim:consensus -- --mutants --seeds 100000' },
   { name: 'unreached branches', command: 'npm run sim:coverage' },
   { name: 'history', command: 'TSKEEPER_HISTORIES=2000 npx vitest run packages/simulator/test/history' },
+  { name: 'changed directories', command: 'TSKEEPER_DIRECTORY_SEEDS=200 npx vitest run changed-directory' },
   { name: 'whole client', packages: APACHE, command: 'npm run test:client' },
   { name: 'compatibility', packages: NIGHTLY_PACKAGES, command: `${COMPAT} --except configuration` },
   {

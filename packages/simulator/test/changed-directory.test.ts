@@ -9,7 +9,10 @@ import { Trio } from './trio.ts'
 
 const DATA = '/data/version-2'
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
-const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_HISTORIES'] ?? 5) }, (_, index) => FIRST_SEED + index)
+const SEED_COUNT = Number(process.env['TSKEEPER_DIRECTORY_SEEDS'] ?? 3)
+/** A new promise with copied logs, and an unreadable log before an empty one. */
+const RARE_SEEDS = [6, 79]
+const SEEDS = [...new Set([...Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index), ...RARE_SEEDS])]
 
 interface Scene {
   readonly disk: MemoryDisk
@@ -74,6 +77,16 @@ async function expectNodes(trio: Trio, id: number, paths: readonly string[]): Pr
   expect(client.replies.map(({ err }) => err)).toEqual(paths.map(() => ErrorCode.OK))
 }
 
+/** Both servers fail again as soon as the changed one has given a new promise, if it does. */
+async function interruptHealing(trio: Trio, changedId: number, leaderId: number): Promise<void> {
+  const promise = (): string => trio.node(changedId).disk.disk.readFile(`${DATA}/acceptedEpoch`).join()
+  await start(trio, changedId)
+  const before = promise()
+  trio.world.after(0, () => trio.node(leaderId).start())
+  await trio.world.runUntil(trio.world.nowMs + 6000, () => promise() !== before)
+  for (const id of [changedId, leaderId]) trio.node(id).killProcess()
+}
+
 describe.each(Object.entries(CHANGES))('%s', (_, change) => {
   test.each(SEEDS)('no write is lost, and the member heals within a few elections (seed %i)', async (seed) => {
     const random = new SeededRandom(seed)
@@ -90,12 +103,19 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     const { leaderId } = trio
     const [one, other] = trio.followerIds
     const [changedId, laggingId] = random.isLikely(0.5) ? [one, other] : [other, one]
+    if (random.isLikely(0.7)) {
+      // Its newest log then begins later than that of the changed member.
+      trio.node(laggingId).killProcess()
+      await start(trio, laggingId)
+      await write(trio, paths)
+    }
     trio.node(laggingId).killProcess()
     await write(trio, paths)
     for (const id of [changedId, leaderId]) trio.node(id).killProcess()
     await trio.pass(50)
     const diskOf = (id: number): MemoryDisk => trio.node(id).disk.disk
     change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier[changedId - 1] as MemoryDisk, random })
+    if (random.isLikely(0.5)) await interruptHealing(trio, changedId, leaderId)
     trio.log.length = 0
 
     const [firstId, lastId] = random.isLikely(0.6) ? [changedId, leaderId] : [leaderId, changedId]

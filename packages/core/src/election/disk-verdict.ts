@@ -3,6 +3,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { DiskClaim } from '@tskeeper/protocol/server'
+import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 
 /** What a disk must hold. The record may lag behind the files, but never names more than was synced. */
 export interface DiskRecord {
@@ -35,6 +36,8 @@ export const EMPTY_RECORD: DiskRecord = {
 
 /** What shows whether a server that keeps no record, such as Apache's, has used the directory. */
 export interface DiskTraces {
+  /** A standalone server may have epoch files from its past. */
+  readonly isMember?: boolean
   /** Null if the file is missing or unreadable. */
   readonly acceptedEpoch: number | null
   /** The first entry of the newest log. */
@@ -49,8 +52,9 @@ export interface DiskTraces {
  * The second sign does not count for a member that is still in its recorded epoch: that leader gives up nothing that it has
  * sent. Such a log is a copy from another member, which may lag.
  */
-export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, newestLog }: DiskTraces): DiskRecord | null {
-  const isSameLeader = (copy: DiskRecord): boolean => copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
+export function recordInForce(copies: readonly DiskRecord[], traces: DiskTraces): DiskRecord | null {
+  const { isMember = false, acceptedEpoch, newestLog } = traces
+  const isSameLeader = (copy: DiskRecord): boolean => isMember && copy.currentEpoch > 0 && copy.currentEpoch === acceptedEpoch
   const isOutdated = (copy: DiskRecord): boolean =>
     (acceptedEpoch === null
       ? epochOf(newestLog?.zxid ?? 0) > Math.max(copy.acceptedEpoch, epochOf(copy.floor))
@@ -65,7 +69,8 @@ export function recordInForce(copies: readonly DiskRecord[], { acceptedEpoch, ne
     floor: newest.floor,
     isSettled: valid.every(({ floor, isSettled }) => isSettled || floor < newest.floor) && (newestLog?.zxid ?? 0) <= newest.floor,
     logEnds: newest.logEnds,
-    logBegunMs: highest('logBegunMs'),
+    // A log that has not voided the record must not do so after the next promise.
+    logBegunMs: Math.max(highest('logBegunMs'), newestLog?.timeMs ?? 0),
     acceptedEpoch: highest('acceptedEpoch'),
     currentEpoch: highest('currentEpoch'),
     historyId: valid.every(({ historyId }) => historyId === newest.historyId) ? newest.historyId : 0,
@@ -81,7 +86,7 @@ export interface Epochs {
 /** The content of an epoch file. */
 export type FoundEpoch = number | 'missing' | 'damaged'
 
-/** The least epochs that a member's files must hold. If `areLost`, it may have promised more, and its disk must count as new. */
+/** The epochs that a member is known to have had. If `areLost`, it may have promised more, and its disk must count as new. */
 export interface EpochVerdict extends Epochs {
   readonly areLost: boolean
 }
@@ -93,19 +98,18 @@ export function judgeEpochs(
   current: FoundEpoch,
   logEpoch: number,
 ): EpochVerdict | null {
-  const raisedTo = (epoch: number, areLost: boolean): EpochVerdict => ({
-    acceptedEpoch: Math.max(record?.acceptedEpoch ?? 0, typeof accepted === 'number' ? accepted : 0, epoch),
-    currentEpoch: Math.max(record?.currentEpoch ?? 0, epoch),
-    areLost,
-  })
+  const numberIn = (found: FoundEpoch): number => (typeof found === 'number' ? found : 0)
   // Without `acceptedEpoch`, the logs may be a copy from a later epoch, which then counts.
-  const known = raisedTo(accepted === 'missing' ? logEpoch : 0, false)
-  const usedEpoch = Math.max(logEpoch, typeof current === 'number' ? current : 0)
-  const isPromiseLost = typeof accepted !== 'number' && usedEpoch > known.acceptedEpoch
-  const isDamageUnrecorded = record === null && (accepted === 'damaged' || current === 'damaged')
-  // Rule lost-logs-forget-epoch: such a disk claims only the epoch of its data, and never epoch 0.
-  if (isPromiseLost || isDamageUnrecorded) return raisedTo(Math.max(logEpoch, 1), true)
-  return record === null ? null : known
+  const copiedEpoch = accepted === 'missing' ? logEpoch : 0
+  const acceptedEpoch = Math.max(record?.acceptedEpoch ?? 0, numberIn(accepted), copiedEpoch)
+  const currentEpoch = Math.max(record?.currentEpoch ?? 0, copiedEpoch)
+  const isPromiseLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
+  const areLost = isPromiseLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
+  if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
+  // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. As a promise it is safe.
+  const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
+  const usedEpoch = numberIn(current) < ADOPTED_EPOCH_MAX ? numberIn(current) : 0
+  return { acceptedEpoch: Math.max(acceptedEpoch, heldEpoch, usedEpoch), currentEpoch: heldEpoch, areLost }
 }
 
 /** A change of the files that gives up transactions on purpose. */

@@ -66,7 +66,7 @@ export class LeaderReconfigAuthority implements ReconfigAuthority {
   }
 }
 
-/** The latest epoch that a backup or a file of members can impose, so that neither can use up the range of epochs. */
+/** The latest epoch that a backup or a file can impose, so that neither can use up the range of epochs. */
 export const ADOPTED_EPOCH_MAX: number = 2 ** 20
 
 /**

@@ -10,6 +10,7 @@ import {
 import { isOwnEpoch } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
+import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
@@ -417,8 +418,8 @@ export class Leader<Link extends object> {
     else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
       this.resign(
         `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
-        // An outsider's epoch must not be overtaken.
-        adoptedEpoch > this.proposedEpoch ? 0 : epochOf(zxid),
+        // An outsider's epoch must not be overtaken, and a wrong number must not use up the epochs.
+        adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else this.tellEpoch(link, learner)
   }

@@ -61,13 +61,14 @@ test('a later promise, or a later log in the place of recorded transactions, voi
     recordInForce([RECORD], { acceptedEpoch, newestLog: { zxid, timeMs } }) !== null
 
   expect([inForce(2, EPOCH + 1, 100), inForce(null, EPOCH + 1, 50), inForce(2, EPOCH + 10, 200)]).toEqual([true, true, true])
-  expect([inForce(3, EPOCH + 1, 100), inForce(null, EPOCH + 5, 200)]).toEqual([false, false])
+  expect([inForce(3, EPOCH + 1, 100), inForce(2, EPOCH + 5, 200)]).toEqual([false, false])
 })
 
 test('a later log does not void the record of a member that has had no other leader since', () => {
   const inForce = (acceptedEpoch: number, currentEpoch: number): boolean =>
     recordInForce([{ ...RECORD, acceptedEpoch, currentEpoch }], {
       acceptedEpoch,
+      isMember: true,
       newestLog: { zxid: EPOCH + 5, timeMs: 200 },
     }) !== null
 
@@ -80,7 +81,7 @@ test.each<[string, DiskRecord | null, FoundEpoch, FoundEpoch, number, [number, n
   ['intact files without a record', null, 4, 3, 2, null],
   ['damaged files with a record', RECORD, 'damaged', 'damaged', 1, [2, 2, false]],
   ['data copied from a later epoch', RECORD, 'missing', 3, 3, [3, 3, false]],
-  ['an adoption that the record has missed, without its promise', RECORD, 'missing', 3, 2, [2, 2, true]],
+  ['an adoption that the record has missed, without its promise', RECORD, 'missing', 3, 2, [3, 2, true]],
   ['data that the record has missed, with a damaged promise', RECORD, 'damaged', 'damaged', 3, [3, 3, true]],
   ['a damaged adoption without a record', null, 5, 'damaged', 3, [5, 3, true]],
   ['a disk on which all is damaged', null, 'damaged', 'damaged', 0, [1, 1, true]],

@@ -330,8 +330,23 @@ test('the leader resigns if a voter has promised a later epoch, so that a new ep
 
   bench.greet(3, 4)
 
-  expect(bench.take()).toEqual(['resign: server 3 has promised epoch 4 and cannot follow in epoch 2: a later one begins'])
+  expect(bench.take()).toEqual([
+    'exceed 4',
+    'resign: server 3 has promised epoch 4 and cannot follow in epoch 2: a later one begins',
+  ])
   expect(bench.leader.phase).toBe('over')
+})
+
+test.each([
+  [2 ** 21 - 2, /^resign/],
+  [2 ** 21 - 1, /^s3 leaderInfo/],
+])('a promise of epoch %i does not use up the epochs', (epoch, reaction) => {
+  const bench = new Bench()
+  bench.lead(2)
+
+  bench.greet(3, epoch)
+
+  expect(bench.take()).toEqual([expect.stringMatching(reaction)])
 })
 
 test('I21: the leader does not resign for an observer with a later epoch, or for a voter that has promised the same epoch', () => {

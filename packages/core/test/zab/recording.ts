@@ -233,7 +233,8 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   closeLink(link: NamedLink, reason: string): void {
     this.lines.push(`${link.name} closed: ${reason}`)
   }
-  resign(reason: string): void {
+  resign(reason: string, promisedEpoch: number): void {
+    if (promisedEpoch > 0) this.lines.push(`exceed ${promisedEpoch}`)
     this.lines.push(`resign: ${reason}`)
   }
 }

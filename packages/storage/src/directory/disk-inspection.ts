@@ -28,7 +28,7 @@ export function loadRecord(inspected: InspectedDisk): DiskRecord | null {
   if (isInitialized && Object.values(storedLineage(inspected)).every((files) => files.length === 0)) return null
   const copies = recordPaths(directories).flatMap((path) => readRecord(disk, path) ?? [])
   const acceptedEpoch = peekEpochFile(disk, directories.snapshotDirectory, ACCEPTED_EPOCH_FILE)
-  const record = recordInForce(copies, { acceptedEpoch, newestLog: newestLogOf(inspected) })
+  const record = recordInForce(copies, { isMember: member !== null, acceptedEpoch, newestLog: newestLogOf(inspected) })
   // An earlier release sets the data aside without changing the record.
   return isAwaitingLeader(disk, directories) && (record?.floor !== 0 || record.currentEpoch !== 0) ? null : record
 }

@@ -55,12 +55,13 @@ export function repairEpochs(
   const verdict = judgeEpochs(recorded, foundIn(ACCEPTED_EPOCH_FILE), foundIn(CURRENT_EPOCH_FILE), epochOf(lastZxid))
   if (verdict === null) return []
   if (verdict.areLost) onLost()
-  // `acceptedEpoch` comes last, so that a start after a crash decides the same way.
+  // `acceptedEpoch` comes last, so that a start after a crash finds the damage again.
   return ([CURRENT_EPOCH_FILE, ACCEPTED_EPOCH_FILE] as const).flatMap((name) => {
     const found = foundIn(name)
     const epoch = found === 'missing' ? 0 : found
     // The record may have missed the last adoption.
-    if (epoch !== 'damaged' && epoch >= verdict[name] && epoch <= verdict.acceptedEpoch) return []
+    const highest = verdict.areLost ? verdict[name] : verdict.acceptedEpoch
+    if (epoch !== 'damaged' && epoch >= verdict[name] && epoch <= highest) return []
     writeEpochFile(disk, directory, name, verdict[name])
     return name
   })

@@ -10,6 +10,7 @@ import { ByteReader, Op, readTransaction } from '@tskeeper/protocol/server'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import { LogCursor } from '../log/log-cursor.ts'
 import { changeLineage, type HistoryStore } from './lineage-change.ts'
+import { isDamage } from './recovery.ts'
 
 export interface OlderLogsOptions extends HistoryStore {
   readonly entryLengthMax: number
@@ -58,8 +59,9 @@ function followsOn(database: Database, snapshotZxid: number, last: LastEntry): b
 function lastEntry({ disk, directories, entryLengthMax }: OlderLogsOptions): LastEntry | null {
   for (const { path } of listStoredFiles(disk, directories.logDirectory, LOG_PREFIX).reverse()) {
     if (disk.size(path) === 0) continue
-    const reader = new LogCursor(disk, path, entryLengthMax)
+    let reader: LogCursor | null = null
     try {
+      reader = new LogCursor(disk, path, entryLengthMax)
       let zxid = -1
       // An error transaction changes nothing and has no digest.
       let changeAt = 0
@@ -68,8 +70,12 @@ function lastEntry({ disk, directories, entryLengthMax }: OlderLogsOptions): Las
         if (reader.type !== Op.error) changeAt = reader.offset
       }
       if (zxid >= 0) return { zxid, treeDigest: changeAt === 0 ? null : digestAt(reader, changeAt) }
+    } catch (error) {
+      // The start does not need this log.
+      if (isDamage(error)) return null
+      throw error
     } finally {
-      reader.close()
+      reader?.close()
     }
   }
   return null

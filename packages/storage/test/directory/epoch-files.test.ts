@@ -60,6 +60,12 @@ test('without the file of the promise, an epoch counts only as far as the record
   expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 2, currentEpoch: 2 })
 })
 
+test('an adopted epoch that nothing confirms remains as a promise', () => {
+  const disk = diskWith({ acceptedEpoch: '', currentEpoch: '5' })
+  expect(repairEpochs(disk, DIRECTORY, null, 2 * EPOCH + 5, () => {})).toEqual(['currentEpoch', 'acceptedEpoch'])
+  expect(loadEpochs(disk, DIRECTORY, 2 * EPOCH + 5)).toEqual({ acceptedEpoch: 5, currentEpoch: 2 })
+})
+
 test('missing files are created with the epoch of the log', () => {
   const disk = emptyDisk()
   expect(loadEpochs(disk, DIRECTORY, 3 * EPOCH + 7)).toEqual({ acceptedEpoch: 3, currentEpoch: 3 })
