@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer as createHttpServer } from 'node:http'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
@@ -111,6 +111,22 @@ test('logs are replayed onto a file, to their end or to a moment, and refused if
   expect(await restore(other.adminUrl, folder, '--logs', 'foreign', '--end-sessions')).toMatchObject({
     code: 0,
     error: expect.stringContaining('the tree contradicts the digests in the logs'),
+  })
+})
+
+test.each([
+  ['emptied', () => Buffer.alloc(0)],
+  ['changed', (bytes: Buffer) => bytes.fill(7, 60, 70)],
+])('a folder whose snapshot is %s is refused in one line', async (_, damage) => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a')
+  const path = join(copyFiles(server, 'folder'), 'snapshot.0')
+  writeFileSync(path, damage(readFileSync(path)))
+
+  expect(await restore(server.adminUrl, 'folder')).toEqual({
+    code: 1,
+    out: '',
+    error: expect.stringMatching(/^.*folder cannot be restored: .*snapshot.*\n$/),
   })
 })
 
