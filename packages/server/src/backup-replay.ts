@@ -13,7 +13,6 @@ import { loadRecord } from '@tskeeper/storage/directory/disk-inspection'
 import { recover } from '@tskeeper/storage/directory/recovery'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
 import { readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot, listPlausibleSnapshots, snapshotName } from '@tskeeper/storage/snapshot/snapshot-format'
@@ -75,7 +74,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
     // Only the digests show a log that is missing at the end of an epoch, or logs of another history.
     return { database, replayedCount, lacksLogs, isExact: !database.isDigestDifferent }
   } catch (error) {
-    if (!(error instanceof LogGapError)) throw error instanceof StartupError ? new HistoryError(error.message) : error
+    if (!(error instanceof LogGapError)) throw error
     const [snapshot] = listPlausibleSnapshots(disk, directory, 1)
     const [log] = listStoredFiles(disk, logDirectory, LOG_PREFIX)
     if (snapshot === undefined || log === undefined || log.zxid <= snapshot.zxid + 1 || isSuccessor(snapshot.zxid, log.zxid))

@@ -7,11 +7,11 @@ import { pipeline } from 'node:stream/promises'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import {
   type Backup,
-  CorruptLogError,
   CorruptSnapshotError,
   HistoryError,
   missingAclText,
   openBackup,
+  StartupError,
   UnusableSnapshotError,
 } from '@tskeeper/server/backup'
 import { CommandError } from '../command/command-error.ts'
@@ -67,7 +67,7 @@ async function readBackup({ backup, logs, moment }: RestoreArguments, workDirect
       error instanceof HistoryError ||
       error instanceof UnusableSnapshotError ||
       error instanceof CorruptSnapshotError ||
-      error instanceof CorruptLogError
+      error instanceof StartupError
     if (!isItsFault) throw error
     throw new CommandError(`${isPiped ? 'The backup on stdin' : backup} cannot be restored: ${error.message}`)
   }
