@@ -1,4 +1,4 @@
-# The checks of every change. The suites are in tests/suites/table.ts; `.ci/run` runs them on one machine.
+# The checks of every change. The suites are in tests/suites/table.ts; `.ci/run all` runs them on one machine.
 name: CI
 
 on:

@@ -6,7 +6,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installRuntime, NEWEST_NODE, NODE_24, SOURCES } from '../runtimes/runtimes.ts'
 import { forwardSignals, type Outcome, runShell } from './shell.ts'
-import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite } from './table.ts'
+import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite, TURNS } from './table.ts'
 
 const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
 
@@ -14,10 +14,13 @@ const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
   install [NAME]        installs what a suite needs; without a name, what all suites of a change need (Debian, root)
   run NAME              runs one suite; \`npm run suite NAME\` does the same, and lists the names without one
   all                   runs all suites of a change
+  turn [NAME]           runs the short suites of a change, and the long ones of one turn (default: the seed picks it):
+                        ${TURNS.join(', ')}
 
 TSKEEPER_SEED sets the seed (default: 1). A suite that exceeds its time limit is ended, and fails.`
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+const SEED = process.env['TSKEEPER_SEED'] ?? '1'
 /** The lanes share these ports, which are below the range that Linux uses for outgoing connections. */
 const FIRST_PORT = 12_000
 const PORTS_PER_LANE = 3_900
@@ -44,7 +47,7 @@ function run(
 ): Promise<Outcome> {
   return runShell(command, {
     cwd: ROOT,
-    env: { TSKEEPER_SEED: '1', ...process.env, ...env },
+    env: { TSKEEPER_SEED: SEED, ...process.env, ...env },
     output,
     limitMs: limitMinutes * 60_000,
   })
@@ -100,11 +103,11 @@ async function runInLane(suite: ChangeSuite, directory: string): Promise<Result>
 }
 
 /** A failed suite does not stop the others, so one run shows all failures. */
-async function runAll(): Promise<boolean> {
+async function runAll(chosen: readonly ChangeSuite[]): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-suites-'))
   const results: Result[] = []
-  for (const stage of new Set(CHANGE_SUITES.map((suite) => suite.stage))) {
-    const suites = CHANGE_SUITES.filter((suite) => suite.stage === stage)
+  for (const stage of new Set(chosen.map((suite) => suite.stage))) {
+    const suites = chosen.filter((suite) => suite.stage === stage)
     const runLane = async (lane: number): Promise<void> => {
       for (const suite of suites) if (suite.lane === lane) results.push(await runInLane(suite, directory))
     }
@@ -115,13 +118,22 @@ async function runAll(): Promise<boolean> {
   return results.every((result) => result.isPassed)
 }
 
+async function runTurn(name: string | undefined): Promise<boolean> {
+  const turn = name === undefined ? TURNS[Number(SEED) % TURNS.length] : TURNS.find((each) => each === name)
+  if (turn === undefined) refuse(`There is no turn for '${name ?? SEED}'. The turns are: ${TURNS.join(', ')}`)
+  const chosen = CHANGE_SUITES.filter((suite) => (suite.turn ?? turn) === turn)
+  const isPassed = await runAll(chosen)
+  const others = CHANGE_SUITES.filter((suite) => !chosen.includes(suite))
+  console.log(`== Not run in the turn '${turn}': ${others.map((suite) => suite.name).join(', ')}`)
+  return isPassed
+}
+
 function printSummary(results: readonly Result[]): void {
   console.log('== Durations')
   for (const { suite, seconds } of results)
     console.log(`${String(seconds).padStart(5)} s  stage ${suite.stage}, lane ${suite.lane}: ${suite.name}`)
   for (const { suite, lines } of results.filter((result) => !result.isPassed)) {
-    const seed = process.env['TSKEEPER_SEED'] ?? '1'
-    console.log(`FAILED. To repeat it: TSKEEPER_SEED=${seed} npm run suite '${suite.name}'`)
+    console.log(`FAILED. To repeat it: TSKEEPER_SEED=${SEED} npm run suite '${suite.name}'`)
     for (const line of lines.slice(-FAILURE_LINES)) console.log(line.slice(0, 500))
   }
 }
@@ -140,7 +152,8 @@ function refuse(message: string): never {
 
 async function main([command, argument, ...rest]: readonly string[]): Promise<boolean> {
   if (rest.length > 0) refuse(USAGE)
-  if (command === 'all' && argument === undefined) return runAll()
+  if (command === 'all' && argument === undefined) return runAll(CHANGE_SUITES)
+  if (command === 'turn') return runTurn(argument)
   if (command === 'run') {
     const suite = suiteNamed(argument)
     const outcome = await run(suite.command, environmentOf(suite), limitMinutesOf(suite))

@@ -18,7 +18,13 @@ export interface Suite {
 export interface ChangeSuite extends Suite {
   readonly stage: number
   readonly lane: number
+  /** Without one, the suite is part of every turn. */
+  readonly turn?: Turn
 }
+
+/** Two slow cores need over an hour for all suites of a change. So on one machine the long ones take turns, and the seed picks one. */
+export const TURNS = ['releases', 'compatibility', 'crashes', 'pauses'] as const
+export type Turn = (typeof TURNS)[number]
 
 const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
@@ -36,7 +42,7 @@ const THREAD_TESTS =
   'tests/integration/{access-,back-,client/,closing,ensemble-basics,frames,handshake,limits,lo{cal,ng}-,many-,missed-,move-,ordering,pipelining,read-,retried-,sasl,sessions,tls,watch,wrong-}'
 const OTHER_INSTALLS = 'the command is installed from the repository'
 /** Fault suites that tolerate a busy machine. */
-const CRASHES = 'kill9,full-disk,ensemble-members,many,recovery'
+const CRASHES = 'kill9,full-disk,ensemble-members,many'
 const LIMITS = 'model,limits,silent'
 /** These start a Java process for nearly every case, so they run only at night, with `compatibility`. */
 const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle,locks-command'
@@ -47,6 +53,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 1,
     lane: 1,
     name: 'integration with threads',
+    turn: 'crashes',
     node: 'threads',
     command: `npx vitest run ${THREAD_TESTS}`,
   },
@@ -57,6 +64,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'release',
+    turn: 'releases',
     packages: 'iproute2',
     // Other package managers and other ways to install than the README's need more builds, so they run at night.
     command: `npm run --silent test:release -- --exclude tests/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
@@ -65,26 +73,42 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'operations',
+    turn: 'releases',
     packages: 'prometheus systemd python3 python3-pip rpm libgssapi-krb5-2',
     setUp: 'tests/operations/install.sh',
     command: 'npm run --silent test:operations',
   },
-  { stage: 2, lane: 2, name: 'previous release', command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}` },
+  {
+    stage: 2,
+    lane: 2,
+    name: 'previous release',
+    turn: 'releases',
+    command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}`,
+  },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
-  { stage: 2, lane: 2, name: 'models', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
+  { stage: 2, lane: 1, name: 'models', turn: 'pauses', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
 
   // These spend much of their time waiting. The simulator takes the processor time that they leave.
   {
     stage: 3,
     lane: 1,
     name: 'client',
+    turn: 'compatibility',
     packages: APACHE,
     command: 'TSKEEPER_GRANTS=2000 npm run --silent test:client',
   },
-  { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
+  { stage: 3, lane: 1, name: 'crashes', turn: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
   { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm` },
-  { stage: 3, lane: 2, name: 'secure ensembles', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only ensemble,tls` },
+  {
+    stage: 3,
+    lane: 2,
+    name: 'secure ensembles',
+    turn: 'compatibility',
+    node: 'threads',
+    packages: CLIENTS,
+    command: `${COMPAT} --only ensemble,tls`,
+  },
   {
     stage: 3,
     lane: 2,
@@ -93,11 +117,13 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: KERBEROS,
     command: 'npm run --silent test:kerberos -- --exclude tests/kerberos/long-life.test.ts',
   },
+  { stage: 3, lane: 3, name: 'recovery', turn: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
   { stage: 3, lane: 3, name: 'protocol', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
   {
     stage: 3,
     lane: 3,
     name: 'clients and files',
+    turn: 'compatibility',
     packages: CLIENTS,
     command: `${COMPAT} --except ${NIGHTLY_TOOLS},differential,ensemble,mixed,configuration,tls,protocol,kazoo`,
   },
@@ -110,11 +136,20 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     setUp: 'tests/applications/install-chdb.sh',
     command: 'npm run --silent test:applications -- chdb',
   },
-  { stage: 3, lane: 4, name: 'limits', node: 'threads', packages: DISKS, command: `${QUICK_FAULTS} --only ${LIMITS}` },
+  {
+    stage: 3,
+    lane: 4,
+    name: 'limits',
+    turn: 'crashes',
+    node: 'threads',
+    packages: DISKS,
+    command: `${QUICK_FAULTS} --only ${LIMITS}`,
+  },
   {
     stage: 3,
     lane: 4,
     name: 'mixed ensembles',
+    turn: 'compatibility',
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
@@ -127,23 +162,25 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
-  { stage: 4, lane: 1, name: 'unread replies', node: 'threads', command: `${QUICK_FAULTS} --only non-reader` },
+  { stage: 4, lane: 1, name: 'unread replies', turn: 'pauses', node: 'threads', command: `${QUICK_FAULTS} --only non-reader` },
   {
     stage: 4,
     lane: 1,
     name: 'pauses and links',
+    turn: 'pauses',
     packages: DISKS,
-    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,side-jobs,${CRASHES},${LIMITS}`,
+    command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,side-jobs,recovery,${CRASHES},${LIMITS}`,
   },
   {
     stage: 4,
     lane: 1,
     name: 'changes of leader',
+    turn: 'pauses',
     node: 'threads',
     packages: 'default-jdk-headless python3-kazoo maven',
     command: `${QUICK_FAULTS} --only leader-changes`,
   },
-  { stage: 4, lane: 1, name: 'retried writes', command: `${QUICK_FAULTS} --only retried-writes` },
+  { stage: 4, lane: 1, name: 'retried writes', turn: 'pauses', command: `${QUICK_FAULTS} --only retried-writes` },
 ]
 
 const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
