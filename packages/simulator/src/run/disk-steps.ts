@@ -7,7 +7,7 @@ import type { DiskChange, DiskOrigin } from '../invariants/disk-ledger.ts'
 import { lastDurable } from '../invariants/durable-log.ts'
 import type { Invariants } from '../invariants/invariants.ts'
 import type { Fault } from '../scenario/scenario.ts'
-import type { ServerNode } from '../world/server-node.ts'
+import { LOG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
 import { type Damage, harmsOf, inflict } from './damage.ts'
@@ -192,6 +192,8 @@ export class DiskSteps {
       node.killProcess()
       this.parts.invariants.diskReplaced(changeOf(replacement))
       node.replaceDisk(disk)
+      // A new disk cannot show a forgotten `dataLogDir`, and the server would rightly refuse the setting later.
+      node.logDirectory ??= LOG_DIRECTORY
       this.parts.note(node.machine.name, `has another disk: ${DESCRIPTIONS[origin]}`)
     }
   }
