@@ -9,14 +9,17 @@ import { create } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
 const DEFAULTS = { tickTime: '2000', initLimit: '10', syncLimit: '5' }
+const PIECE_BYTES = 32
 
-/** Each blocking sync stops the process for `syncMs`, while the other machines go on. */
+/** Stops the process, while the other machines go on. */
+function blockFor(machine: ServerNode['machine'], durationMs: number): void {
+  machine.pause()
+  machine.world.interrupt(durationMs)
+  machine.resume()
+}
+
 function blockInSyncs({ machine, disk: { disk } }: ServerNode, syncMs: number): void {
-  const block = () => {
-    machine.pause()
-    machine.world.interrupt(syncMs)
-    machine.resume()
-  }
+  const block = () => blockFor(machine, syncMs)
   const [syncDirectory, open] = [disk.syncDirectory.bind(disk), disk.open.bind(disk)]
   disk.syncDirectory = (path) => {
     block()
@@ -61,9 +64,13 @@ async function startSite() {
   return {
     trio,
     leader,
-    restore: (through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>) => {
+    restore: (through: 'leader' | 'follower', skippedEpochs?: number, end?: Promise<void>, afterPiece = () => {}) => {
       const upload = async function* () {
-        yield* pieces
+        const bytes = Buffer.concat(pieces)
+        for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+          yield bytes.subarray(at, at + PIECE_BYTES)
+          afterPiece()
+        }
         await end
       }
       const options = { isAnew: true, ending: 'changed', skippedEpochs } as const
@@ -91,6 +98,12 @@ test.each([
   trio.slowDown(syncMs)
   for (const node of trio.nodes) blockInSyncs(node, syncMs)
   expect(await settle(restore(through, skip))).toEqual({ answer: 'restored', data: 'backup' })
+})
+
+test('a slow leader keeps its followers while it loads pieces that have all arrived', async () => {
+  const { leader, restore, settle } = await startSite()
+  const call = restore('leader', undefined, undefined, () => blockFor(leader.machine, 150))
+  expect(await settle(call)).toEqual({ answer: 'restored', data: 'backup' })
 })
 
 test('planted bug: the followers may give up a leader that puts a backup in place', async () => {

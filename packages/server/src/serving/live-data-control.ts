@@ -126,7 +126,7 @@ export class LiveDataControl implements DataControl {
     const { memory } = this.parts.replica
     let loadedBytes = 0
     try {
-      return await loadSnapshotStream(pieces, target, this.parts.nodeLengthMax, (count) => {
+      return await loadSnapshotStream(this.inTurns(pieces), target, this.parts.nodeLengthMax, (count) => {
         loadedBytes += count
         if (memory.takeSpare(count * MEMORY_PER_BYTE, loadedBytes * MEMORY_PER_BYTE)) return
         throw new RestoreRefusedError(
@@ -137,6 +137,14 @@ export class LiveDataControl implements DataControl {
     } catch (error) {
       memory.dropped(loadedBytes)
       throw error
+    }
+  }
+
+  /** Node reads megabytes from a socket before it runs a timer. A slow leader would miss its signs of life, and be replaced. */
+  private async *inTurns(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const piece of pieces) {
+      yield piece
+      await new Promise<void>((resolve) => this.parts.runtime.timers.soon(resolve))
     }
   }
 
