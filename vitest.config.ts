@@ -58,7 +58,7 @@ const COMMON: Settings = {
 }
 
 /** These tests wait for servers and processes: with no more workers than cores, the cores would be idle for a third of the time. */
-const WITH_SERVERS: Settings = { ...COMMON, maxWorkers: availableParallelism() + 2 }
+const WITH_SERVERS: Settings = { ...COMMON, ...timeouts(2), maxWorkers: availableParallelism() + 2 }
 
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
 const SIMULATIONS = [

@@ -6,16 +6,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { nodeRuntime, type Runtime } from '@tskeeper/server'
 import type { Properties } from '@tskeeper/testing'
-import { vi } from 'vitest'
 import type { RecordingLogger } from '../../packages/protocol/test/basics/recording-logger.ts'
 import { eventually, PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
 import type { RawClient, RawClientOptions } from '../support/raw-client.ts'
 import { fourLetterWord, freePort, freePortPair } from '../support/server-process.ts'
 import { type DumpedNode, dumpTree } from '../support/tree.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
-
-// A slow machine must not fail a test.
-vi.setConfig({ testTimeout: 120_000, hookTimeout: 60_000 })
 
 /** Not shorter, because each poll opens a connection. */
 const POLL_MS = 10

@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { RunningServer, Runtime, ServerConfig } from '@tskeeper/server'
 import type { Properties } from '@tskeeper/testing'
-import { vi } from 'vitest'
 import { RecordingLogger } from '../../packages/protocol/test/basics/recording-logger.ts'
 import { TestServer } from '../../packages/testing/src/test-server.ts'
 import { assertThreadsStarted, TEST_THREADS } from '../support/io-threads.ts'
@@ -15,9 +14,6 @@ import { RawConnection } from '../support/raw-connection.ts'
 import { DirectWorld } from './direct-world.ts'
 
 export const HOST = '127.0.0.1'
-
-// A slow disk must not fail a test.
-vi.setConfig({ testTimeout: 30_000 })
 
 /** The defaults of all servers in these tests. */
 const COMMON: Properties = {
