@@ -114,7 +114,7 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     for (const id of [changedId, leaderId]) trio.node(id).killProcess()
     await trio.pass(50)
     const diskOf = (id: number): MemoryDisk => trio.node(id).disk.disk
-    change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier[changedId - 1] as MemoryDisk, random })
+    change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier[changedId - 1], random })
     if (random.isLikely(0.5)) await interruptHealing(trio, changedId, leaderId)
     trio.log.length = 0
 
