@@ -45,6 +45,8 @@ export class ConnectionFacts {
 
 class MemberFacts {
   isServing = false
+  /** It cannot truncate damaged files, and takes a snapshot instead. */
+  wasDamaged = false
   adoptedEpoch = 0
   servedEpoch = 0
   /** The times at which it lost a leader under which it served. */
@@ -88,6 +90,10 @@ export class ClosingReasons {
     member.isServing = true
     member.servedEpoch = epoch
     member.adoptedEpoch = epoch
+  }
+
+  damaged(server: string): void {
+    this.member(server).wasDamaged = true
   }
 
   started(server: string): void {
@@ -204,10 +210,10 @@ export class ClosingReasons {
     return closing !== undefined && leaders.some((leader) => leader === null || leader === `server ${closing}`)
   }
 
-  /** Unless a snapshot is forced, some member must have loaded a tree that is at least as new as this member's. */
-  private mayNeedSnapshot({ database }: MemberFacts): boolean {
+  /** Unless a snapshot is forced or files are damaged, some member must have loaded a tree that is at least as new as this member's. */
+  private mayNeedSnapshot({ database, wasDamaged }: MemberFacts): boolean {
     const zxid = database?.lastTransactionZxid ?? 0
-    if (this.scenario.isSnapshotForced) return true
+    if (this.scenario.isSnapshotForced || wasDamaged) return true
     if ([...this.history.transactions.values()].some((one) => one.restored !== null && one.zxid > zxid)) return true
     return [...this.members].some(
       ([server, other]) => other.database === null || other.database !== databaseOf(server) || other.loadedZxid >= zxid,

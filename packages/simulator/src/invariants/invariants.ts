@@ -103,7 +103,8 @@ export class Invariants implements Probe {
     this.epochs.forget(server)
     if (change.origin === 'foreign') this.votes.strangers.add(server)
     this.disks.replaced(change, Math.max(lastDurable(this.parts.diskOf(server)), this.damage.heldBy(server)))
-    if (change.origin !== 'damaged') this.damage.diskReplaced(server)
+    if (change.origin === 'damaged') this.kept.reasons.damaged(server)
+    else this.damage.diskReplaced(server)
   }
 
   /** Fails if a server deletes a file with transactions while its disk is not full, unless purging may. */
