@@ -93,7 +93,7 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     const trio = await Trio.start({ tickTime: '500' })
     const paths: string[] = []
     await write(trio, paths)
-    const earlier = trio.nodes.map(({ disk }) => disk.disk.clone())
+    const earlier = new Map(trio.nodes.map(({ id, disk }) => [id, disk.disk.clone()]))
     for (let count = random.between(1, 3); count > 0; count--) {
       const ids = random.pick([[1], [2], [3], [1, 2, 3]])
       for (const id of ids) trio.node(id).killProcess()
@@ -114,7 +114,7 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     for (const id of [changedId, leaderId]) trio.node(id).killProcess()
     await trio.pass(50)
     const diskOf = (id: number): MemoryDisk => trio.node(id).disk.disk
-    change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier[changedId - 1], random })
+    change({ disk: diskOf(changedId), lagging: diskOf(laggingId), earlier: earlier.get(changedId) as MemoryDisk, random })
     if (random.isLikely(0.5)) await interruptHealing(trio, changedId, leaderId)
     trio.log.length = 0
 
