@@ -188,13 +188,15 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([, { sid, phase }]) => (sid === null || phase === 'broadcast' ? [] : [sid]))
   }
 
-  /** Whether the joining servers may yet establish the epoch. They cannot if all have promised, but too few of their disks count. */
+  /** Whether the joining servers may yet establish the epoch. They cannot if too few of their disks count. */
   get isQuorumJoining(): boolean {
     if (this.state === 'epoch') return false
     if (this.state === 'promises' && [...this.learners].every(([, { phase }]) => phase === 'quorum')) return false
     // A follower that waits for a slower one leaves after `syncLimit`, but its ACK of NEWLEADER still counts.
     const acknowledged = this.state === 'newLeader' ? this.quorum.acks : []
-    return this.configs.committed.containsQuorum(new Set([this.options.sid, ...acknowledged, ...this.synchronisingSids()]))
+    const joining = new Set([this.options.sid, ...acknowledged, ...this.synchronisingSids()])
+    const { committed } = this.configs
+    return committed.containsQuorum(joining) && this.disks.isConfirmed([committed], joining)
   }
 
   /**
@@ -414,12 +416,16 @@ export class Leader<Link extends object> {
     learner.sid = sid
     learner.isObserver = isObserver
     learner.phase = 'epoch'
-    if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
-    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
+    const promise = epochOf(zxid)
+    // No restore skips further. So the number is wrong, and must not use up the epochs. The learner leaves when it is told the epoch.
+    const isPossible = promise <= this.options.acceptedEpoch + ADOPTED_EPOCH_MAX
+    if (this.state === 'epoch') {
+      if (isPossible) this.considerEpoch(sid, promise)
+    } else if (this.isBound(sid, promise) && !this.isOutsider(sid, adoptedEpoch) && isPossible) {
       this.resign(
-        `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
-        // An outsider's epoch must not be overtaken, and a wrong number must not use up the epochs.
-        adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
+        `server ${sid} has promised epoch ${promise} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
+        // An outsider's epoch must not be overtaken.
+        adoptedEpoch > this.proposedEpoch ? 0 : promise,
       )
     } else this.tellEpoch(link, learner)
   }
@@ -430,7 +436,7 @@ export class Leader<Link extends object> {
    * connected.
    */
   private isBound(sid: number, acceptedEpoch: number): boolean {
-    return acceptedEpoch > this.proposedEpoch && acceptedEpoch < EPOCH_MAX && this.configs.committed.voters.has(sid)
+    return acceptedEpoch > this.proposedEpoch && this.configs.committed.voters.has(sid)
   }
 
   /**

@@ -240,6 +240,7 @@ test('a disk that is new since the promises does not complete the quorum for NEW
 
   bench.ack(two, 2, 0)
   expect(bench.leader.phase).toBe('newLeader')
+  expect(bench.leader.isQuorumJoining).toBe(false)
   bench.join(3)
   expect(bench.leader.phase).toBe('leading')
 })
@@ -337,16 +338,26 @@ test('the leader resigns if a voter has promised a later epoch, so that a new ep
   expect(bench.leader.phase).toBe('over')
 })
 
-test.each([
-  [2 ** 21 - 2, /^resign/],
-  [2 ** 21 - 1, /^s3 leaderInfo/],
-])('a promise of epoch %i does not use up the epochs', (epoch, reaction) => {
+test.each([2 ** 20 + 2, 2 ** 21 - 2, 2 ** 21 - 1])(
+  'a promise of epoch %i is ignored, whether it comes early or late',
+  (epoch) => {
+    const bench = new Bench()
+    bench.greet(3, epoch)
+    expect(bench.leader.phase).toBe('epoch')
+    bench.lead(2)
+
+    bench.greet(3, epoch)
+
+    expect([bench.leader.phase, bench.leader.epoch]).toEqual(['leading', 2])
+  },
+)
+
+test('a promise as far ahead as a restore can skip counts', () => {
   const bench = new Bench()
-  bench.lead(2)
 
-  bench.greet(3, epoch)
+  bench.greet(3, 2 ** 20 + 1)
 
-  expect(bench.take()).toEqual([expect.stringMatching(reaction)])
+  expect(bench.leader.epoch).toBe(2 ** 20 + 2)
 })
 
 test('I21: the leader does not resign for an observer with a later epoch, or for a voter that has promised the same epoch', () => {
