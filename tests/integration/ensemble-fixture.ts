@@ -15,6 +15,8 @@ import { HOST, ServerFixture } from './server-fixture.ts'
 
 /** Not shorter, because each poll opens a connection. */
 const POLL_MS = 10
+/** A timeout shows this many of each server's last log lines. */
+const SHOWN_LINES = 12
 
 const DEFAULTS: Properties = { tickTime: 500, initLimit: 20, syncLimit: 10 }
 
@@ -168,7 +170,9 @@ export class EnsembleFixture implements AsyncDisposable {
 
   /** Polls `ask` until it returns a non-null value. */
   eventually<T>(what: string, ask: () => Promise<T | null>): Promise<T> {
-    return eventually(ask, () => `timed out waiting until ${what}`, PATIENCE_MS, POLL_MS)
+    const logs = (): string[] => this.ids.flatMap((id) => [`--- server ${id}`, ...this.logger(id).lines.slice(-SHOWN_LINES)])
+    const describe = (): string => [`timed out waiting until ${what}`, ...logs(), '--- gave up'].join('\n')
+    return eventually(ask, describe, PATIENCE_MS, POLL_MS)
   }
 
   connect(id: number, options: RawClientOptions = {}): Promise<RawClient> {
