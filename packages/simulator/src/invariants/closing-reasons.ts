@@ -45,8 +45,6 @@ export class ConnectionFacts {
 
 class MemberFacts {
   isServing = false
-  /** It cannot truncate damaged files, and takes a snapshot instead. */
-  wasDamaged = false
   adoptedEpoch = 0
   servedEpoch = 0
   /** The times at which it lost a leader under which it served. */
@@ -59,6 +57,8 @@ class MemberFacts {
 }
 
 export class ClosingReasons {
+  /** A member cannot truncate damaged files, and takes a snapshot instead. */
+  wasDamaged: (server: string) => boolean = () => false
   private readonly world: World
   private readonly scenario: Scenario
   private readonly history: ReplicatedHistory
@@ -90,10 +90,6 @@ export class ClosingReasons {
     member.isServing = true
     member.servedEpoch = epoch
     member.adoptedEpoch = epoch
-  }
-
-  damaged(server: string): void {
-    this.member(server).wasDamaged = true
   }
 
   started(server: string): void {
@@ -152,7 +148,7 @@ export class ClosingReasons {
       case 'replaced':
         // An observer without a log loads its disk again when it becomes a voter.
         if (isReconfigEnabled && settings.areObserversUnlogged === true) return !member.isServing
-        return !member.isServing && (this.mayNeedSnapshot(member) || (mayHaveMaster && this.isAhead(member)))
+        return !member.isServing && (this.mayNeedSnapshot(machine.name) || (mayHaveMaster && this.isAhead(member)))
       default:
         return false
     }
@@ -211,9 +207,9 @@ export class ClosingReasons {
   }
 
   /** Unless a snapshot is forced or files are damaged, some member must have loaded a tree that is at least as new as this member's. */
-  private mayNeedSnapshot({ database, wasDamaged }: MemberFacts): boolean {
-    const zxid = database?.lastTransactionZxid ?? 0
-    if (this.scenario.isSnapshotForced || wasDamaged) return true
+  private mayNeedSnapshot(name: string): boolean {
+    const zxid = this.member(name).database?.lastTransactionZxid ?? 0
+    if (this.scenario.isSnapshotForced || this.wasDamaged(name)) return true
     if ([...this.history.transactions.values()].some((one) => one.restored !== null && one.zxid > zxid)) return true
     return [...this.members].some(
       ([server, other]) => other.database === null || other.database !== databaseOf(server) || other.loadedZxid >= zxid,

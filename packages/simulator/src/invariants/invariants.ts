@@ -77,6 +77,7 @@ export class Invariants implements Probe {
     this.readable = new ReadableProposals(parts.requestBytesMax)
     this.disks = new DiskLedger({ ...parts, history: this.history })
     this.damage = new DamageWatch(this.history, parts.diskOf)
+    this.kept.reasons.wasDamaged = (server) => this.damage.wasDamaged(server)
     this.history.onCommitted = (transaction) => {
       this.keeper.committing(transaction)
       this.nodes.committed(transaction)
@@ -103,8 +104,7 @@ export class Invariants implements Probe {
     this.epochs.forget(server)
     if (change.origin === 'foreign') this.votes.strangers.add(server)
     this.disks.replaced(change, Math.max(lastDurable(this.parts.diskOf(server)), this.damage.heldBy(server)))
-    if (change.origin === 'damaged') this.kept.reasons.damaged(server)
-    else this.damage.diskReplaced(server)
+    if (change.origin !== 'damaged') this.damage.diskReplaced(server)
   }
 
   /** Fails if a server deletes a file with transactions while its disk is not full, unless purging may. */

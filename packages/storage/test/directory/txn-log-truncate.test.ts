@@ -226,8 +226,9 @@ test('the last logged zxid comes from the entries of the newest file, or else fr
   expect(lastLoggedZxid(emptyDisk(), DIRECTORY, 1 << 20)).toBe(-1)
 })
 
-test('a snapshot is given up only if the older files have all its transactions, and always if they are whole and recorded', () => {
-  for (let seed = 1; seed <= 500; seed++) {
+test('a snapshot is given up only if the older files have all its transactions; whole, recorded logs of every epoch suffice', () => {
+  const firstSeed = Number(process.env['TSKEEPER_SEED'] ?? 1)
+  for (let seed = firstSeed; seed < firstSeed + 500; seed++) {
     const random = new SeededRandom(seed)
     const disk = emptyDisk()
     const logs: number[][] = []
