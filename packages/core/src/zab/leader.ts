@@ -10,7 +10,6 @@ import {
 import { isOwnEpoch } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
-import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
@@ -417,8 +416,8 @@ export class Leader<Link extends object> {
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     const promise = epochOf(zxid)
-    // No restore skips further. So the number is wrong, and must not use up the epochs. The learner leaves when it is told the epoch.
-    const isPossible = promise <= this.options.acceptedEpoch + ADOPTED_EPOCH_MAX
+    // A restore skips at most half of the epochs. A number that leaves less than a quarter of the remaining ones is wrong.
+    const isPossible = EPOCH_MAX - promise >= (EPOCH_MAX - this.options.acceptedEpoch) / 4
     if (this.state === 'epoch') {
       if (isPossible) this.considerEpoch(sid, promise)
     } else if (this.isBound(sid, promise) && !this.isOutsider(sid, adoptedEpoch) && isPossible) {
