@@ -103,6 +103,7 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     const { leaderId } = trio
     const [one, other] = trio.followerIds
     const [changedId, laggingId] = random.isLikely(0.5) ? [one, other] : [other, one]
+    if (seed % 2 === 1) trio.node(changedId).machine.wallOffsetMs = -10_000
     if (random.isLikely(0.7)) {
       // Its newest log then begins later than that of the changed member.
       trio.node(laggingId).killProcess()
@@ -127,4 +128,25 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     for (const { id } of trio.nodes) await expectNodes(trio, id, paths)
     expect(trio.log.filter((line) => line.startsWith('LEADING in epoch')).length).toBeLessThanOrEqual(3)
   })
+})
+
+test('members with the shorter logs of another installation wait until their records are deleted', async () => {
+  const [trio, other] = [await Trio.start({ tickTime: '500' }), await Trio.start({ tickTime: '500' })]
+  const paths: string[] = []
+  for (let count = 0; count < 3; count++) await write(trio, paths)
+  await other.pass(trio.world.nowMs + 1000)
+  await write(other, paths)
+  for (const node of trio.nodes) node.killProcess()
+  await trio.pass(5000)
+
+  for (const { disk } of trio.nodes) replace(disk.disk, other.node(1).disk.disk, /^(log|snapshot)\./)
+  await start(trio, 1, 2, 3)
+  expect(trio.nodes.filter(({ id }) => serves(trio, id))).toHaveLength(0)
+  for (const node of trio.nodes) {
+    node.killProcess()
+    node.disk.disk.damage(`${DATA}/diskRecord`, null)
+  }
+  await start(trio, 1, 2, 3)
+
+  for (const { id } of trio.nodes) await expectNodes(trio, id, paths.slice(-1))
 })

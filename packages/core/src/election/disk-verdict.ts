@@ -50,7 +50,8 @@ export interface DiskTraces {
  * `acceptedEpoch`, a log that begins in a later epoch stands for the promise. A name alone does not: a copy may have broken off.
  *
  * The second sign does not count for a member that is still in its recorded epoch: that leader gives up nothing that it has
- * sent. Such a log is a copy from another member, which may lag.
+ * sent. Such a log is a copy from another member, which may lag. Its time cannot show another installation: clocks differ, and a
+ * paused leader can begin a log long after it was replaced.
  */
 export function recordInForce(copies: readonly DiskRecord[], traces: DiskTraces): DiskRecord | null {
   const { isMember = false, acceptedEpoch, newestLog } = traces
