@@ -416,11 +416,11 @@ export class Leader<Link extends object> {
     learner.isObserver = isObserver
     learner.phase = 'epoch'
     const promise = epochOf(zxid)
-    // A restore skips at most half of the epochs. A number that leaves less than a quarter of the remaining ones is wrong.
-    const isPossible = EPOCH_MAX - promise >= (EPOCH_MAX - this.options.acceptedEpoch) / 4
+    // No leader can exceed the last epoch, so the others must go on without a learner that has promised it.
+    const canExceed = promise < EPOCH_MAX
     if (this.state === 'epoch') {
-      if (isPossible) this.considerEpoch(sid, promise)
-    } else if (this.isBound(sid, promise) && !this.isOutsider(sid, adoptedEpoch) && isPossible) {
+      if (canExceed) this.considerEpoch(sid, promise)
+    } else if (this.isBound(sid, promise) && !this.isOutsider(sid, adoptedEpoch) && canExceed) {
       this.resign(
         `server ${sid} has promised epoch ${promise} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
         // An outsider's epoch must not be overtaken.

@@ -338,7 +338,7 @@ test('the leader resigns if a voter has promised a later epoch, so that a new ep
   expect(bench.leader.phase).toBe('over')
 })
 
-test.each([1_600_000, 2 ** 21 - 2, 2 ** 21 - 1])('a promise of epoch %i is ignored, whether it comes early or late', (epoch) => {
+test.each([2 ** 21 - 1, 2 ** 21])('a promise of epoch %i is ignored, whether it comes early or late', (epoch) => {
   const bench = new Bench()
   bench.greet(3, epoch)
   expect(bench.leader.phase).toBe('epoch')
@@ -347,14 +347,6 @@ test.each([1_600_000, 2 ** 21 - 2, 2 ** 21 - 1])('a promise of epoch %i is ignor
   bench.greet(3, epoch)
 
   expect([bench.leader.phase, bench.leader.epoch]).toEqual(['leading', 2])
-})
-
-test('a wrong promise is also ignored after the longest skip', () => {
-  const bench = new Bench({ acceptedEpoch: 2 ** 20 + 1 })
-
-  bench.greet(3, 2 ** 21 - 2)
-
-  expect(bench.leader.phase).toBe('epoch')
 })
 
 test('a promise as far ahead as a restore can skip counts', () => {
