@@ -27,7 +27,7 @@ function pathsOn(disk: MemoryDisk, names: RegExp): string[] {
   return disk.list(DATA).flatMap((name) => (names.test(name) ? `${DATA}/${name}` : []))
 }
 
-function spoil({ disk, random }: Scene, names: RegExp): void {
+function spoil({ disk, random }: Pick<Scene, 'disk' | 'random'>, names: RegExp): void {
   for (const path of pathsOn(disk, names))
     disk.damage(path, random.pick([new Uint8Array(0), new Uint8Array(disk.size(path)), random.bytes(100)]))
 }
@@ -149,4 +149,26 @@ test('members with the shorter logs of another installation wait until their rec
   await start(trio, 1, 2, 3)
 
   for (const { id } of trio.nodes) await expectNodes(trio, id, paths.slice(-1))
+})
+
+const UNREADABLE = ['accepted', 'current', 'diskRecord', 'accepted|diskRecord', 'current|diskRecord']
+
+test.each(UNREADABLE)('a log from a later epoch than the member knows is refused, although %s is unreadable', async (names) => {
+  const trio = await Trio.start({ tickTime: '500' })
+  const paths: string[] = []
+  await write(trio, paths)
+  trio.node(1).killProcess()
+  await write(trio, paths)
+  for (const id of [2, 3]) trio.node(id).killProcess()
+  await start(trio, 2, 3)
+  await write(trio, paths)
+  const { disk } = trio.node(1).disk
+  replace(disk, trio.node(2).disk.disk, /^log\.[^1]/)
+  spoil({ disk, random: new SeededRandom(FIRST_SEED) }, new RegExp(names))
+
+  trio.world.after(0, () => trio.node(1).start())
+  await trio.pass(6000)
+
+  expect(trio.nodes.map(({ id }) => serves(trio, id))).toEqual([false, true, true])
+  await expectNodes(trio, 2, paths)
 })

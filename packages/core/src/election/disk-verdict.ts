@@ -92,7 +92,7 @@ export interface EpochVerdict extends Epochs {
   readonly areLost: boolean
 }
 
-/** Returns null if there is no record and no sign of damage. `logEpoch` is the epoch in which the loaded data end. */
+/** Returns null if the files must stay as they are. `logEpoch` is the epoch in which the loaded data end. */
 export function judgeEpochs(
   record: Epochs | null,
   accepted: FoundEpoch,
@@ -107,6 +107,9 @@ export function judgeEpochs(
   const isPromiseLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
   const areLost = isPromiseLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
   if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
+  // A log beyond all readable epochs comes from another server, and may follow a gap. The start must refuse it.
+  const hasNumber = typeof accepted === 'number' || typeof current === 'number'
+  if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
   // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. As a promise it is safe.
   const heldEpoch = Math.max(currentEpoch, logEpoch, 1)
   const usedEpoch = numberIn(current) < ADOPTED_EPOCH_MAX ? numberIn(current) : 0

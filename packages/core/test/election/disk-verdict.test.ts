@@ -84,6 +84,8 @@ test.each<[string, DiskRecord | null, FoundEpoch, FoundEpoch, number, [number, n
   ['an adoption that the record has missed, without its promise', RECORD, 'missing', 3, 2, [3, 2, true]],
   ['data that the record has missed, with a damaged promise', RECORD, 'damaged', 'damaged', 3, [3, 3, true]],
   ['a damaged adoption without a record', null, 5, 'damaged', 3, [5, 3, true]],
+  ['a log beyond the adoption, with a damaged promise', null, 'damaged', 1, 3, null],
+  ['a log beyond the promise, with a damaged adoption', null, 1, 'damaged', 3, null],
   ['a disk on which all is damaged', null, 'damaged', 'damaged', 0, [1, 1, true]],
 ])('the epochs of %s', (_, record, accepted, current, logEpoch, expected) => {
   const verdict = judgeEpochs(record, accepted, current, logEpoch)
