@@ -308,7 +308,9 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { unloggedEpoch } = this
     const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.parts.config.hasKeeperExtensions, unloggedEpoch }
     const aclInherit = this.parts.config.inheritingPaths.join()
-    const historyId = this.phase.name === 'serving' ? this.lineage.id : 0
+    // An archive must wait until this server serves. A voter needs the id before, to store it with the history that it adopts.
+    const isVoter = this.leader.committed.voters.has(this.leader.sidOf(link) ?? -1)
+    const historyId = isVoter || this.phase.name === 'serving' ? this.lineage.id : 0
     writeLeaderInfo(link.out, zxid, { readableBytes: TRUSTED_LENGTH_MAX, lastTransaction, aclInherit, historyId, ...features })
     link.flushLater()
   }
