@@ -76,7 +76,7 @@ export class Member implements RoleHost {
     this.logger = logger
     this.disk = disk
     if (disk.loss !== null && disk.isApproved) disk.acceptLoss()
-    this.replica = new Replica(disk, shared.settings.windowEntries)
+    this.replica = new Replica(disk, shared.settings.windowEntries, shared.ledger)
     this.searchPause = new SearchPause(this.config, runtime.random)
     this.membership = this.makeMembership()
     const standAgain = (): void => this.election.standForElection(this.votedZxid, this.votedEpoch)

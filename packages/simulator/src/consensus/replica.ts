@@ -1,7 +1,7 @@
 import { CommittedWindow, fingerprintOf, type OwnLineageView, type OwnTransaction } from '@tskeeper/core'
 import type { TransactionMark } from '@tskeeper/protocol/server'
 import { type Disk, EMPTY, type Transaction } from './history.ts'
-import { check } from './ledger.ts'
+import { check, type Ledger } from './ledger.ts'
 
 /** A little more than a transaction, so that a small window also sends small pieces. */
 const WINDOW_BYTES_PER_ENTRY = 64
@@ -14,8 +14,10 @@ export class Replica implements OwnLineageView {
   /** The first zxid of the last epoch that this process has led. */
   epochZxid = 0
   private readonly disk: Disk
+  private readonly ledger: Ledger
 
-  constructor(disk: Disk, windowEntries: number) {
+  constructor(disk: Disk, windowEntries: number, ledger: Ledger) {
+    this.ledger = ledger
     this.disk = disk
     this.window = new CommittedWindow(windowEntries, windowEntries * WINDOW_BYTES_PER_ENTRY)
     this.reload()
@@ -53,15 +55,20 @@ export class Replica implements OwnLineageView {
   }
 
   log(transaction: Transaction): void {
-    check(transaction.previous === this.disk.last, 'I4', 'a transaction must be logged right after its predecessor')
+    check(this.continues(transaction, this.disk.last), 'I4', 'a transaction must be logged right after its predecessor')
     this.disk.log.push(transaction)
     this.disk.unsyncedCount++
   }
 
   apply(transaction: Transaction): void {
-    check(transaction.previous === this.tree, 'I4', 'a transaction must be applied right after its predecessor')
+    check(this.continues(transaction, this.tree), 'I4', 'a transaction must be applied right after its predecessor')
     this.tree = transaction
     this.window.commit(transaction.zxid)
+  }
+
+  /** A quorum of older disks uses zxids again. A snapshot without its log has no fingerprint that would show that. */
+  private continues({ previous }: Transaction, last: Transaction): boolean {
+    return previous === last || (this.ledger.isVoid && previous?.zxid === last.zxid && !this.disk.log.includes(last))
   }
 
   /** Returns false if the snapshot has later transactions. */

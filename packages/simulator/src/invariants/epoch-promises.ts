@@ -8,12 +8,15 @@ const DIRECTORY = '/data/version-2'
 export type EpochFile = 'acceptedEpoch' | 'currentEpoch'
 
 export class EpochPromises {
+  /** The last epoch that each server has promised during the run, with its present disk. */
+  readonly lastPromises: Map<string, number> = new Map()
   private readonly accepted = new Map<string, number>()
   private readonly current = new Map<string, number>()
 
   /** The server is about to promise that it follows no leader of an epoch before `epoch`. */
   promised(server: string, disk: MemoryDisk, epoch: number): void {
     this.look(server, disk)
+    this.lastPromises.set(server, epoch)
     const accepted = this.accepted.get(server) ?? 0
     if (accepted !== epoch) {
       throw new Violation(
@@ -37,6 +40,7 @@ export class EpochPromises {
 
   /** The server has a new disk, so its earlier promises no longer count. */
   forget(server: string): void {
+    this.lastPromises.delete(server)
     this.accepted.delete(server)
     this.current.delete(server)
   }

@@ -299,10 +299,13 @@ export class Invariants implements Probe {
     this.parts.note(server, `its role ends: ${reason}`)
     this.readable.ended(server)
     this.kept.reasons.roleEnded(server)
-    const [, id, epoch] = /^server ([0-9]+) has promised epoch .* cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
+    const [, id, promise, epoch] =
+      /^server ([0-9]+) has promised epoch ([0-9]+) and cannot follow in epoch ([0-9]+)/.exec(reason) ?? []
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
     const isSettled = this.parts.nowMs() - this.establishedMs >= SETTLED_MS
     if (!isSettled || !this.disks.isForeign(`server ${id}`) || this.history.leaderOf(Number(epoch)) !== server) return
+    // That promise went to a winner in this ensemble, so a quorum has left this leader.
+    if (this.epochs.lastPromises.get(`server ${id}`) === Number(promise)) return
     this.fail(
       new Violation('foreign histories stay outside', `${server} resigns in favour of server ${id}, which has a foreign history`),
     )

@@ -52,6 +52,12 @@ test('an operator can accept a loss although each search ends within a second', 
   expect(lines.join()).toMatch(/OPERATOR accepts the losses.*establishes/)
 })
 
+test('a schedule goes on after the only voter has used zxids again with an older disk', () => {
+  const { ensemble, failure } = runSchedule(18900)
+
+  expect([failure, ensemble.ledger.isVoid]).toEqual([null, true])
+})
+
 test('a seed always gives the same schedule, with or without a transcript', () => {
   const lines: string[] = []
   const { world } = runSchedule(7, { print: (line) => lines.push(line) }).ensemble
