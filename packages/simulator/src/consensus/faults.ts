@@ -184,6 +184,7 @@ function replaceDisk({ ensemble, server }: Strike, disk: Disk, isHarmless = fals
   if (!isHarmless && !isTolerated(new Set([...ledger.doubtful, server.id]), ensemble.quorums)) {
     if (!settings.features.has('disaster')) return null
     ledger.isVoid = true
+    ledger.mayReuseZxids = true
   }
   ensemble.tell?.(`${server.id} gets a disk of epoch ${disk.currentEpoch}${ledger.isVoid ? ', beyond the guarantees' : ''}`)
   server.mount(disk)

@@ -16,6 +16,8 @@ export class Ledger {
   commitCount = 0
   /** The guarantees no longer apply, because too many disks were lost or an operator has accepted a loss. */
   isVoid = false
+  /** Too many disks were replaced, so a leader may use an epoch again. */
+  mayReuseZxids = false
   /** The servers that have not served with their present disks. */
   readonly doubtful: Set<number> = new Set()
   /** The history with which each established epoch began. */

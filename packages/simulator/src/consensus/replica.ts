@@ -66,9 +66,9 @@ export class Replica implements OwnLineageView {
     this.window.commit(transaction.zxid)
   }
 
-  /** A quorum of older disks uses zxids again. A snapshot without its log has no fingerprint that would show that. */
+  /** A snapshot without its log has no fingerprint that would show a reused zxid. */
   private continues({ previous }: Transaction, last: Transaction): boolean {
-    return previous === last || (this.ledger.isVoid && previous?.zxid === last.zxid && !this.disk.log.includes(last))
+    return previous === last || (this.ledger.mayReuseZxids && previous?.zxid === last.zxid && !this.disk.log.includes(last))
   }
 
   /** Returns false if the snapshot has later transactions. */

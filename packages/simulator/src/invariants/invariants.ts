@@ -304,7 +304,7 @@ export class Invariants implements Probe {
     // Yielding is allowed for a leader without a quorum, and for a new leader that may not have heard from the other members yet.
     const isSettled = this.parts.nowMs() - this.establishedMs >= SETTLED_MS
     if (!isSettled || !this.disks.isForeign(`server ${id}`) || this.history.leaderOf(Number(epoch)) !== server) return
-    // That promise went to a winner in this ensemble, so a quorum has left this leader.
+    // That promise went to a winner in this ensemble, which may be the other members' next leader.
     if (this.epochs.lastPromises.get(`server ${id}`) === Number(promise)) return
     this.fail(
       new Violation('foreign histories stay outside', `${server} resigns in favour of server ${id}, which has a foreign history`),

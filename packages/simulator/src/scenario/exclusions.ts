@@ -118,6 +118,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   [['hierarchy'], ['lasting'], 'a healthy quorum keeps electing a voter that cannot reach a quorum itself'],
 
   // Limits of the simulator.
+  [['lasting'], ['short-epochs'], 'the writes that wait for a bare quorum can use up each tiny epoch before a follower serves'],
   [['standalone'], ['restore'], 'only a leader reports its restores to the invariants'],
   [
     ['growth', 'forgotten-logs', 'outdated-logs'],
