@@ -241,7 +241,7 @@ export interface Extension {
   readonly unloggedEpoch?: number | undefined
   /** The leader's `acl.inherit`; absent or empty if it has none. An observer master passes on its leader's. */
   readonly aclInherit?: string
-  /** The leader's history id; for observers, 0 until it serves. Absent from other senders, and before release 0.6.0. */
+  /** The leader's history id, or 0 without one. Observers get 0 until it serves. Absent from other senders, and before release 0.6.0. */
   readonly historyId?: number
 }
 

@@ -107,7 +107,7 @@ export function judgeEpochs(
   const isPromiseLost = typeof accepted !== 'number' && Math.max(logEpoch, numberIn(current)) > acceptedEpoch
   const areLost = isPromiseLost || (record === null && (accepted === 'damaged' || current === 'damaged'))
   if (!areLost) return record === null ? null : { acceptedEpoch, currentEpoch, areLost }
-  // A log beyond all readable epochs comes from another server, and may follow a gap. The start must refuse it.
+  // A log beyond all readable epochs may come from another server, and follow a gap. The start must refuse it.
   const hasNumber = typeof accepted === 'number' || typeof current === 'number'
   if (hasNumber && logEpoch > Math.max(acceptedEpoch, numberIn(current))) return null
   // Rule lost-logs-forget-epoch. The number in `currentEpoch` may be wrong, so it must win no election. As a promise it is safe.

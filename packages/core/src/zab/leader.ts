@@ -10,6 +10,7 @@ import {
 import { isOwnEpoch } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
+import { ADOPTED_EPOCH_MAX } from '../membership/reconfig.ts'
 import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
@@ -415,16 +416,12 @@ export class Leader<Link extends object> {
     learner.sid = sid
     learner.isObserver = isObserver
     learner.phase = 'epoch'
-    const promise = epochOf(zxid)
-    // No leader can exceed the last epoch, so the others must go on without a learner that has promised it.
-    const canExceed = promise < EPOCH_MAX
-    if (this.state === 'epoch') {
-      if (canExceed) this.considerEpoch(sid, promise)
-    } else if (this.isBound(sid, promise) && !this.isOutsider(sid, adoptedEpoch) && canExceed) {
+    if (this.state === 'epoch') this.considerEpoch(sid, epochOf(zxid))
+    else if (this.isBound(sid, epochOf(zxid)) && !this.isOutsider(sid, adoptedEpoch)) {
       this.resign(
-        `server ${sid} has promised epoch ${promise} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
-        // An outsider's epoch must not be overtaken.
-        adoptedEpoch > this.proposedEpoch ? 0 : promise,
+        `server ${sid} has promised epoch ${epochOf(zxid)} and cannot follow in epoch ${this.proposedEpoch}: a later one begins`,
+        // An outsider's epoch must not be overtaken. A number that is probably wrong is not remembered, so an operator can remove it.
+        adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
     } else this.tellEpoch(link, learner)
   }
@@ -435,7 +432,7 @@ export class Leader<Link extends object> {
    * connected.
    */
   private isBound(sid: number, acceptedEpoch: number): boolean {
-    return acceptedEpoch > this.proposedEpoch && this.configs.committed.voters.has(sid)
+    return acceptedEpoch > this.proposedEpoch && acceptedEpoch < EPOCH_MAX && this.configs.committed.voters.has(sid)
   }
 
   /**

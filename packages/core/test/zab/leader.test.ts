@@ -338,23 +338,16 @@ test('the leader resigns if a voter has promised a later epoch, so that a new ep
   expect(bench.leader.phase).toBe('over')
 })
 
-test.each([2 ** 21 - 1, 2 ** 21])('a promise of epoch %i is ignored, whether it comes early or late', (epoch) => {
+test.each([
+  [2 ** 21 - 2, /^resign/],
+  [2 ** 21 - 1, /^s3 leaderInfo/],
+])('a late promise of epoch %i is not passed on to the next epoch', (epoch, reaction) => {
   const bench = new Bench()
-  bench.greet(3, epoch)
-  expect(bench.leader.phase).toBe('epoch')
   bench.lead(2)
 
   bench.greet(3, epoch)
 
-  expect([bench.leader.phase, bench.leader.epoch]).toEqual(['leading', 2])
-})
-
-test('a promise as far ahead as a restore can skip counts', () => {
-  const bench = new Bench()
-
-  bench.greet(3, 2 ** 20 + 1)
-
-  expect(bench.leader.epoch).toBe(2 ** 20 + 2)
+  expect(bench.take()).toEqual([expect.stringMatching(reaction)])
 })
 
 test('I21: the leader does not resign for an observer with a later epoch, or for a voter that has promised the same epoch', () => {

@@ -65,7 +65,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private deafAtMs = Number.NEGATIVE_INFINITY
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
-  /** 0 unless the leader already served when it greeted this server. */
+  /** 0 unless the leader has told it in LEADERINFO. */
   private leadersHistoryId = 0
 
   constructor(parts: MasterSearchParts) {
