@@ -333,8 +333,23 @@ const [PORT_MIN, PORT_MAX] = portRange(process.env['TSKEEPER_TEST_PORTS'] ?? '12
 /** For the same reason each parallel worker has a part of the range. */
 const PARTS = process.env['VITEST_POOL_ID'] === undefined ? 1 : 20
 const OWN_COUNT = Math.floor((PORT_MAX - PORT_MIN) / PARTS)
-const OWN_MIN = PORT_MIN + (Number(process.env['VITEST_POOL_ID'] ?? 0) % PARTS) * OWN_COUNT
+const OWN_MIN = PARTS === 1 ? PORT_MIN : await claimPart(Number(process.env['VITEST_POOL_ID']))
 const given = new Set<number>()
+
+/**
+ * Vitest can give two running workers the same pool id. So a worker listens on the first port of its part until it ends, and returns
+ * that port. Workers share a part only if all are taken.
+ */
+async function claimPart(poolId: number): Promise<number> {
+  for (let step = 0; ; step++) {
+    const port = PORT_MIN + ((poolId + step) % PARTS) * OWN_COUNT
+    const isClaimed = await new Promise<boolean>((resolve) => {
+      const claim = createServer((socket) => socket.destroy()).unref()
+      claim.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true))
+    })
+    if (isClaimed || step === PARTS) return port
+  }
+}
 
 function portRange(text: string): readonly [number, number] {
   const [first = 0, last = 0] = (/^(\d+)-(\d+)$/.exec(text)?.slice(1) ?? []).map(Number)

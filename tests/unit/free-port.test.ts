@@ -26,3 +26,16 @@ test('concurrent callers get different ports', async () => {
   random.mockRestore()
   expect(new Set(await Promise.all(pending)).size).toBe(12)
 })
+
+test('two workers with the same pool id get different ports', async () => {
+  const random = vi.spyOn(Math, 'random').mockReturnValue(0)
+  const firstPort = async (): Promise<number> => {
+    vi.resetModules()
+    return (await import('../support/server-process.ts')).freePort()
+  }
+  vi.stubEnv('TSKEEPER_TEST_PORTS', '31100-31500')
+  const ports = [await firstPort(), await firstPort()]
+  vi.unstubAllEnvs()
+  random.mockRestore()
+  expect(new Set(ports).size).toBe(2)
+})
