@@ -9,6 +9,8 @@ import { text } from './transaction.ts'
 import { Violation } from './violation.ts'
 
 const RECORD_BYTES = 512
+/** The sealed sections after a snapshot's tree: the last zxid, and the digest before it. Older formats lack them. */
+const OPTIONAL_END_BYTES = [21, 21 + 33]
 
 interface DamagedFile {
   readonly before: Uint8Array
@@ -164,11 +166,19 @@ export class DamageWatch {
     })
   }
 
+  private isIntactSnapshot(server: string, path: string): boolean {
+    const damage = this.damageOf(server, path)
+    if (damage === null) return true
+    const { before, after } = damage
+    if (after === null || !text(after).endsWith('/')) return false
+    return OPTIONAL_END_BYTES.some((count) => Buffer.compare(after, before.subarray(0, -count)) === 0)
+  }
+
   /** The last transaction that an intact snapshot and the logs reach without a gap; -1 without such a snapshot. */
   private reachOf(server: string): number {
     const { history } = this
     const disk = this.diskOf(server).clone()
-    const snapshots = filesOn(disk).filter(({ path, isLog }) => !isLog && !this.isDamaged(server, path))
+    const snapshots = filesOn(disk).filter(({ path, isLog }) => !isLog && this.isIntactSnapshot(server, path))
     const logged = loggedZxids(disk)
     const follow = (at: number, zxid: number): number => (history.transactions.get(zxid)?.previous === at ? zxid : at)
     return Math.max(-1, ...snapshots.map(({ zxid }) => logged.reduce(follow, history.transactionAt(zxid))))
