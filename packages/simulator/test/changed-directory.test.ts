@@ -170,5 +170,6 @@ test.each(UNREADABLE)('a log from a later epoch than the member knows is refused
   await trio.pass(6000)
 
   expect(trio.nodes.map(({ id }) => serves(trio, id))).toEqual([false, true, true])
+  expect(trio.node(1).ending?.message).toMatch(/(not a number|different servers)\. Restore all files from one backup/)
   await expectNodes(trio, 2, paths)
 })
