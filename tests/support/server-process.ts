@@ -13,7 +13,7 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
-import { connect as connectSocket, createServer } from 'node:net'
+import { connect as connectSocket, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -343,11 +343,9 @@ const given = new Set<number>()
 async function claimPart(poolId: number): Promise<number> {
   for (let step = 0; ; step++) {
     const port = PORT_MIN + ((poolId + step) % PARTS) * OWN_COUNT
-    const isClaimed = await new Promise<boolean>((resolve) => {
-      const claim = createServer((socket) => socket.destroy()).unref()
-      claim.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true))
-    })
-    if (isClaimed || step === PARTS) return port
+    const claim = await listenOn(port)
+    claim?.unref()
+    if (claim !== null || step === PARTS) return port
   }
 }
 
@@ -358,11 +356,17 @@ function portRange(text: string): readonly [number, number] {
   return [first, last]
 }
 
-export function isFree(port: number): Promise<boolean> {
+export async function isFree(port: number): Promise<boolean> {
+  const probe = await listenOn(port)
+  if (probe !== null) await new Promise((resolve) => probe.close(resolve))
+  return probe !== null
+}
+
+/** Null if the port is taken. */
+function listenOn(port: number): Promise<Server | null> {
   return new Promise((resolve) => {
-    const probe = createServer()
-    probe.once('error', () => resolve(false))
-    probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(true)))
+    const server = createServer((socket) => socket.destroy())
+    server.once('error', () => resolve(null)).listen(port, '127.0.0.1', () => resolve(server))
   })
 }
 
