@@ -23,7 +23,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'initLimit',
       'integer',
-      'Time that a follower may take to connect to the leader, and to catch up without progress. A transfer may last longer as long as it makes progress.',
+      'Time that a follower may take to connect to the leader, and to catch up without progress. A transfer may last longer if, in this time, the link carries 512 KiB, two of the largest transactions and the send buffer of the socket.',
       {
         ...ensemble,
         defaultNote: 'none; required in an ensemble',
