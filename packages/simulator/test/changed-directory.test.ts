@@ -10,8 +10,8 @@ import { Trio } from './trio.ts'
 const DATA = '/data/version-2'
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
 const SEED_COUNT = Number(process.env['TSKEEPER_DIRECTORY_SEEDS'] ?? 3)
-/** A new promise with copied logs, and an unreadable log before an empty one. */
-const RARE_SEEDS = [6, 79]
+/** A new promise with copied logs, and an unreadable log before an empty one, with and without epoch files. */
+const RARE_SEEDS = [6, 16, 79]
 const SEEDS = [...new Set([...Array.from({ length: SEED_COUNT }, (_, index) => FIRST_SEED + index), ...RARE_SEEDS])]
 
 interface Scene {
@@ -44,6 +44,7 @@ const CHANGES: Readonly<Record<string, (scene: Scene) => void>> = {
     spoil(scene, scene.random.pick([/^accepted/, /^current/, /Epoch$/]))
     if (scene.random.isLikely(0.5)) spoil(scene, scene.random.pick([/^log/, /^snapshot/]))
   },
+  'the record and the logs have lost their content': (scene) => spoil(scene, /^(diskRecord|log)/),
   'the logs and snapshots come from the lagging member': ({ disk, lagging }) => replace(disk, lagging, /^(log|snapshot)\./),
   'the record is old, and the promise is unreadable'(scene) {
     replace(scene.disk, scene.earlier, /^diskRecord/)

@@ -144,7 +144,7 @@ export interface DiskFindings {
   readonly damage: string | null
   /** A sign that the logs are not those of the last run, or null. */
   readonly doubt: string | null
-  /** The last commit in the heartbeat file if no log is left, and otherwise 0. */
+  /** The last commit in the heartbeat file if no log has an entry, and otherwise 0. */
   readonly unloggedCommit: number
   /** The epochs of a member; 0 for a standalone server. */
   readonly acceptedEpoch: number

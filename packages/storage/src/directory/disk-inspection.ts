@@ -53,7 +53,7 @@ export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>
   const { disk, directories, member } = inspected
   const { snapshotDirectory, logDirectory } = directories
   const { snapshots, logs } = storedLineage(inspected)
-  const isCommitExpected = logs.length === 0 && snapshots.length > 0 && member?.isWithoutLog !== true
+  const isCommitExpected = newestLogOf(inspected) === null && snapshots.length > 0 && member?.isWithoutLog !== true
   const commit = isCommitExpected ? (readHeartbeat({ disk, logDirectory })?.committedZxid ?? 0) : 0
   const epochIn = (name: string): number => (member === null ? 0 : (peekEpochFile(disk, snapshotDirectory, name) ?? 0))
   return {
