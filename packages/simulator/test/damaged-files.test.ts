@@ -61,6 +61,28 @@ test('a member still checks the content of its log after a truncation', async ()
   expect(disk.exists(path)).toBe(false)
 })
 
+test.each(['true', 'false'].flatMap((keepConnections) => [1, 499, 700].map((count) => ({ keepConnections, count }))))(
+  'a leader without a quorum and its log leads again with $count uncommitted writes (keepConnections=$keepConnections)',
+  async ({ keepConnections, count }) => {
+    const trio = await Trio.start({ tickTime: '500', globalOutstandingLimit: '4000', keepConnections })
+    const { old } = await trio.openSession(3)
+    for (const id of [1, 2]) trio.network.cut(serverAddress(3), serverAddress(id))
+    old.send(...Array.from({ length: count }, (_, index) => create(index, `/${index}`)))
+    await trio.pass(100)
+    for (const id of [1, 2]) trio.node(id).crash()
+    trio.node(3).disk.disk.damage(`${DATA}/log.100000001`, null)
+    await trio.pass(5000)
+
+    trio.network.mendAll()
+    trio.world.after(0, () => trio.node(1).start())
+    await allServe(trio, 1, 3)
+
+    const reader = trio.connect(1, 0n, exists(1, `/${count - 1}`))
+    await trio.until(() => reader.replies.length === 1 && trio.log.includes('The disk has all data again'))
+    expect(reader.replies[0]?.err).toBe(ErrorCode.OK)
+  },
+)
+
 /** Stops the member, changes its files, and waits until it serves again. */
 async function restart(trio: Trio, id: number, change: (disk: MemoryDisk) => void): Promise<void> {
   const node = trio.node(id)

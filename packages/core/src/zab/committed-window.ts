@@ -72,7 +72,7 @@ export class CommittedWindow {
     return this.committed
   }
 
-  /** How many of the entries, from the oldest on, are there only because the window is extended. */
+  /** How many of the entries, from the oldest on, are there only because the window is extended, or the tree lacks them. */
   get extraCount(): number {
     return Math.max(0, this.committed - this.entriesMax)
   }
@@ -127,11 +127,18 @@ export class CommittedWindow {
     this.bytesUntilReview -= end - start
   }
 
-  /** From now on all transactions up to `zxid` are committed. */
-  commit(zxid: number): void {
+  /**
+   * From now on all transactions up to `zxid` are committed. Those after `appliedZxid` stay, because a snapshot of the tree lacks
+   * them, and the log may be damaged.
+   */
+  commit(zxid: number, appliedZxid: number = zxid): void {
     while (this.committed < this.count && this.zxidAt(this.committed) <= zxid) this.committed++
+    while (this.isOverfull() && this.zxidAt(0) <= appliedZxid) this.evictOldest()
+  }
+
+  private isOverfull(): boolean {
     const entriesMax = this.isExtended ? Math.max(this.entriesMax, EXTENDED_ENTRIES_MAX) : this.entriesMax
-    while (this.committed > entriesMax || (this.byteCount > this.limitBytes && this.committed > 1)) this.evictOldest()
+    return this.committed > entriesMax || (this.byteCount > this.limitBytes && this.committed > 1)
   }
 
   /** Drops all transactions after `zxid`, because the log was truncated there or they never reached it. */

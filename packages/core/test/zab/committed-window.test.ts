@@ -36,6 +36,18 @@ test('uncommitted proposals are never evicted', () => {
   expect(window.bytes).toBe(30_000)
 })
 
+test('committed transactions stay until the tree has them, whatever the limits', () => {
+  const window = new CommittedWindow(2, 50)
+  fill(window, 1, 20)
+
+  window.commit(Number.POSITIVE_INFINITY, zxidOf(1, 3))
+  expect([window.lastEvicted, window.committedCount]).toEqual([zxidOf(1, 3), 17])
+  window.commit(zxidOf(1, 5))
+  expect(window.lastEvicted).toBe(zxidOf(1, 5))
+  window.commit(zxidOf(1, 20))
+  expect(window.size).toBe(2)
+})
+
 test('the byte limit takes precedence over the entry count', () => {
   const window = new CommittedWindow(500, 1000)
   fill(window, 1, 20, 100)

@@ -296,7 +296,7 @@ export class Replica {
     this.unapplied = unapplied
     this.extendWindow()
     this.window.truncate(this.lastZxid)
-    this.window.commit(Number.POSITIVE_INFINITY)
+    this.window.commit(Number.POSITIVE_INFINITY, this.database.lastZxid)
   }
 
   /**

@@ -314,7 +314,7 @@ export class Member implements RoleHost {
     disk.unsyncedCount = 0
     check(contains(disk.last, replica.tree), 'I10', 'the tree must be a prefix of the history on disk')
     replica.window.truncate(disk.last.zxid)
-    replica.window.commit(Number.POSITIVE_INFINITY)
+    replica.window.commit(Number.POSITIVE_INFINITY, replica.tree.zxid)
     this.restartElection()
     const { machine } = this.election
     if (this.skipsElection && !machine.isOutcomeOvertaken && disk.loss === null) {

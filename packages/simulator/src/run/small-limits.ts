@@ -67,11 +67,10 @@ export function shrinkRecentPages(): () => void {
 export function shrinkWindow(length: number): () => void {
   return insteadOf(
     CommittedWindow,
-    'commit',
+    'isOverfull',
     (own) =>
-      function (this: { readonly committedCount: number; evictOldest(): void }, ...args: unknown[]): void {
-        own.apply(this, args)
-        while (this.committedCount > length) this.evictOldest()
+      function (this: CommittedWindow): unknown {
+        return own.call(this) || this.committedCount > length
       },
   )
 }
