@@ -50,6 +50,8 @@ async function fuzz(context: FaultContext): Promise<string> {
   const framesWanted = context.rounds ?? (context.size === 'quick' ? 15_000 : 100_000)
   const server = await startServer({
     target: context.target,
+    // Under load V8 enlarges the young generation by tens of megabytes, which would look like a leak.
+    environment: { NODE_OPTIONS: '--max-semi-space-size=4' },
     config: {
       tickTime: TICK_MS,
       maxSessionTimeout: SESSION_TIMEOUT_MAX_MS,
