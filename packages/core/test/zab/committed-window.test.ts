@@ -141,6 +141,7 @@ const change = fc.oneof(
   fc.record({ kind: fc.constant('append' as const), amount: fc.integer({ min: 1, max: 900 }) }),
   fc.record({ kind: fc.constant('epoch' as const), amount: fc.constant(1) }),
   fc.record({ kind: fc.constant('commit' as const), amount: fc.integer({ min: 0, max: 900 }) }),
+  fc.record({ kind: fc.constant('commit-unapplied' as const), amount: fc.integer({ min: 0, max: 900 }) }),
   fc.record({ kind: fc.constant('truncate' as const), amount: fc.integer({ min: 0, max: 60 }) }),
 )
 
@@ -166,6 +167,13 @@ class PlainWindow {
       this.committed--
     }
     return zxid
+  }
+
+  /** Commits everything while the tree lacks the last `amount` entries. Returns the tree's zxid. */
+  commitUnapplied(amount: number, entriesMax: number): number {
+    const appliedZxid = this.entries.at(-amount - 1)?.zxid ?? 0
+    this.commit(this.entries.length, Math.max(entriesMax, amount))
+    return appliedZxid
   }
 
   truncate(amount: number): number {
@@ -194,6 +202,7 @@ test('the window holds the same entries as the naive model', () => {
           plain.epoch++
           plain.counter = 0
         } else if (kind === 'commit') window.commit(plain.commit(amount, 500))
+        else if (kind === 'commit-unapplied') window.commit(Number.POSITIVE_INFINITY, plain.commitUnapplied(amount, 500))
         else if (plain.entries.length > 0) window.truncate(plain.truncate(amount))
 
         expect(window.size).toBe(plain.entries.length)
