@@ -23,7 +23,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'initLimit',
       'integer',
-      'Time that a follower may take to connect to the leader, and to catch up without progress. A transfer may last longer if, in this time, the link carries 512 KiB, two of the largest transactions and the send buffer of the socket.',
+      'Time that a follower may take to connect to the leader, and to catch up without progress. A transfer may last longer, except on a [very slow link](sizing.md#limits-to-set).',
       {
         ...ensemble,
         defaultNote: 'none; required in an ensemble',
