@@ -110,6 +110,11 @@ export class RequestReader {
 
   /** Handles buffered requests if the connection may proceed. `ended` is a pause reason that no longer applies. */
   continue(connection: ClientConnection, ended: PauseReason | 0 = 0): void {
+    if (connection.isHandlingInput) {
+      // The running loop continues by itself. A second one would handle its requests again.
+      connection.pause.remove(ended)
+      return
+    }
     // Handling input counts as hearing the client, which would prolong the wait of a frozen one without a limit.
     const isHeld = ended !== PauseReason.WRITE_BUDGET && connection.pause.has(PauseReason.WRITE_BUDGET)
     const mayHandle = connection.input.size > 0 && !isHeld && this.mayHandle(connection)
@@ -196,9 +201,13 @@ export class RequestReader {
 
   private handleInput(connection: ClientConnection): void {
     const { input } = connection
+    connection.isHandlingInput = true
     // Nothing appends to the input during the call, since only the socket does so.
     input.start = this.handleFrames(connection, input.bytes, input.view, input.start, input.limit)
+    connection.isHandlingInput = false
     if (input.size === 0 || !connection.isOpen) connection.dropInput()
+    // The closeSession of a local session could not end the connection while its own frame was still in the input.
+    if (connection.isClosedByClient) this.endIfDone(connection)
   }
 
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */

@@ -383,9 +383,7 @@ export class SessionService {
     }
     // The session may have unfinished writes from older connections. Its new requests have to come after those.
     connection.state = ConnectionState.CONNECTING
-    let hasWaited = false
-    writes.whenApplied(() => this.caughtUp(connection, session, hasWaited))
-    hasWaited = true
+    writes.whenApplied(() => this.caughtUp(connection, session))
   }
 
   private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
@@ -403,7 +401,7 @@ export class SessionService {
   }
 
   /** Called once the writes that were in progress when the connection resumed the session have all been applied. */
-  private caughtUp(connection: ClientConnection, session: Session<ClientConnection>, hasWaited: boolean): void {
+  private caughtUp(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The connection may have closed meanwhile, or lost its session to a newer connection.
     if (!connection.isOpen || connection.session !== session) return
     if (session.isClosing) {
@@ -413,8 +411,7 @@ export class SessionService {
       return
     }
     this.open(connection, session)
-    // Otherwise the caller continues. The input may still hold the connect request, which must not be read twice.
-    if (hasWaited) connection.continueInput()
+    connection.continueInput()
   }
 
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {

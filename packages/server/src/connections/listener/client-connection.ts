@@ -102,6 +102,8 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
 
   /** Unhandled input: an incomplete frame, or complete frames that must wait. */
   readonly input: KeptInput = new KeptInput()
+  /** The service is handling the frames in `input`, and removes them only afterwards. */
+  isHandlingInput = false
   /** The reasons for which the socket is paused. */
   readonly pause: ReadPause = new ReadPause()
   /** Writes that wait for the disk and reads that wait for them. */
