@@ -206,8 +206,8 @@ export class RequestReader {
     input.start = this.handleFrames(connection, input.bytes, input.view, input.start, input.limit)
     connection.isHandlingInput = false
     if (input.size === 0 || !connection.isOpen) connection.dropInput()
-    // The closeSession of a local session could not end the connection while its own frame was still in the input.
-    if (connection.isClosedByClient) this.endIfDone(connection)
+    // Until now, the handled frames counted as unanswered, for example the closeSession of a local session.
+    if (connection.endsWhenDone) this.endIfDone(connection)
   }
 
   /** Handles the frames in `bytes[start, end)`. Returns the start of the first frame that was not handled. */

@@ -121,7 +121,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   /** The client has half-closed the connection. */
   hasClientLeft = false
   /** The connection closes once all pending replies have been sent. */
-  private endsWhenDone = false
+  endsWhenDone = false
   /** The links of `ConnectionList`. Only that class changes them. */
   list: ConnectionList<ClientConnection> | null = null
   previousInList: ClientConnection | null = null
