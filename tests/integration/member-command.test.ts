@@ -347,14 +347,17 @@ test('the manual steps also work for a list in a dynamic file', { timeout: 120_0
   expect(await json('member remove 3')).toMatchObject({ outcome: 'done', voters: { count: 2 } })
 })
 
-test('a refusal says that a member with an unknown client port may be running', async () => {
+test('a refusal says that each member with an unknown client port may be running', async () => {
   const { run, address, path, start } = await setUp(3, (text) => text.replaceAll(/^(server\.\d=.*);.*$/gm, '$1'))
   const portOf = (id: number) => address(id).split(':')[1]
   for (const id of [1, 2, 3])
     appendFileSync(path(`server-${id}/zoo.cfg`), `clientPort=${portOf(id)}\nclientPortAddress=127.0.0.1\n`)
   await start()
 
-  expect(await run(`member remove 1 --server 127.0.0.1:${portOf(1)}`)).toEqual(
-    refusal('Server 2 could not be asked, so it may be running. Its client port is unknown. Name all members'),
-  )
+  const result = await run(`member remove 1 --server 127.0.0.1:${portOf(1)}`)
+
+  for (const id of [2, 3])
+    expect(result).toEqual(
+      refusal(`Server ${id} could not be asked, so it may be running. Its client port is unknown. Name all members`),
+    )
 })

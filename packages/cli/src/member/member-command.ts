@@ -332,13 +332,12 @@ class Job {
     if (verifier.voters.size === 0) throw new CommandError(`Server ${this.id} is the last voter, so it cannot be removed`)
     if (verifier.containsQuorum(new Set(up))) return
     const down = [...verifier.voters].filter((id) => id !== this.id && !up.includes(id))
-    const unasked = this.view.members.find(
+    const unasked = this.view.members.filter(
       ({ id, client, diagnosis }) => id !== null && down.includes(id) && client.kind === 'unasked' && diagnosis === null,
     )
     const remedy =
       down.length === 0 ? 'The ensemble has too few voters for this step' : `First start or replace ${serverNames(down)}`
-    const doubt =
-      unasked === undefined ? '' : `\nServer ${unasked.id} could not be asked, so it may be running. ${whyNot(unasked)}`
+    const doubt = unasked.map((one) => `\nServer ${one.id} could not be asked, so it may be running. ${whyNot(one)}`).join('')
     throw new CommandError(`${condition}, the running voters would be no quorum, so nothing was changed. ${remedy}${doubt}`)
   }
 
