@@ -206,7 +206,7 @@ export class RequestReader {
     input.start = this.handleFrames(connection, input.bytes, input.view, input.start, input.limit)
     connection.isHandlingInput = false
     if (input.size === 0 || !connection.isOpen) connection.dropInput()
-    // Until now, the handled frames counted as unanswered, for example the closeSession of a local session.
+    // The connection cannot end during the loop, because every frame in the input counts as unanswered.
     if (connection.endsWhenDone) this.endIfDone(connection)
   }
 

@@ -1,4 +1,4 @@
-// Input that a connection has had to buffer ends that connection at the same point as input that is handled at once.
+// A connection with buffered input closes after its last answer: neither earlier nor later.
 
 import { Op } from '@tskeeper/protocol/server'
 import { expect, onTestFinished, test } from 'vitest'
@@ -45,6 +45,6 @@ test.each([10, 300_000])('a client that leaves within a frame gets its held repl
   client.handler.onEnd()
   server.settle()
 
-  expect(client.takeSessionId()).not.toBe(0n)
+  expect(client.takeSessionId()).toBeGreaterThan(0n)
   expect([client.takeReplies().map(({ xid }) => xid), client.isClosed]).toEqual([[1], true])
 })
