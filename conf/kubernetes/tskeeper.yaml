@@ -216,7 +216,7 @@ spec:
         app.kubernetes.io/version: 0.7.0
       annotations:
         # New settings restart the members, one by one.
-        checksum/settings: "b3fde0cad2825157842f347c210064e3e7965dbcf1e2e44dae2ac2990830680f"
+        checksum/settings: "5e1489ec4b9a215d762ee40485bf3599a3ea7009df93a264a07bb7bcc5c58547"
     spec:
       serviceAccountName: tskeeper
       # Most pods stop within a second. A pod that the quorum depends on keeps serving for at most this long.
