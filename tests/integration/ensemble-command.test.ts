@@ -1,6 +1,6 @@
 // Tests `tskeeper ensemble` as a real process: its output, its members, and the end of all of them.
 
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -48,6 +48,11 @@ test.runIf(isPosix)('the command prints each server and how to connect, exits wi
     expect(members.map(({ role }) => role).toSorted()).toEqual(['follower', 'follower', 'leader', 'observer'])
     expect(members[3]?.role).toBe('observer')
     expect(members.map((member) => member.directory)).toEqual([1, 2, 3, 4].map((id) => join(directory, `server-${id}`)))
+    const files = readdirSync(join(directory, 'server-1')).map((name) => join(directory, 'server-1', name))
+    const token = /#token=(\S+)/.exec(ensemble.out)?.[1] ?? 'no token'
+    const withToken = files.filter((path) => statSync(path).isFile() && readFileSync(path, 'utf8').includes(token))
+    const secret = [...withToken, ...files.filter((path) => /\.(log|out)$/.test(path))]
+    expect([withToken.length > 0, new Set(secret.map((path) => statSync(path).mode & 0o777))]).toEqual([true, new Set([0o600])])
     const addresses = members.map(({ address }) => address)
     expect(ensemble.out).toMatch(new RegExp(`\nConnect with: tskeeper shell -server ${addresses.join(',')} .*\n$`))
     for (const [index, address] of addresses.entries()) {

@@ -1,6 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { createFile } from '@tskeeper/storage/disk/node-file-access'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
@@ -40,8 +42,8 @@ export class MemberProcess {
   static start(member: PlannedMember, plan: EnsemblePlan, environment: Environment): MemberProcess {
     mkdirSync(member.directory, { recursive: true })
     writeFileSync(join(member.directory, 'myid'), `${member.id}\n`)
-    writeFileSync(member.configPath, memberConfig(member, plan))
-    // The log contains the console's token.
+    // The configuration and the log contain the console's token.
+    writeFileAtomically(new NodeDisk(), member.configPath, Buffer.from(memberConfig(member, plan)), { isSecret: true })
     const log = createFile(member.logPath, { isSecret: true })
     try {
       const args = [...programArguments(nodeFlags(environment.variables)), 'ensemble-member', member.configPath]
