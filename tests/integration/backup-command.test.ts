@@ -12,6 +12,8 @@ import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { generateDigest } from '../../packages/server/src/security/auth/digest-provider.ts'
 import { createServerDirectory, removeServerDirectory } from '../support/server-process.ts'
 import { standIn } from '../support/stand-in.ts'
+import { isPosix } from '../support/system.ts'
+import { WatchedFiles } from '../support/watched-files.ts'
 import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { ServerFixture } from './server-fixture.ts'
@@ -107,6 +109,22 @@ test('a restore warns before it opens a closed root', async () => {
     warnings.push(environment.stderr)
   }
   expect(warnings).toEqual(['', expect.stringContaining('everybody has all permissions on /'), ''])
+})
+
+test.runIf(isPosix)('a backup is private, survives short writes, and is durable before older ones are removed', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  using files = new WatchedFiles(directory)
+  files.bytesMax = 100
+  expect([(await backUp(server.port, 'new/')).code, files.unsynced()]).toEqual([0, []])
+  expect(statSync(join(directory, 'new')).mode & 0o777).toBe(0o700)
+  // The first sync is that of the file, and the second that of its name.
+  for (const skipCount of [0, 1]) {
+    files.fail('sync', 'EIO', skipCount)
+    expect(await backUp(server.port, '.', '--keep', '1')).toMatchObject({ code: 1, error: expect.stringContaining('EIO') })
+    expect(readdirSync(directory)).toContain(OLD)
+  }
+  const created = [...files.firstModes].filter(([name]) => name.endsWith('.part'))
+  expect([new Set(created.map(([, mode]) => mode)), files.renamedEarly]).toEqual([new Set([0o600]), []])
 })
 
 test('a full disk', async () => {

@@ -4,6 +4,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, rmdirSync, rmSyn
 import { basename, dirname, isAbsolute, join, posix } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
+import { syncName } from '../command/durable-name.ts'
 import type { NewMember } from './init-members.ts'
 
 /** The directory in which the systemd units may write. */
@@ -32,7 +33,7 @@ export function placeFolder(folder: string, member: Machine, chosenDataDir: stri
   return { config: join(folder, 'zoo.cfg'), data, dataDir: isInPlace ? data : installed }
 }
 
-/** Creates the files and their directories, for the owner only. After a failure it removes all that it has created. */
+/** Creates the files and their directories durably, for the owner only. After a failure it removes all that it has created. */
 export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>): void {
   const undo: (() => void)[] = []
   const makeDirectory = (path: string): void => {
@@ -40,6 +41,7 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
     makeDirectory(dirname(path))
     mkdirSync(path, 0o700)
     undo.push(() => rmdirSync(path))
+    syncName(path)
   }
   for (const [path, content] of files) {
     try {
@@ -53,6 +55,7 @@ export function writeAllOrNone(files: ReadonlyMap<string, string | Uint8Array>):
       } finally {
         closeSync(descriptor)
       }
+      syncName(path)
     } catch (error) {
       for (const step of undo.toReversed()) step()
       throw new CommandError(`Cannot write ${path}, so nothing was written: ${messageOf(error)}`)

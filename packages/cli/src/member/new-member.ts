@@ -15,6 +15,7 @@ import {
 } from '@tskeeper/server/tools'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
+import { syncName } from '../command/durable-name.ts'
 import { isLoopbackHost, machineOf, PORT_MAX, readAddress } from '../init/init-members.ts'
 import { type Machine, type MemberFolder, placeFolder, writeAllOrNone } from '../init/member-folder.ts'
 import { readSettings, type Settings } from './settings.ts'
@@ -174,4 +175,5 @@ export function writeFolder({ id, config, settings, member, next }: Newcomer): v
   for (const path of files.keys()) rmSync(path, { force: true })
   writeAllOrNone(files)
   renameSync(staged, folder)
+  syncName(folder)
 }

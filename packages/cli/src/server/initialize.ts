@@ -1,7 +1,7 @@
 // Creates empty data directories, and marks them as intentionally empty. With `db.autocreate=false`, a server with an empty tree
 // votes only if it finds the file `initialize`.
 
-import { existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { isSameDirectory, recordPath } from '@tskeeper/server/tools'
@@ -9,6 +9,7 @@ import { type DataDirectories, locateDirectories } from '@tskeeper/storage/direc
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { setHistoryAside } from '@tskeeper/storage/directory/lineage-change'
 import { SET_ASIDE } from '@tskeeper/storage/directory/set-aside-folder'
+import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
@@ -75,13 +76,15 @@ function initialize(args: readonly string[], configDirectory: string | null, pro
   } finally {
     lock.release()
   }
+  for (const directory of live) disk.syncDirectory(directory)
   if (options.myId === null) {
     environment.out(`No myid provided, be sure to specify it in ${dataDir}/myid if using non-standalone\n`)
   } else {
     environment.out(`Using myid of ${options.myId}\n`)
-    writeFileSync(join(dataDir, 'myid'), `${options.myId}\n`)
+    writeFileAtomically(disk, join(dataDir, 'myid'), Buffer.from(`${options.myId}\n`))
   }
-  writeFileSync(join(dataDir, 'initialize'), '')
+  // This also makes the removal of the disk's record durable.
+  writeFileAtomically(disk, join(dataDir, 'initialize'), Buffer.alloc(0))
   return 0
 }
 

@@ -167,6 +167,9 @@ test('a missing replica count means zero, and a failed request yields no count',
     expect(sizes).toEqual([3, 0, 'refused', 'refused', 'unknown', 'unknown'])
     expect(String(errors[1])).toContain('Kubernetes answers 403 to GET /apis/apps/')
     expect(asked[0]).toEqual(['/apis/apps/v1/namespaces/default/statefulsets/my-zk/scale', 'Bearer mine'])
+    // The token must not reach a server that the cluster's authority does not vouch for.
+    writeFileSync(join(FOLDER, 'ca.crt'), readFileSync(`${GOLDEN}stranger.pem`))
+    expect([await readSize(pod, () => {}), asked.length]).toEqual(['unknown', answers.length])
   } finally {
     server.close()
   }

@@ -1,7 +1,7 @@
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { readLaunchSettings } from '../../src/command/launch-settings.ts'
 import { start } from '../../src/server/start.ts'
 import { FakeEnvironment } from '../fake-environment.ts'
@@ -64,4 +64,22 @@ test.runIf(process.platform !== 'win32').each([
   const environment = new PatientEnvironment(variables, directory)
   await start(readLaunchSettings({ configDirectory: null, configFile: null }, environment), environment)
   expect(statSync(logFile).mode & 0o777).toBe(mode)
+})
+
+test.runIf(process.platform !== 'win32').each([
+  ['new', 0],
+  ['rotated', 65 * 1024 * 1024],
+])('a %s log for a console token is private from its creation', async (_what, lengthBefore) => {
+  const logFile = join(directory, 'zookeeper-u-server-h.out')
+  if (lengthBefore > 0) {
+    writeFileSync(logFile, '')
+    chmodSync(logFile, 0o644)
+    truncateSync(logFile, lengthBefore)
+  }
+  const umask = process.umask(0)
+  onTestFinished(() => void process.umask(umask))
+  const variables = { ZOOCFGDIR: directory, ZOO_LOG_DIR: directory, USER: 'u', HOSTNAME: 'h', NODE_FLAGS: '--no-such-option' }
+  const environment = new PatientEnvironment(variables, directory)
+  await start(readLaunchSettings({ configDirectory: null, configFile: null }, environment), environment)
+  expect([statSync(logFile).mode & 0o777, existsSync(`${logFile}.old`)]).toEqual([0o600, lengthBefore > 0])
 })
