@@ -65,12 +65,14 @@ test('an HTTPS-only port refuses HTTP, and the console URL uses HTTPS', async ()
   expect(server.logger.text('info')).toContain('The console is at https://127.0.0.1:')
 })
 
-test('a client without a certificate is refused if one is required', async () => {
+test('a client without a trusted certificate is refused if one is required', async () => {
   await using server = await ServerFixture.start({ ...KEYS, 'admin.forceHttps': true, 'admin.needClientAuth': true })
   const pem = readFileSync(file('client.pem'))
   expect((await ask(server, '/commands/ruok', { key: pem, cert: pem })).status).toBe(200)
   await expect(ask(server, '/commands/ruok')).rejects.toThrow()
   expect(server.logger.text('warn')).toContain('No HTTPS with 127.0.0.1: the client shows no certificate')
+  const unknown = readFileSync(file('unknown.pem'))
+  await expect(ask(server, '/commands/ruok', { key: unknown, cert: unknown })).rejects.toThrow()
 })
 
 test('a new certificate is used without a restart', async () => {
@@ -130,6 +132,8 @@ test('metrics are served over HTTPS with their own keys, and optionally over HTT
     await using server = await ServerFixture.start(properties)
     expect((await metrics({ key: pem, cert: pem })).text).toContain('\nznode_count 5.0\n')
     await expect(metrics({})).rejects.toThrow()
+    const unknown = readFileSync(file('unknown.pem'))
+    await expect(metrics({ key: unknown, cert: unknown })).rejects.toThrow()
     await expect(fetch(`http://127.0.0.1:${port}/metrics`)).rejects.toThrow()
     expect(server.logger.text('info')).toContain(
       `Metrics for Prometheus on address 127.0.0.1, port ${port}, path /metrics, HTTPS`,

@@ -389,6 +389,10 @@ test('a port of the admin server that is taken ends with exit code 4', { timeout
   )
 })
 
+test("with ZOO_NOEXEC the script passes the server's exit code on", { timeout: PATIENCE_MS }, async () => {
+  expect((await run('zkServer.sh', ['start-foreground', join(directory, 'none.cfg')], { ZOO_NOEXEC: '1' })).exitCode).toBe(2)
+})
+
 test('a configuration file that is missing ends with exit code 2', { timeout: PATIENCE_MS }, async () => {
   const outcome = await run('zkServer.sh', ['start-foreground', '/nowhere/zoo.cfg'])
   expect(outcome.exitCode).toBe(2)

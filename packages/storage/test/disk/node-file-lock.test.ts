@@ -1,8 +1,9 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process'
 import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { WatchedFiles } from '../../../../tests/support/watched-files.ts'
 import type { FileLock } from '../../src/disk/disk.ts'
 import { lockFiles } from '../../src/disk/node-file-lock.ts'
 
@@ -140,4 +141,32 @@ test('a lock file whose process id was reused is not locked', async () => {
 
 test('the error for a missing directory names the path', () => {
   expect(() => lockFiles([path('nowhere/lock')], '')).toThrow(/^cannot lock .*nowhere.lock/)
+})
+
+// A server in another container has a process id that means nothing here.
+test.runIf(process.platform === 'linux' && spawnSync('flock', ['-V']).error === undefined)(
+  "the kernel's lock holds even if the file does not name a running process",
+  () => {
+    const first = locked([path()])
+    writeFileSync(path(), '')
+    expect(lockFiles([path()], '').isHeld).toBe(false)
+    first.release()
+  },
+)
+
+posixTest('only its owner can change a lock file, and neither a refusal nor a release leaves a descriptor open', () => {
+  using files = new WatchedFiles(directory)
+  const first = locked([path()])
+  expect(lockFiles([path()], '').isHeld).toBe(false)
+  first.release()
+  expect([files.firstModes.get('data/lock'), files.openDescriptors.size]).toEqual([0o644, 0])
+})
+
+posixTest('a full disk does not prevent a lock, but a file that cannot be opened does', () => {
+  using files = new WatchedFiles(directory)
+  files.fail('write', 'ENOSPC')
+  locked([path()]).release()
+  writeFileSync(path(), '')
+  files.fail('open', 'EIO')
+  expect(() => lockFiles([path()], '')).toThrow(/^cannot lock .*EIO/)
 })

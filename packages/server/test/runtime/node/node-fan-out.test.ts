@@ -2,6 +2,7 @@ import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { WatchedFiles } from '../../../../../tests/support/watched-files.ts'
 import type { NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeFanOut } from '../../../src/runtime/node/node-network.ts'
 
@@ -41,4 +42,11 @@ test('a socket with a missing or invalid descriptor accepts no bytes, and does n
   const { fanOut, connections } = fanOutTo([first, -1, 1_000_000, second])
   expect([...fanOut.offer(connections, HELLO, 5).subarray(0, 4)]).toEqual([5, 0, 0, 5])
   expect(files.read()).toEqual(['hello', 'hello'])
+})
+
+test.runIf(process.platform !== 'win32')('a short write is reported with its length, so that the caller sends the rest', () => {
+  const { fanOut, connections } = fanOutTo(openFiles('short', 1).descriptors)
+  using watched = new WatchedFiles(directory)
+  watched.bytesMax = 2
+  expect([...fanOut.offer(connections, HELLO, 5)]).toEqual([2])
 })

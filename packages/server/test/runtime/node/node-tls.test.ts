@@ -3,7 +3,7 @@ import { connect as connectPlain } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, describe, expect, test } from 'vitest'
 import type { ConnectionHandler, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeSecureNetwork } from '../../../src/runtime/node/node-tls.ts'
 import type { HandshakeGate, TlsOptions } from '../../../src/runtime/tls.ts'
@@ -139,7 +139,8 @@ async function listen(network: Network): Promise<Accepted> {
 
 function dial(network: Network, port: number, handler: ConnectionHandler, host = LOOPBACK): Promise<NetworkConnection> {
   return new Promise((resolve, reject) => {
-    network.connect({ host, port, timeoutMs: 10_000, noDelay: true, keepAlive: true }, handler, (error, connection) => {
+    const target = { host, port, addresses: [LOOPBACK], timeoutMs: 10_000, noDelay: true, keepAlive: true }
+    network.connect(target, handler, (error, connection) => {
       if (connection === null) reject(error ?? new Error('neither a connection nor an error'))
       else {
         open.push(connection)
@@ -393,4 +394,125 @@ test.each([
   open.push(socket)
   await new Promise((resolve) => socket.on('error', resolve).on('close', resolve).resume())
   expect(await gate.next()).toMatch(/timeout|nothing for 50 ms/)
+})
+
+type Settings = Record<string, string>
+
+const WITH_CRL: Settings = { 'ssl.crl': 'true', 'ssl.trustStore.location': golden('authority-with-crl.pem') }
+const OF_STRANGER: Settings = { 'ssl.trustStore.location': golden('stranger.pem') }
+
+/** A peer's certificate, the settings that reject it, and the reason. */
+const REJECTED: [what: string, name: string, settings: Settings, reason: RegExp][] = [
+  ['of an unknown authority', 'unknown', {}, /is refused/],
+  ['of an unknown authority, though names are not verified', 'unknown', { 'ssl.hostnameVerification': 'false' }, /is refused/],
+  ['that is revoked', 'revoked', WITH_CRL, /is refused: .*revoked/i],
+  ['for another host', 'elsewhere', { 'ssl.clientHostnameVerification': 'true' }, /is for DNS:elsewhere/],
+]
+
+describe.each(['TLSv1.2', 'TLSv1.3'])('with %s', (protocol) => {
+  const pinned = (name: string, more: Settings = {}): TlsOptions => options(name, { 'ssl.protocol': protocol, ...more })
+
+  describe.each(['TLS-only', 'unified'])('on a %s port', (kind) => {
+    const portOf = (network: NodeSecureNetwork): Network => (kind === 'unified' ? network.unified : network)
+
+    test.each(REJECTED)('a client with a certificate %s never reaches the server', async (_what, name, settings, reason) => {
+      const gate = new Gate()
+      const server = await listen(portOf(new NodeSecureNetwork(pinned('server', settings), gate)))
+      await dial(new NodeSecureNetwork(pinned(name), gate), server.port, new Receiver()).catch(() => null)
+      expect(await gate.next()).toMatch(reason)
+      await dial(new NodeSecureNetwork(pinned('client'), gate), server.port, new Receiver())
+      const { connection } = await server.next()
+      expect(Buffer.from(connection.encryption?.peerCertificate ?? []).toString('latin1')).toContain('alice')
+    })
+
+    test.each(REJECTED)('a server with a certificate %s is rejected', async (_what, name, settings, reason) => {
+      const server = await listen(new NodeSecureNetwork(pinned(name), new Gate()))
+      const network = portOf(new NodeSecureNetwork(pinned('client', settings), new Gate()))
+      await expect(dial(network, server.port, new Receiver())).rejects.toThrow(reason)
+    })
+  })
+})
+
+test('a server that is dialled by name must have a certificate for that name or its address', async () => {
+  const server = await listen(new NodeSecureNetwork(options('elsewhere'), new Gate()))
+  const network = new NodeSecureNetwork({ ...options('client'), areNamesLookedUp: false }, new Gate())
+  await expect(dial(network, server.port, new Receiver(), 'other.example')).rejects.toThrow('not for other.example, 127.0.0.1')
+  expect((await dial(network, server.port, new Receiver(), 'elsewhere.example')).remotePort).toBe(server.port)
+})
+
+test("without a trust store, neither side trusts the authority of its own certificate's chain", async () => {
+  const gate = new Gate()
+  const unsure = new NodeSecureNetwork({ ...options('server'), authorities: null }, gate)
+  const sure = new NodeSecureNetwork(options('client'), new Gate())
+  await expect(dial(unsure, (await listen(sure)).port, new Receiver())).rejects.toThrow('the server is refused')
+  await dial(sure, (await listen(unsure)).port, new Receiver())
+  expect(await gate.next()).toMatch('the client is refused')
+})
+
+test.each([
+  ['removes its authority', {}, OF_STRANGER],
+  ['revokes its certificate', {}, WITH_CRL],
+  ['removes its certificate from the trust store', { 'ssl.trustStore.location': golden('revoked.pem') }, OF_STRANGER],
+])('a peer is rejected in both directions after a renewal that %s', async (_what, before, after) => {
+  const gate = new Gate()
+  const network = new NodeSecureNetwork(options('server', before), gate)
+  const own = await listen(network)
+  const peer = await listen(new NodeSecureNetwork(options('revoked'), new Gate()))
+  const pem = readFileSync(golden('revoked.pem'))
+  const identity = { key: pem, cert: pem, ca: readFileSync(golden('authority.pem')) }
+  const come = (port: number, session?: Buffer): TLSSocket => {
+    const socket = connectTls({ host: LOOPBACK, port, ...identity, ...(session && { session }) }).on('error', () => {})
+    open.push(socket)
+    return socket
+  }
+  const session = await new Promise<Buffer>((resolve) => come(own.port).once('session', resolve))
+  expect(await gate.next()).toBeNull()
+  await dial(network, peer.port, new Receiver())
+
+  network.renew(options('server', after))
+  // A member opens its quorum port only when it leads, so possibly after the renewal.
+  const later = await listen(network)
+  for (const begin of [() => come(own.port), () => come(own.port, session), () => come(later.port)]) {
+    begin()
+    expect(await gate.next()).toMatch('the client is refused')
+  }
+  await expect(dial(network, peer.port, new Receiver())).rejects.toThrow('the server is refused')
+})
+
+test('a chain that OpenSSL rejects is not accepted by the trust store from before a renewal', async () => {
+  const { certificates, keys } = trustCases
+  const gate = new Gate()
+  const lax = { ...options('server'), isServerNameChecked: false }
+  const network = new NodeSecureNetwork({ ...lax, authorities: [certificates['expired-authority']] }, gate)
+  const identity = {
+    privateKey: keys['below-expired'],
+    certificates: certificates['below-expired'] + certificates['branch-of-expired'],
+  }
+  const peer = new NodeSecureNetwork({ ...options('client'), identity }, new Gate())
+  const [own, far] = [await listen(network), await listen(peer)]
+  await dial(peer, own.port, new Receiver())
+  expect(await gate.next()).toBeNull()
+  await dial(network, far.port, new Receiver())
+  network.renew(lax)
+  await dial(peer, own.port, new Receiver())
+  expect(await gate.next()).toMatch('the client is refused')
+  await expect(dial(network, far.port, new Receiver())).rejects.toThrow('the server is refused')
+})
+
+test('neither side goes below its lowest version of TLS', async () => {
+  const only = (protocol: string): Network =>
+    new NodeSecureNetwork(options('server', { 'ssl.enabledProtocols': protocol }), new Gate())
+  const [old, strict] = [only('TLSv1.2'), only('TLSv1.3')]
+  await expect(dial(old, (await listen(strict)).port, new Receiver())).rejects.toThrow(/protocol version/)
+  await expect(dial(strict, (await listen(old)).port, new Receiver())).rejects.toThrow(/protocol version/)
+})
+
+test('a small write is copied, so the caller may reuse its array at once', async () => {
+  const server = await listen(new NodeSecureNetwork(options('server'), new Gate()))
+  const connection = await dial(new NodeSecureNetwork(options('client'), new Gate()), server.port, new Receiver())
+  const { receiver } = await server.next()
+  const bytes = new Uint8Array(3)
+  for (const letter of 'abc') expect(connection.write(bytes.fill(letter.charCodeAt(0)), 2)).toBe(true)
+  await receiver.until(() => receiver.byteCount >= 6)
+  expect(receiver.text).toBe('aabbcc')
 })
