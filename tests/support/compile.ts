@@ -18,7 +18,7 @@ export default function setup(project: TestProject): void {
   project.onTestsRerun(compile)
 }
 
-function compile(): void {
+export function compile(): void {
   runNode('node_modules/typescript/bin/tsc', '-b')
   if (areBundlesOld()) runNode('--import', 'tsx', 'scripts/bundle.ts')
 }

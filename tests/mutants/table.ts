@@ -1,0 +1,224 @@
+// Bugs in the code that the simulator replaces or never runs: the real disk, sockets and TLS, and the launchers. Those of the
+// simulator replace whole methods at run time. These change one call inside a method, or a shell script, so they replace text.
+
+export interface Mutant {
+  readonly name: string
+  readonly file: string
+  /** Must occur once in the file. */
+  readonly text: string
+  readonly replacement: string
+  readonly finder: Finder
+}
+
+/** The tests that must find a bug. The runner rebuilds no bundle, so they must use the changed module or script itself. */
+export interface Finder {
+  readonly file: string
+  /** Matches their names, as Vitest's `-t` does. */
+  readonly tests: RegExp
+}
+
+const DISK = 'packages/storage/src/disk/node-disk.ts'
+const ACCESS = 'packages/storage/src/disk/node-file-access.ts'
+const TLS = 'packages/server/src/runtime/node/node-tls.ts'
+const ACCEPTOR = 'packages/server/src/runtime/node/tls-acceptor.ts'
+const DISK_TESTS = 'packages/storage/test/disk/node-disk-calls.test.ts'
+const TLS_TESTS = 'packages/server/test/runtime/node/node-tls.test.ts'
+
+export const MUTANTS: readonly Mutant[] = [
+  {
+    name: 'fstat-for-datasync',
+    file: DISK,
+    text: '    fdatasync(descriptor, ',
+    replacement: "    process.getBuiltinModule('node:fs').fstat(descriptor, ",
+    finder: { file: 'tests/integration/system-calls.test.ts', tests: /only after the sync/ },
+  },
+  {
+    name: 'sync-reported-early',
+    file: DISK,
+    text: "this.beginOperation('sync')",
+    replacement: "this.beginOperation('sync'); setImmediate(done, null); done = () => {}",
+    finder: { file: DISK_TESTS, tests: /overlapping syncs/ },
+  },
+  {
+    name: 'sync-error-ignored',
+    file: DISK,
+    text: "done(error === null ? null : new DiskError('sync', this.path, error))",
+    replacement: 'done(null)',
+    finder: { file: DISK_TESTS, tests: /does not try again/ },
+  },
+  {
+    name: 'no-blocking-sync',
+    file: DISK,
+    text: 'else fdatasyncSync(this.descriptor)',
+    replacement: '',
+    finder: { file: DISK_TESTS, tests: /datasyncNow makes/ },
+  },
+  {
+    name: 'no-directory-sync',
+    file: DISK,
+    text: ' fsyncSync(descriptor)',
+    replacement: '',
+    finder: { file: DISK_TESTS, tests: /syncDirectory makes/ },
+  },
+  {
+    name: 'no-background-directory-sync',
+    file: DISK,
+    text: 'fsync(descriptor, (syncError)',
+    replacement: "process.getBuiltinModule('node:fs').fstat(descriptor, (syncError)",
+    finder: { file: 'tests/integration/system-calls.test.ts', tests: /one log/ },
+  },
+  {
+    name: 'directory-error-ignored',
+    file: DISK,
+    text: "['EINVAL', ",
+    replacement: "['EIO', 'EINVAL', ",
+    finder: { file: DISK_TESTS, tests: /reports a sync/ },
+  },
+  {
+    name: 'short-write',
+    file: DISK,
+    text: 'while (done < length) done +=',
+    replacement: 'done +=',
+    finder: { file: DISK_TESTS, tests: /writes the rest/ },
+  },
+  {
+    name: 'short-background-write',
+    file: DISK,
+    text: 'else if (written === length)',
+    replacement: 'else if (written > 0)',
+    finder: { file: DISK_TESTS, tests: /writes the rest/ },
+  },
+  {
+    name: 'closed-during-sync',
+    file: DISK,
+    text: 'if (this.inFlight === 0) this.closeDescriptors()',
+    replacement: 'this.closeDescriptors()',
+    finder: { file: DISK_TESTS, tests: /stays open/ },
+  },
+  {
+    name: 'truncate-error-ignored',
+    file: DISK,
+    text: "run('truncate', this.path, () => ftruncateSync(this.descriptor, length))",
+    replacement: 'try { ftruncateSync(this.descriptor, length) } catch {}',
+    finder: { file: DISK_TESTS, tests: /by truncate/ },
+  },
+  {
+    name: 'secret-created-readable',
+    file: ACCESS,
+    text: 'source === undefined && !isSecret',
+    replacement: 'source === undefined',
+    finder: { file: 'packages/storage/test/disk/node-file-access.test.ts', tests: /begins with/ },
+  },
+  {
+    name: 'group-not-dropped',
+    file: ACCESS,
+    text: '(hasGroup ? bits : ~GROUP)',
+    replacement: 'bits',
+    finder: { file: 'packages/storage/test/disk/node-file-access.test.ts', tests: /owner and group/ },
+  },
+  {
+    name: 'kernel-lock-ignored',
+    file: 'packages/storage/src/disk/node-file-lock.ts',
+    text: "if (state === 'taken')",
+    replacement: 'if (false)',
+    finder: { file: 'packages/storage/test/disk/node-file-lock.test.ts', tests: /kernel's lock/ },
+  },
+  {
+    name: 'client-not-verified',
+    file: ACCEPTOR,
+    text: 'this.trust.check(socket, certificate)',
+    replacement: '',
+    finder: { file: TLS_TESTS, tests: /TLSv1.3 on a unified port a client/ },
+  },
+  {
+    name: 'server-not-verified',
+    file: TLS,
+    text: 'trust.check(this.socket, certificate)',
+    replacement: '',
+    finder: { file: TLS_TESTS, tests: /TLSv1.3 on a unified port a server/ },
+  },
+  {
+    name: 'server-name-not-verified',
+    file: TLS,
+    text: 'if (tls.isServerNameChecked)',
+    replacement: 'if (tls.isServerNameChecked && isIP(host) !== 0)',
+    finder: { file: TLS_TESTS, tests: /dialled by name/ },
+  },
+  {
+    name: 'revocation-ignored',
+    file: ACCEPTOR,
+    text: '{ crl: [...revocationLists] }',
+    replacement: '{}',
+    finder: { file: TLS_TESTS, tests: /TLSv1.2 on a unified .* revoked/ },
+  },
+  {
+    name: 'old-trust-after-renewal',
+    file: ACCEPTOR,
+    text: "(options))\n    this.trust = new PeerTrust(options, 'client')",
+    replacement: '(options))',
+    finder: { file: TLS_TESTS, tests: /before a renewal/ },
+  },
+  {
+    name: 'admin-port-takes-any-client',
+    file: 'packages/server/src/runtime/node/node-http.ts',
+    text: 'new TlsAcceptor({ options, ',
+    replacement: "new TlsAcceptor({ options: { ...options, clientCertificate: 'none' }, ",
+    finder: { file: 'tests/integration/admin-https.test.ts', tests: /trusted certificate/ },
+  },
+  {
+    name: 'predictable-secrets',
+    file: 'packages/server/src/runtime/node/node-runtime.ts',
+    text: "process.getBuiltinModule('node:crypto').randomBytes(count)",
+    replacement: 'Uint8Array.from({ length: count }, () => Math.random() * 256)',
+    finder: { file: 'packages/server/test/runtime/node/node-runtime.test.ts', tests: /secrets/ },
+  },
+  {
+    name: 'short-write-of-output',
+    file: 'packages/server/src/runtime/node/process-output.ts',
+    text: 'error === null ? this.batch.subarray(count) : EMPTY_BATCH',
+    replacement: 'EMPTY_BATCH',
+    finder: { file: 'packages/server/test/runtime/node/process-output.test.ts', tests: /during startup short/ },
+  },
+  {
+    name: 'init-without-sync',
+    file: 'packages/cli/src/init/member-folder.ts',
+    text: 'fsyncSync(descriptor)',
+    replacement: '',
+    finder: { file: 'packages/cli/test/written-files.test.ts', tests: /^init leaves/ },
+  },
+  {
+    name: 'container-password-readable',
+    file: 'packages/cli/src/container/container-command.ts',
+    text: '0o640',
+    replacement: '0o644',
+    finder: { file: 'packages/cli/test/written-files.test.ts', tests: /Bitnami's image leaves/ },
+  },
+  {
+    name: 'backup-without-sync',
+    file: 'packages/cli/src/backup/backup-command.ts',
+    text: 'file.sync()',
+    replacement: '',
+    finder: { file: 'tests/integration/backup-command.test.ts', tests: /is durable/ },
+  },
+  {
+    name: 'token-log-readable',
+    file: 'packages/cli/src/server/start.ts',
+    text: 'isSecret ? OWNER_ONLY : undefined',
+    replacement: 'undefined',
+    finder: { file: 'packages/cli/test/server/start.test.ts', tests: /a new log/ },
+  },
+  {
+    name: 'entrypoint-ignores-failure',
+    file: 'docker/entrypoint.sh',
+    text: 'container $mode)',
+    replacement: 'container $mode) || true',
+    finder: { file: 'tests/integration/container-entrypoint.test.ts', tests: /cannot be written/ },
+  },
+  {
+    name: 'launcher-hides-exit-code',
+    file: 'bin/zkServer.sh',
+    text: 'exit $?',
+    replacement: 'exit 0',
+    finder: { file: 'tests/integration/launchers.test.ts', tests: /ZOO_NOEXEC/ },
+  },
+]
