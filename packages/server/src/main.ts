@@ -276,8 +276,8 @@ function explainFailure(error: unknown, logger: ConsoleLogger, config: ServerCon
   const trouble = explainListening(error, config === null ? [] : listeningPorts(config))
   if (trouble !== null) logger.error(trouble)
   // A `StartupError` is logged in addition to the explanation, because its message names the port.
-  if (trouble === null || error instanceof StartupError)
-    logger.error(shortLine ?? 'Unexpected exception, exiting abnormally', { error })
+  const headline = error instanceof StartupError && trouble === null ? 'Cannot continue' : 'Unexpected exception'
+  if (trouble === null || error instanceof StartupError) logger.error(shortLine ?? `${headline}, exiting abnormally`, { error })
   if (shortLine !== undefined) print(STDERR, shortLine)
   return exitCode
 }

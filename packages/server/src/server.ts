@@ -6,6 +6,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lockDirectories } from '@tskeeper/storage/directory/directory-lock'
+import { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { RecentLog } from './admin/recent-log.ts'
 import { ownMember } from './config/own-member.ts'
@@ -59,18 +60,21 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
   const sasl = await saslOf(config, { ...options, logger })
   const { disk, clock, timers } = options.runtime
   let lock: ReturnType<typeof lockDirectories> = null
+  let ownFiles: OwnFiles | null = null
   let threads: IoThreads | null = null
   let tracing: Tracing | null = null
   const end = (): void => {
     sasl?.close()
     tracing?.stop()
     threads?.stop()
+    ownFiles?.release()
     lock?.release()
   }
   try {
     const peerTls = await peerTlsOf(config, options.runtime, logger)
     lock = lockDirectories({ disk, clock, config, logger })
     const directories = locateDirectories(config.dataDir, config.dataLogDir)
+    ownFiles = new OwnFiles(disk, directories)
     const server = config.isDistributed ? ownMember(config).id : 0
     const journal = config.isJournalKept
       ? new Journal({ disk, directory: directories.logDirectory, server, clock, timers, logger })
@@ -79,7 +83,7 @@ async function startRole(config: ServerConfig, options: StartOptions, auditLog: 
     tracing = await tracingOf(config, server, options.runtime, logger)
     const slowRequests = tracing?.requests ?? null
     threads = await threadsOf(config, options.runtime, logger)
-    const kept = { ...options, logger, sasl, peerTls, auditLog, journal, threads, slowRequests }
+    const kept = { ...options, logger, sasl, peerTls, auditLog, journal, ownFiles, threads, slowRequests }
     journal?.noteRun({ event: 'start', server, version: SERVER_VERSION })
     const running = await (config.isDistributed ? startQuorumPeer(config, kept) : startStandaloneServer(config, kept))
     if (slowRequests !== null) slowRequests.role = () => running.mode

@@ -1,6 +1,8 @@
 // Helpers for a replica on an in-memory disk, and for the files that it loads.
 
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
+import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
+import { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { beginEntry, endEntry } from '@tskeeper/storage/log/txn-log-entry'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -45,6 +47,7 @@ export function openReplica(
     logger,
     metrics,
     journal: null,
+    ownFiles: new OwnFiles(disk, locateDirectories(config.dataDir, config.dataLogDir)),
     threads: null,
     onFailure: (error) => {
       throw error

@@ -1,9 +1,11 @@
-// One member's directory is changed as a whole, while only it and the absent leader have the last write.
+// One member's directory is changed as a whole, while only it and the leader have the last write: either while it is down, or by an
+// operator while it runs.
 
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode, utf8Bytes } from '@tskeeper/protocol/server'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { describe, expect, test } from 'vitest'
+import { allContents, FILE_CHANGES, filesOf, swapDirectory } from '../../server/test/serving/operator.ts'
 import { create, exists } from './raw-client.ts'
 import { Trio } from './trio.ts'
 
@@ -129,6 +131,64 @@ describe.each(Object.entries(CHANGES))('%s', (_, change) => {
     for (const { id } of trio.nodes) await expectNodes(trio, id, paths)
     expect(trio.log.filter((line) => line.startsWith('LEADING in epoch')).length).toBeLessThanOrEqual(3)
   })
+})
+
+const OPERATIONS = { 'another directory takes its place': swapDirectory, ...FILE_CHANGES }
+
+describe.each(Object.entries(OPERATIONS))('under a running member, with an older copy: %s', (_, operate) => {
+  test.each(SEEDS.slice(0, SEED_COUNT))('it never votes with the copy, and deletes none of its files (seed %i)', async (seed) => {
+    const random = new SeededRandom(seed)
+    const trio = await Trio.start({ tickTime: '500' })
+    const paths: string[] = []
+    await write(trio, paths)
+    const copies = trio.nodes.map(({ disk }) => filesOf(disk.disk, DATA))
+    if (random.isLikely(0.5)) {
+      trio.node(trio.leaderId).killProcess()
+      await start(trio, trio.leaderId)
+    }
+    const { leaderId } = trio
+    const [followerId, laggingId] = trio.followerIds
+    const [changedId, otherId] = random.isLikely(0.5) ? [leaderId, followerId] : [followerId, leaderId]
+    trio.node(laggingId).killProcess()
+    await write(trio, paths)
+    const { disk } = trio.node(changedId).disk
+    const copy = copies[changedId - 1] ?? new Map<string, Uint8Array>()
+
+    operate(disk, DATA, copy)
+    if (random.isLikely(0.5)) await write(trio, paths)
+    else await trio.pass(random.pick([0, 1100]))
+    expect(trio.node(changedId).ending).toBeNull()
+    trio.node(otherId).killProcess()
+    trio.world.after(0, () => trio.node(changedId).stop())
+    await trio.pass(3000)
+
+    await start(trio, laggingId, changedId)
+    await expectNodes(trio, laggingId, paths)
+    if (operate === swapDirectory) {
+      const kept = allContents(disk, '/data/set-aside')
+      for (const [name, bytes] of copy) expect(kept.get(bytes.join()), name).toMatch(/-swapped\/version-2\//)
+      expect(trio.warnings).toContainEqual(expect.stringMatching(/To restore it, run "bin\/tskeeper restore \S+-swapped"/))
+    }
+  })
+})
+
+test('a member that waits with an incomplete disk leaves a late volume alone, and its next start uses it', async () => {
+  const trio = await Trio.start({ tickTime: '500' })
+  const paths: string[] = []
+  await write(trio, paths)
+  for (const node of trio.nodes) node.killProcess()
+  const { disk } = trio.node(1).disk
+  const volume = filesOf(disk, DATA)
+  for (const path of pathsOn(disk, /^log/)) disk.damage(path, null)
+  await start(trio, 1)
+
+  swapDirectory(disk, DATA, volume)
+  await trio.pass(1500)
+
+  expect(trio.node(1).ending?.message).toMatch(/another directory with data has taken the place of \/data\/version-2/)
+  expect(filesOf(disk, DATA)).toEqual(volume)
+  await start(trio, 1, 2)
+  await expectNodes(trio, 1, paths)
 })
 
 test('members with the shorter logs of another installation wait until their records are deleted', async () => {

@@ -142,6 +142,8 @@ export interface DiskFindings {
   readonly namedZxid: number
   /** Why the loading ended before the files did, or null. */
   readonly damage: string | null
+  /** The logs were replayed onto an empty tree, although the first snapshot may have had ACLs or nodes. */
+  readonly lacksFirstSnapshot?: boolean
   /** A sign that the logs are not those of the last run, or null. */
   readonly doubt: string | null
   /** The last commit in the heartbeat file if no log has an entry, and otherwise 0. */
@@ -159,6 +161,10 @@ export interface DiskLoss {
   readonly missingZxid: number
   readonly isExact: boolean
   readonly cause: string
+  /** See `DiskFindings`. That is a loss even if no transaction is missing. */
+  readonly lacksFirstSnapshot?: boolean
+  /** The time up to which the data reach, for operators. */
+  readonly lastTimeMs?: number
   /** Null if the disk cannot tell what its server has acknowledged and promised. */
   readonly claim: DiskClaim | null
 }
@@ -178,15 +184,17 @@ export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isS
   if (cause === null) return { kind: isOwn ? 'whole' : 'foreign' }
   const missingZxid = Math.max(floor, namedZxid, lastZxid)
   const claim = { epoch: Math.max(currentEpoch, epochOf(missingZxid)), zxid: missingZxid, isExact }
-  return { kind: 'incomplete', lastZxid, missingZxid, isExact, cause, claim: isOwn && acceptedEpoch > 0 ? claim : null }
+  const loss = { lastZxid, missingZxid, isExact, cause, claim: isOwn && acceptedEpoch > 0 ? claim : null }
+  return { kind: 'incomplete', ...loss, ...(findings.lacksFirstSnapshot === true && { lacksFirstSnapshot: true }) }
 }
 
-function causeOfLoss(floor: number, isExact: boolean, { lastZxid, damage, doubt, currentEpoch }: DiskFindings): string | null {
+function causeOfLoss(floor: number, isExact: boolean, findings: DiskFindings): string | null {
+  const { lastZxid, damage, doubt, currentEpoch, lacksFirstSnapshot } = findings
   // A member has a snapshot before it adopts an epoch.
   if (lastZxid === null) return damage ?? (floor > 0 || currentEpoch > 0 ? 'no snapshot and no log is left' : null)
   // Rule floor-is-required.
   if (lastZxid < floor) return damage ?? doubt ?? 'a log was deleted, or has lost its end'
-  return isExact ? null : (damage ?? doubt)
+  return isExact && lacksFirstSnapshot !== true ? null : (damage ?? doubt)
 }
 
 /** Whether a history has all that the claim names. As in votes, a later epoch includes all that was committed in earlier ones. */

@@ -62,7 +62,10 @@ export class Settings {
         return
       }
       const earlier = given.get(entry.key)
-      if (earlier === undefined || earlier.isFromFile !== isFromFile) {
+      // A refused start advises a flag, which a line from an earlier loss must not override.
+      if (earlier !== undefined && entry.key === 'acceptLoss')
+        given.set(entry.key, { ...earlier, text: `${earlier.text},${text}` })
+      else if (earlier === undefined || earlier.isFromFile !== isFromFile) {
         if (earlier !== undefined) this.logger.warn(`${origin} wins over ${earlier.origin}`)
         given.set(entry.key, { text, origin, name, isFromFile })
       } else if (name === entry.key || name === entry.property) {

@@ -64,7 +64,10 @@ function addProperty(properties: Map<string, string>, item: string): boolean {
   if (!item.startsWith('-D') || item.length === 2) return false
   const equals = item.indexOf('=')
   const name = item.slice(2, equals < 0 ? undefined : equals)
-  properties.set(name, equals < 0 ? '' : unquote(item.slice(equals + 1)))
+  const value = equals < 0 ? '' : unquote(item.slice(equals + 1))
+  // A refused start advises adding this flag, so an earlier one must not override it.
+  const earlier = name === 'zookeeper.acceptLoss' ? properties.get(name) : undefined
+  properties.set(name, earlier === undefined ? value : `${earlier},${value}`)
   return true
 }
 

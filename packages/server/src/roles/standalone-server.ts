@@ -2,9 +2,12 @@
 
 import { type Database, endRestoredSessions, finishSteps, markRestored, planRestore, type RestoreRequest } from '@tskeeper/core'
 import { epochEnd, isEpochStart } from '@tskeeper/protocol/basics'
+import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { noteServingAlone } from '@tskeeper/storage/directory/disk-owner'
 import { newLineageId, readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
+import { savedText } from '@tskeeper/storage/directory/swapped-directory'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { RestoreRefusedError } from '../admin/data-control.ts'
@@ -23,6 +26,8 @@ import { aloneReplication } from '../writes/replication.ts'
 
 /** The server id of every standalone server. */
 const STANDALONE_SERVER_ID = 1
+/** The pause between two attempts to save the only copy of the tree. */
+const SAVE_RETRY_MS = 1000
 
 export async function startStandaloneServer(config: ServerConfig, options: ServerParts): Promise<RunningServer> {
   const metrics = new ServerMetrics(options.slowRequests, options.runtime)
@@ -61,6 +66,8 @@ class StandaloneServer implements RunningServer {
   private readonly endpoints: Endpoints
   private serving: Serving
   private stopping: Promise<void> | null = null
+  /** True once the server was asked to stop. It then waits no longer for room to save its tree. */
+  private isStopRequested = false
   private settleClosed: (error: Error | null) => void = () => {}
 
   constructor(
@@ -248,11 +255,12 @@ class StandaloneServer implements RunningServer {
   }
 
   stop(): Promise<void> {
+    this.isStopRequested = true
     this.stopping ??= this.shutDown()
     return this.stopping
   }
 
-  private async shutDown(): Promise<void> {
+  private async shutDown(cause: Error | null = null): Promise<void> {
     const { endpoints, replica } = this
     this.options.logger.info('Shutting down')
     endpoints.stop()
@@ -261,7 +269,34 @@ class StandaloneServer implements RunningServer {
     endpoints.closeConnections()
     // The log may have failed during the last writes.
     const { failure } = replica.log
-    this.settleClosed(replica.close() ?? failure)
+    await this.end(replica.close() ?? failure ?? cause)
+  }
+
+  /** Ends the server. If the next start would not find the tree, saves it first. */
+  private async end(error: Error | null): Promise<void> {
+    const { replica } = this
+    const { logger, runtime } = this.options
+    replica.disk.checkFiles()
+    const reason = replica.disk.swap ?? replica.disk.damage
+    if (reason === null || !replica.isTreeOfDisk) return this.settleClosed(error)
+    // If one directory is still the server's own, its record keeps a start from serving less than the saved tree in silence.
+    replica.disk.record.close()
+    for (;;) {
+      try {
+        // A long transaction that was committed before a failure is still being applied.
+        if (replica.database.unfinished === null) {
+          const text = `${reason}. ${savedText(replica.saveTree(reason), replica.database.lastZxid)}`
+          return this.settleClosed(new StartupError(text, EXIT_DATA_DIRECTORY))
+        }
+      } catch (failure) {
+        if (!(failure instanceof DiskError)) throw failure
+        const problem = `The server has stopped serving, because ${reason}. It cannot save its tree: ${failure.message}`
+        if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
+        const advice = 'Its memory may have the only copy, so do not stop it: give it room and a dataDir that it can write to'
+        this.metrics.sideJobs.failed('repair', logger, `${problem}. ${advice}`)
+      }
+      await new Promise<void>((resolve) => runtime.timers.after(SAVE_RETRY_MS, resolve))
+    }
   }
 
   /** Stops the server after a disk failure. No more writes may be acknowledged. */
@@ -269,7 +304,12 @@ class StandaloneServer implements RunningServer {
     if (this.stopping !== null) return
     this.metrics.failures.unrecoverable++
     this.options.logger.error('Severe unrecoverable error, exiting: no write is acknowledged any more', { error })
-    this.stopping = Promise.resolve()
+    // The log of a swapped directory still works, so the accepted writes get their replies.
+    const isOrderly = this.replica.log.failure === null && this.replica.isTreeOfDisk && this.replica.disk.swap !== null
+    this.stopping = isOrderly ? this.shutDown(error) : this.abort(error)
+  }
+
+  private abort(error: Error): Promise<void> {
     const { endpoints } = this
     const { stack, reaper } = this.serving
     stack.service.stop()
@@ -279,6 +319,6 @@ class StandaloneServer implements RunningServer {
     stack.sessions.stop()
     this.replica.stop()
     endpoints.closeConnections()
-    this.settleClosed(error)
+    return this.end(error)
   }
 }

@@ -6,17 +6,22 @@ import {
   Database,
   DatabaseRestorer,
   type DiskRecord,
+  NodeField,
   SEQUENCE_MAX,
   type SnapshotTarget,
+  TreeWalk,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
+import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
+import { readLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { type Recovery, salvage } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import { closeSystemNodes, findOpenSystemNodes } from './open-system-nodes.ts'
 
 const KIB = 1024
 
@@ -29,17 +34,27 @@ export interface DatabaseParts {
   readonly threads: IoThreads | null
 }
 
+export interface LoadedDatabase extends Recovery<Database> {
+  /** The time of the last replayed transaction, or 0. */
+  readonly replayedTimeMs: number
+  /** If the files hold two histories, the last zxid of the first. Otherwise null. */
+  readonly seamZxid: number | null
+}
+
 /** Loads the newest snapshot and replays the logs up to any damage. In an ensemble the replayed transactions also fill `window`. */
-export function recoverDatabase(
+export async function recoverDatabase(
   parts: DatabaseParts,
   directories: DataDirectories,
   window: CommittedWindow,
   record: DiskRecord | null,
-): Promise<Recovery<Database>> {
+): Promise<LoadedDatabase> {
   const { config, runtime, logger } = parts
   const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
   let area = byteAreaOf(new Uint8Array(0))
-  return salvage<Database>({
+  let replayedTimeMs = 0
+  /** The last replayed transaction whose digest did not contradict the tree. */
+  let agreedZxid = -1
+  const recovery = await salvage<Database>({
     disk: runtime.disk,
     directories,
     target: {
@@ -48,16 +63,21 @@ export function recoverDatabase(
         const database = newDatabase(parts)
         return { database, target: new DatabaseRestorer(database) }
       },
-      createFresh(): Database {
+      createFresh(lacksFirstSnapshot): Database {
         window.clear()
         const database = newDatabase(parts)
         database.createReservedNodes()
+        // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's snapshots never do.
+        const isOurs = record !== null || (lacksFirstSnapshot && readLineageId(runtime.disk, directories.snapshotDirectory) !== 0)
+        if (lacksFirstSnapshot && isOurs && config.superDigest !== null) closeSystemNodes(database)
         return database
       },
       replay(database, bytes, start, end): void {
         // The replay reuses one buffer for many entries, so `area` is recreated only when the buffer changes.
         if (bytes !== area.bytes) area = byteAreaOf(bytes)
         database.apply(bytes, area.view, start, end)
+        replayedTimeMs = txnTimeMs(area.view, start)
+        if (!database.isDigestDifferent) agreedZxid = database.appliedZxid
         if (!config.isDistributed) return
         window.append(database.appliedZxid, bytes, start, end)
         window.commit(database.appliedZxid)
@@ -70,6 +90,46 @@ export function recoverDatabase(
     clock: runtime.clock,
     logger,
   })
+  return { ...recovery, replayedTimeMs, seamZxid: seamOf(recovery, Math.max(agreedZxid, recovery.snapshotZxid)) }
+}
+
+/**
+ * A wrong digest alone proves little, because Apache's servers log some. Files of two histories show as digests that are all wrong from
+ * the point at which one file takes over from another.
+ */
+function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number): number | null {
+  if (snapshot === null || !database.isDigestDifferent) return null
+  const isAtSeam = agreedZxid < (snapshot.digest?.zxid ?? 0) || files.some(({ lastZxid }) => lastZxid === agreedZxid)
+  // A start deletes ephemeral nodes without a session, which changes all later digests, and no log shows it.
+  const { ephemerals, nodes } = database.tree
+  const hadOrphans = [...ephemerals].some(
+    ([owner, owned]) =>
+      !database.sessions.has(owner) && [...owned].some((node) => nodes.getNumber(node, NodeField.CZXID) <= agreedZxid),
+  )
+  return isAtSeam && !hadOrphans ? agreedZxid : null
+}
+
+/** The time up to which the data reach, or 0. A snapshot has none of its own, so its latest change of a node stands for it. */
+export function lastTimeOf({ database: { tree }, replayedTimeMs }: LoadedDatabase): number {
+  if (replayedTimeMs > 0) return replayedTimeMs
+  const config = tree.findPath('/zookeeper/config')
+  const walk = new TreeWalk(tree, tree.root)
+  let timeMs = 0
+  for (; walk.next !== 0; walk.advance())
+    if (walk.next !== config) timeMs = Math.max(timeMs, tree.nodes.getNumber(walk.next, NodeField.MTIME))
+  walk.close()
+  return timeMs
+}
+
+/** Says what a tree lacks that was replayed without its first snapshot. */
+export function firstSnapshotWarning(database: Database): string {
+  const nodes = database.isDigestDifferent
+    ? 'Their digests show that it had nodes, as after a restore: those are lost, with all later changes to them'
+    : 'If it had nodes, as after a restore, those are lost'
+  const root = findOpenSystemNodes(database).isRootAdministered
+    ? 'The root is then open to everybody, even if that snapshot had closed it'
+    : 'The root is then closed, as after "tskeeper init". If it was open, run "setAcl / world:anyone:cdrwa" as the super user'
+  return `Without the first snapshot, the logs are replayed onto an empty tree. ${nodes}. ${root}`
 }
 
 /** Creates an empty database that reports to the server's log and metrics. */

@@ -3,6 +3,7 @@
 //
 // A running server has all data in memory, so it repairs its disk alone: it begins a new log, waits until the tree has every entry of
 // the earlier ones, and writes a snapshot. The record does not change meanwhile, so a start before that finds the disk incomplete.
+// A repair moves only files that this process has loaded or written (`own-files.ts`).
 
 import {
   type CommittedWindow,
@@ -16,22 +17,26 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
+import { recordPaths } from '@tskeeper/storage/directory/disk-record'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
 import type { LogPlace } from '@tskeeper/storage/directory/log-place'
 import { joinOlderLogs } from '@tskeeper/storage/directory/older-logs'
+import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
-import { DAMAGED } from '@tskeeper/storage/directory/set-aside-text'
+import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
+import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import type { LogWatcher, TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
-import { type DatabaseParts, recoverDatabase } from './database-loading.ts'
+import { type DatabaseParts, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
 import { FileCheck } from './file-check.ts'
 import { RecordKeeper } from './record-keeper.ts'
+import { mixtureError, swapError } from './refusals.ts'
 import type { SnapshotService } from './snapshot-service.ts'
 
 const TICK_MS = 1000
@@ -47,6 +52,12 @@ export interface RepairedReplica {
   readonly isTreeOfDisk: boolean
 }
 
+export interface DiskKeeperParts extends DatabaseParts {
+  readonly ownFiles: OwnFiles
+  /** Called when the disk has failed, or is no longer the server's own. The server must stop. */
+  readonly onFailure: (error: Error) => void
+}
+
 interface Repair {
   /** The last transaction that only the damaged files may have. Infinity while the server still appends to one of them. */
   zxid: number
@@ -60,7 +71,7 @@ export class DiskKeeper implements LogWatcher {
   verdict: DiskVerdict = { kind: 'whole' }
   readonly record: RecordKeeper
   readonly store: HistoryStore
-  private readonly parts: DatabaseParts
+  private readonly parts: DiskKeeperParts
   private readonly inspected: InspectedDisk
   private readonly check: FileCheck
   /** Null once the disk has been whole. */
@@ -72,8 +83,8 @@ export class DiskKeeper implements LogWatcher {
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
 
-  constructor(parts: DatabaseParts, directories: DataDirectories, place: LogPlace) {
-    const { config, runtime, logger, metrics } = parts
+  constructor(parts: DiskKeeperParts, directories: DataDirectories, place: LogPlace) {
+    const { config, runtime, logger, metrics, ownFiles } = parts
     const { disk, clock } = runtime
     const own = config.isDistributed ? ownMember(config) : null
     const member = own && { id: own.id, isWithoutLog: own.role === 'observer' && !config.quorum.isObserverLogging }
@@ -83,7 +94,10 @@ export class DiskKeeper implements LogWatcher {
     this.store = { disk, directories, clock, logger, onRecordChanged: (change) => this.recordChanged(change) }
     const record = loadRecord(this.inspected)
     this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs }, record)
-    this.check = new FileCheck({ runtime, writtenZxid: () => this.writtenZxid, onDamage: (path, why) => this.damaged(path, why) })
+    const onDamage = (path: string, problem: string): void => this.damaged(path, problem)
+    this.check = new FileCheck({ runtime, ownFiles, writtenZxid: () => this.writtenZxid, onDamage })
+    ownFiles.onForeign = () => this.keepOwnHistory()
+    ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
 
   get loss(): DiskLoss | null {
@@ -100,21 +114,31 @@ export class DiskKeeper implements LogWatcher {
     return this.repair?.problem ?? null
   }
 
+  /** Says which other directory has taken the place of the server's own, or null. The server changes no file in it. */
+  get swap(): string | null {
+    const foreign = this.parts.ownFiles.foreignDirectories()
+    return foreign.length === 0 ? null : swapText(foreign)
+  }
+
   /** Loads as much as the files allow, and judges them. */
   async load(window: CommittedWindow): Promise<Recovery<Database>> {
     const { config } = this.parts
     const { disk, directories, member } = this.inspected
+    const swap = this.checkDirectories()
+    if (swap !== null) throw swapError(swap)
     this.forgetFiles()
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
+    // A member's logs may have the digests of Apache's leader, and its own leader compares its history.
+    if (member === null && recovery.seamZxid !== null && recordPaths(directories).some((path) => disk.exists(path)))
+      throw mixtureError(directories, recovery.seamZxid)
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
-    this.verdict = judgeDisk(
-      this.record.current,
-      findingsOf(this.inspected, recovery, this.place?.doubt ?? null),
-      config.forceSync,
-    )
+    const findings = findingsOf(this.inspected, recovery, this.place?.doubt ?? null)
+    const verdict = judgeDisk(this.record.current, findings, config.forceSync)
+    this.verdict = verdict.kind === 'incomplete' ? { ...verdict, lastTimeMs: lastTimeOf(recovery) } : verdict
+    if (recovery.lacksFirstSnapshot) this.parts.logger.warn(firstSnapshotWarning(database))
     const { loss } = this
     this.parts.metrics.stateObserver?.judged(recovery.lastZxid, loss?.cause ?? null)
     if (loss !== null) {
@@ -210,6 +234,8 @@ export class DiskKeeper implements LogWatcher {
   // --- what the server writes ------------------------------------------------------------------
 
   begun(firstZxid: number, timeMs: number): void {
+    // A log that cannot be created ends the server.
+    if (!this.store.disk.exists(this.store.directories.logDirectory)) this.attempt(() => this.makeDirectories())
     this.predecessors.set(firstZxid, this.record.loggedZxid)
     this.record.begun(firstZxid, timeMs)
   }
@@ -231,12 +257,21 @@ export class DiskKeeper implements LogWatcher {
     this.record.synced(zxid)
   }
 
+  /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
+  makeWayFor(path: string): void {
+    if (this.repair === null || this.parts.ownFiles.has(path)) return
+    const snapshots = storedLineage(this.store).snapshots.filter((file) => file.path === path)
+    const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and a repair needs its name' }
+    if (snapshots[0] !== undefined) setFilesAside(this.store, { reason, lastZxid: snapshots[0].zxid, snapshots, logs: [] })
+  }
+
   snapshotStored(path: string, zxid: number): void {
     if (!isEpochStart(zxid)) this.record.synced(zxid)
     this.check.snapshotStored(path, zxid)
     const { repair } = this
-    if (repair !== null && zxid >= repair.zxid)
-      this.repair = { ...repair, paths: repair.paths.filter((each) => each !== path), isStored: true }
+    if (repair === null) return
+    const isStored = repair.isStored || zxid >= repair.zxid
+    this.repair = { ...repair, paths: repair.paths.filter((each) => each !== path), isStored }
   }
 
   // --- repairs ---------------------------------------------------------------------------------
@@ -254,20 +289,63 @@ export class DiskKeeper implements LogWatcher {
       this.tickLater(onTick)
       // These checks block, so they wait for a disk that is busy with the record.
       if (this.record.isWriting) return
-      this.checkSizes()
-      this.continueRepair()
+      const swap = this.checkDirectories()
+      if (swap !== null && !this.isMemberWithHistory) return this.parts.onFailure(swapError(swap))
+      this.checkFiles()
+      if (swap === null) this.continueRepair()
       onTick()
       this.record.tick()
     })
   }
 
-  checkSizes(): void {
-    if (this.replica?.isTreeOfDisk === true) this.check.checkSizes()
+  /** Notices deleted, replaced and shortened files. */
+  checkFiles(): void {
+    if (this.replica?.isTreeOfDisk === true && this.checkDirectories() === null) this.check.checkSizes()
+  }
+
+  /** Returns `swap`, unless this server can undo it. */
+  private checkDirectories(): string | null {
+    if (this.swap === null) return null
+    this.keepOwnHistory()
+    return this.swap
+  }
+
+  /** A member without complete data has nothing to keep, and the operator may just have brought them. It exits, to load them. */
+  private get isMemberWithHistory(): boolean {
+    const hasJoined = (this.record.current?.currentEpoch ?? 0) > 0
+    return this.inspected.member !== null && this.replica !== null && this.loss === null && hasJoined
+  }
+
+  /**
+   * A member must not vote with a foreign directory, which may be an older copy. So it empties the directory, and writes its data again
+   * as after a deletion.
+   */
+  private keepOwnHistory(): void {
+    const { disk, directories, member } = this.inspected
+    const { snapshotDirectory } = directories
+    const { ownFiles, metrics, logger } = this.parts
+    const record = this.record.current
+    if (member === null || record === null || !this.isMemberWithHistory) return
+    const foreign = ownFiles.foreignDirectories()
+    if (!foreign.every((directory) => disk.isWritable(directory)))
+      return metrics.sideJobs.failed('repair', logger, `${UNSTORED}. Cause: ${swapText(foreign)}`)
+    this.report('The server sets the files of another directory aside, and writes its data again from memory', swapText(foreign))
+    ownFiles.unguarded(() => {
+      this.attempt(() => setForeignFilesAside(this.store, foreign))
+      // Even if the files could not be moved: with this record, a start finds an older copy incomplete.
+      this.attempt(() => {
+        this.record.writeNow()
+        repairEpochs(disk, snapshotDirectory, record, 0, () => {})
+        repairLineageId(disk, snapshotDirectory, record.historyId)
+        if (this.isForeign) disownDisk(disk, snapshotDirectory)
+        else claimDisk(disk, snapshotDirectory, member.id)
+      })
+    })
   }
 
   private damaged(path: string, problem: string): void {
     const { replica, repair } = this
-    if (replica === null || replica.log.failure !== null) return
+    if (replica === null) return
     this.report('A file that the next start needs is lost. The server writes its data again from memory', problem)
     this.repair = { zxid: Number.POSITIVE_INFINITY, paths: [...(repair?.paths ?? []), path], problem, isStored: false }
     this.leaveLog(replica.log, this.repair)
@@ -304,7 +382,7 @@ export class DiskKeeper implements LogWatcher {
   private continueRepair(): void {
     const { replica, repair } = this
     if (repair === null || replica === null || !replica.isTreeOfDisk) return
-    if (repair.isStored) return this.attempt(() => this.endRepair(repair))
+    if (repair.isStored) return this.endRepair()
     const warn = (): void => this.parts.metrics.sideJobs.failed('repair', this.parts.logger, UNSTORED)
     if (!this.leaveLog(replica.log, repair)) return warn()
     if (replica.database.lastZxid < repair.zxid || replica.snapshots.isPending) return
@@ -315,17 +393,27 @@ export class DiskKeeper implements LogWatcher {
     })
   }
 
-  /** Sets the damaged files aside, so that no start and no learner reads them. */
-  private endRepair({ paths, problem, zxid }: Repair): void {
-    const { logger, metrics } = this.parts
-    const stored = storedLineage(this.store)
-    const snapshots = stored.snapshots.filter(({ path }) => paths.includes(path))
-    const logs = stored.logs.filter(({ path }) => paths.includes(path))
-    this.repair = null
-    if (snapshots.length + logs.length > 0)
-      setFilesAside(this.store, { reason: { word: DAMAGED, text: problem }, lastZxid: zxid, snapshots, logs })
-    metrics.sideJobs.succeeded('repair', logger)
-    logger.info('The disk has all data again')
+  /**
+   * Sets the damaged files aside, so that no start and no learner reads them. Call it when a snapshot has replaced them. The logs with
+   * transactions after `keptZxid` go too, and the caller must write those again.
+   */
+  endRepair(keptZxid: number = Number.POSITIVE_INFINITY): void {
+    const { logger, metrics, ownFiles } = this.parts
+    const { repair } = this
+    if (repair === null) return
+    const paths = [...repair.paths, ...this.check.logsAfter(keptZxid)].filter((path) => ownFiles.has(path))
+    const lastZxid = Math.min(repair.zxid, this.record.loggedZxid)
+    this.attempt(() => {
+      const stored = storedLineage(this.store)
+      const snapshots = stored.snapshots.filter(({ path }) => paths.includes(path))
+      const logs = stored.logs.filter(({ path }) => paths.includes(path))
+      this.repair = null
+      for (const path of paths) ownFiles.forget(path)
+      if (snapshots.length + logs.length > 0)
+        setFilesAside(this.store, { reason: { word: DAMAGED, text: repair.problem }, lastZxid, snapshots, logs })
+      metrics.sideJobs.succeeded('repair', logger)
+      logger.info('The disk has all data again')
+    })
   }
 
   private attempt(step: () => void): void {

@@ -1,7 +1,8 @@
-// Watches the files that the next start will need: the newest snapshot and the logs after it. Their presence and size are checked on
-// request, and their content slowly in the background.
+// Watches the files that the next start will need: the newest snapshot and the logs after it. Their presence, identity and size are
+// checked on request, and their content slowly in the background.
 
 import { messageOf } from '@tskeeper/protocol/basics'
+import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import { isDamage } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
@@ -28,9 +29,10 @@ interface NeededFile {
 
 export interface FileCheckParts {
   readonly runtime: Pick<Runtime, 'disk' | 'timers' | 'clock'>
+  readonly ownFiles: OwnFiles
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number
-  /** Called once for each damaged file. */
+  /** Called once for each lost file. A damaged one stays in `ownFiles`. */
   readonly onDamage: (path: string, problem: string) => void
 }
 
@@ -50,12 +52,15 @@ export class FileCheck {
   clear(): void {
     this.snapshot = null
     this.logs = []
+    this.parts.ownFiles.forgetAll()
   }
 
   /** The newest log stays needed, because it may be open, and a start reads it. */
   snapshotStored(path: string, zxid: number): void {
-    this.snapshot = this.needed(path, zxid)
+    const before = this.files
     this.logs = this.logs.filter((log) => log.lastZxid > zxid || log === this.logs.at(-1))
+    for (const file of before) if (!this.logs.includes(file)) this.parts.ownFiles.forget(file.path)
+    this.snapshot = this.needed(path, zxid)
   }
 
   addLog(path: string, lastZxid: number): void {
@@ -68,7 +73,13 @@ export class FileCheck {
     if (log !== undefined) log.lastZxid = lastZxid
   }
 
+  /** The intact logs that have transactions after this one. */
+  logsAfter(zxid: number): string[] {
+    return this.logs.filter((log) => log.lastZxid > zxid).map(({ path }) => path)
+  }
+
   private needed(path: string, lastZxid: number): NeededFile {
+    this.parts.ownFiles.add(path)
     return { path, lastZxid, size: Math.max(this.sizeOf(path) ?? 0, 0) }
   }
 
@@ -89,10 +100,18 @@ export class FileCheck {
   checkSizes(): void {
     for (const file of this.files) {
       const size = this.sizeOf(file.path) ?? file.size
-      if (size < 0) this.report(file, `${file.path} has been deleted`)
+      // Before the first transaction there is nothing to lose, and an operator's first snapshot may have ACLs or nodes.
+      if (size > 0 && file.lastZxid === 0 && this.parts.writtenZxid() === 0) file.size = size
+      else if (size < 0) this.reportGone(file, 'has been deleted')
+      else if (!this.parts.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
       else if (size < file.size) this.report(file, `${file.path} has shrunk from ${file.size} to ${size} bytes`)
       else file.size = size
     }
+  }
+
+  private reportGone(file: NeededFile, problem: string): void {
+    this.parts.ownFiles.forget(file.path)
+    this.report(file, `${file.path} ${problem}`)
   }
 
   private report(file: NeededFile, problem: string): void {

@@ -1,7 +1,7 @@
-// Checks the ACLs of the built-in nodes, for the security checklist.
+// Checks the ACLs of the built-in nodes for the security checklist, and closes them after the loss of a first snapshot.
 
-import { type Database, NodeField, TreeWalk } from '@tskeeper/core'
-import { Perm } from '@tskeeper/protocol/server'
+import { byteAreaOf, type Database, NodeField, TreeWalk } from '@tskeeper/core'
+import { Perm, utf8Bytes } from '@tskeeper/protocol/server'
 import type { OpenSystemNodes } from '../telemetry/server-view.ts'
 
 const QUOTA_PATH = '/zookeeper/quota'
@@ -15,6 +15,14 @@ export function findOpenSystemNodes(database: Database): OpenSystemNodes {
   return {
     isRootAdministered: everybodysPerms(database, tree.root) === Perm.all,
     changeable: hasOpenQuota(database) ? [...changeable, QUOTA_PATH] : changeable,
+  }
+}
+
+/** Gives an empty tree the ACLs of the first snapshot of `tskeeper init`. */
+export function closeSystemNodes({ acls, changes }: Database): void {
+  for (const path of ['/', '/zookeeper', QUOTA_PATH]) {
+    const aclId = acls.idFor([{ perms: path === QUOTA_PATH ? 0 : Perm.read, scheme: 'world', id: 'anyone' }])
+    changes.setAcl(byteAreaOf(utf8Bytes(path)), 0, path.length, aclId, 0)
   }
 }
 

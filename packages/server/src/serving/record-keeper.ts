@@ -5,6 +5,7 @@ import { changedRecord, type DiskRecord, EMPTY_RECORD, type Epochs, type RecordC
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { LOG_ENDS_MAX, recordPaths, writeRecordLater, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
+import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
@@ -136,6 +137,11 @@ export class RecordKeeper {
     this.write(false)
   }
 
+  /** Call when the files may have another content than this server wrote. */
+  rewriteSoon(): void {
+    if (this.record !== null) this.due = 'sync'
+  }
+
   /** Call about once a second. */
   tick(): void {
     const { clock, disk } = this.parts.runtime
@@ -177,6 +183,8 @@ export class RecordKeeper {
     const { sideJobs, logger } = this.parts
     if (failure === null) return sideJobs.succeeded('disk record', logger)
     this.isUnsynced = true
+    // That is reported with its remedy.
+    if (failure instanceof DiskError && failure.code === FOREIGN_DIRECTORY) return
     sideJobs.failed(
       'disk record',
       logger,
@@ -185,19 +193,22 @@ export class RecordKeeper {
   }
 
   /** Throws a `DiskError` on failure. */
-  private writeNow(): void {
+  writeNow(paths: readonly string[] = this.paths): void {
     const record = this.current
-    if (record !== null) for (const path of this.paths) writeRecordNow(this.parts.runtime.disk, path, record)
+    if (record !== null) for (const path of paths) writeRecordNow(this.parts.runtime.disk, path, record)
     this.due = 'nothing'
   }
 
   /** Call when the log is closed. */
   close(): void {
-    try {
-      if (this.isFollowing) this.writeNow()
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.report(error)
+    // A start takes the later of the two copies, so one is better than none.
+    for (const path of this.isFollowing ? this.paths : []) {
+      try {
+        this.writeNow([path])
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        this.report(error)
+      }
     }
     this.record = null
   }

@@ -3,6 +3,7 @@
 
 import {
   assert,
+  beginBackup,
   COMMITTED_ENTRIES_MIN,
   CommittedWindow,
   Database,
@@ -15,13 +16,8 @@ import {
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
 import { asError, epochOf, epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
-import {
-  type DataDirectories,
-  EXIT_DATA_DIRECTORY,
-  locateDirectories,
-  openDirectories,
-} from '@tskeeper/storage/directory/data-directories'
-import { acceptanceOf, lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { type DataDirectories, locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
+import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
 import {
   changeLineage,
@@ -35,12 +31,12 @@ import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
 import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
 import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import { DAMAGED, type SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
+import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, stagedName } from '@tskeeper/storage/disk/file-names'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
-import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { roomText, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -50,8 +46,9 @@ import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
 import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
-import { type DatabaseParts, newDatabase } from './database-loading.ts'
-import { DiskKeeper } from './disk-keeper.ts'
+import { newDatabase } from './database-loading.ts'
+import { DiskKeeper, type DiskKeeperParts } from './disk-keeper.ts'
+import { incompleteDataError } from './refusals.ts'
 import { giveUpRetained, SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
@@ -61,11 +58,9 @@ const EXTENDED_WINDOW_MS = 15_000
 export const OPEN_ROOT_ADVICE =
   'The root is open: everybody may change, download and replace all data. To close it, run "setAcl / world:anyone:r", and then "tskeeper doctor --security"'
 
-export interface ReplicaParts extends DatabaseParts {
+export interface ReplicaParts extends DiskKeeperParts {
   /** Null if the journal is disabled. */
   readonly journal: Journal | null
-  /** Called when the disk has failed. The server must stop. */
-  readonly onFailure: (error: Error) => void
 }
 
 /** The old lineage, whose files must be set aside. */
@@ -142,6 +137,7 @@ export class Replica {
       log: () => this.log,
       publish: (unfinishedPath, name) => this.publishSnapshot(unfinishedPath, name),
       isReplacing: () => !this.isTreeOfDisk,
+      makeWayFor: (path) => disk.makeWayFor(path),
       onStored: (path, zxid) => disk.snapshotStored(path, zxid),
       mayPurge: () => disk.loss === null && disk.damage === null,
       memory: this.memory,
@@ -172,8 +168,9 @@ export class Replica {
       logger,
     })
     const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
+    const isOwn = (): boolean => parts.ownFiles.foreignDirectories().length === 0
     for (const base of new Set([directories.dataDir, directories.dataLogDir]))
-      runtime.disk.whenFull?.(base, () => giveUpRetained(parts, directories) || makeRoom(store, base))
+      runtime.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(parts, directories) || makeRoom(store, base)))
     finishLineageChange(store)
     const beganMs = runtime.clock.monotonicMs()
     const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
@@ -190,15 +187,8 @@ export class Replica {
     replica.loaded()
     const { loss } = disk
     if (loss !== null && !config.isDistributed) {
-      if (replica.isLossAccepted) replica.acceptLoss()
-      else {
-        throw new StartupError(
-          `the data in ${directories.snapshotDirectory} are incomplete: ${lossText(loss)}. Cause: ${loss.cause}. Nothing was changed. ` +
-            `Put the files back if you have them. To give up these transactions, start with ${acceptanceOf(loss)}`,
-          loss.cause === place.doubt ? EXIT_DATA_DIRECTORY : 1,
-          { cause: recovery.damage ?? undefined },
-        )
-      }
+      if (!replica.isLossAccepted) throw incompleteDataError(store, loss, recovery, loss.cause === place.doubt)
+      replica.acceptLoss()
     }
     // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in
     // memory after the tree is replaced.
@@ -258,11 +248,31 @@ export class Replica {
     const continuation = { lastZxid: this.database.lastTransactionZxid, historyId: 0 }
     this.replaced = { reason: { word: DAMAGED, text: problem }, lastZxid, continuation, isSameHistory: true }
     this.writeReplacement()
+    this.logAgain(unapplied)
+  }
+
+  /** Completes the repair of a server that stops, blocking. */
+  private repairNow(): void {
+    this.log.rollNow()
+    this.writeReplacement()
+    this.disk.endRepair(this.unapplied.count > 0 ? this.database.lastZxid : undefined)
+    if (this.disk.damage === null) this.logAgain(this.unapplied)
+  }
+
+  private logAgain(unapplied: ReceivedBatch): void {
     const [firstZxid] = unapplied.zxids
     if (firstZxid === undefined) return
     const bytes = unapplied.logBytes(0, unapplied.count)
     this.log = this.openLog()
-    this.log.append(bytes, bytes.length, firstZxid, lastZxid, unapplied.count)
+    this.log.append(bytes, bytes.length, firstZxid, this.lastZxid, unapplied.count)
+  }
+
+  /** Saves the tree where no start loads it, and returns the folder. Throws a `DiskError` if that fails. */
+  saveTree(reason: string): string {
+    const { database, snapshots } = this
+    const write = (directory: string): void =>
+      void writeSnapshotNow({ ...snapshots.writerOptions(database, beginBackup(database)), directory })
+    return saveTree(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
   }
 
   private writeReplacement(): void {
@@ -538,6 +548,7 @@ export class Replica {
     const zxid = parseFileZxid(name, SNAPSHOT_PREFIX)
     this.isPublishing = true
     if (replaced === null) {
+      this.disk.makeWayFor(`${snapshotDirectory}/${name}`)
       disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
       disk.syncDirectory(snapshotDirectory)
     } else {
@@ -577,8 +588,8 @@ export class Replica {
    * this server never had that transaction, its data ends earlier, at `lastTransactionZxid`.
    */
   async truncate(zxid: number): Promise<boolean> {
-    this.disk.checkSizes()
-    if (this.disk.damage !== null || this.disk.loss !== null) return false
+    this.disk.checkFiles()
+    if (this.disk.damage !== null || this.disk.loss !== null || this.disk.swap !== null) return false
     this.snapshots.abandon()
     this.closeQuietLog()
     const appliedZxid = this.database.lastTransactionZxid
@@ -657,10 +668,9 @@ export class Replica {
   /** Syncs and closes the log at the end of the process. Returns the error if that failed, or null. */
   close(): Error | null {
     try {
-      this.disk.checkSizes()
-      const { damage } = this.disk
+      this.disk.checkFiles()
       const isHealthy = this.log.failure === null
-      if (damage !== null && isHealthy && this.isTreeOfDisk) this.rewriteDamaged(damage)
+      if (this.disk.damage !== null && isHealthy && this.isTreeOfDisk && this.disk.swap === null) this.repairNow()
       this.log.close()
       if (isHealthy) this.disk.close()
       return null

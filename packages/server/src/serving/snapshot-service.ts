@@ -36,7 +36,8 @@ export interface SnapshotServiceParts {
   readonly publish: PublishSnapshot
   /** True while the files and the database do not have the same history. */
   readonly isReplacing: () => boolean
-  /** Called when a snapshot has got its final name. */
+  /** Called before and after a snapshot gets its final name. */
+  readonly makeWayFor: (path: string) => void
   readonly onStored: (path: string, zxid: number) => void
   /** False while files are damaged, because the older ones may then be the best that are left. */
   readonly mayPurge: () => boolean
@@ -284,6 +285,7 @@ export class SnapshotService {
     const { disk } = this.parts.runtime
     const { snapshotDirectory } = this.parts.directories
     if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
+      this.parts.makeWayFor(`${snapshotDirectory}/${name}`)
       disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
       disk.syncDirectory(snapshotDirectory)
       this.stored()

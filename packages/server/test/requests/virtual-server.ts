@@ -178,6 +178,8 @@ export class VirtualServer {
   readonly #network = new VirtualNetwork()
   #running: RunningServer | null = null
   #nextPort = 40_000
+  /** The error with which the server has ended, null after a clean stop. */
+  ending: Error | null | 'running' = 'running'
   /** While this is true, disk syncs do not complete. */
   isDiskHeld = false
   /** With `ioThreads=1`: called after the I/O thread has handled a message of the main thread, and before the next one. */
@@ -224,6 +226,9 @@ export class VirtualServer {
     }
     Scheduler.of(runtime, limits)
     server.#running = await startServer(config, { runtime, logger })
+    void server.#running.closed.then((error) => {
+      server.ending = error
+    })
     return server
   }
 

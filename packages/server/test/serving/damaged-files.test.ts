@@ -2,15 +2,11 @@
 // must never serve without an acknowledged write, whichever file is damaged.
 
 import { SeededRandom } from '@tskeeper/core'
-import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { DIRECTORY, putFile } from '../../../storage/test/log/sample-log.ts'
-import { createRequest, existsRequest, VirtualServer } from '../requests/virtual-server.ts'
+import { Site } from './site.ts'
 
-type Settings = Readonly<Record<string, string | number>>
-
-const SETTINGS = { snapCount: 20, preAllocSize: 4 }
 const SEEDS = [1, 2, 3]
 
 const DAMAGES: Readonly<Record<string, (bytes: Uint8Array, used: number) => Uint8Array | null>> = {
@@ -39,77 +35,6 @@ function namesOf(disk: MemoryDisk, pattern = /^(log|snapshot)\./): string[] {
     .list(DIRECTORY)
     .filter((name) => pattern.test(name))
     .sort((a, b) => zxidOf(a) - zxidOf(b))
-}
-
-class Site {
-  server!: VirtualServer
-  /** The number of acknowledged writes, which have created `/0`, `/1` and so on. */
-  count = 0
-  readonly disk: MemoryDisk
-  readonly settings: Settings
-
-  constructor(disk: MemoryDisk = new MemoryDisk(), settings: Settings = {}) {
-    this.disk = disk
-    this.settings = settings
-  }
-
-  copy(settings: Settings = this.settings): Site {
-    return Object.assign(new Site(this.disk.clone(), settings), { count: this.count })
-  }
-
-  async start(): Promise<this> {
-    this.server = await VirtualServer.startOn(this.disk, { ...SETTINGS, ...this.settings })
-    this.server.settle()
-    return this
-  }
-
-  write(count: number): void {
-    const client = this.server.connect()
-    for (let left = count; left > 0; left--) {
-      client.send(createRequest(1, `/${this.count}`, new Uint8Array(100).fill(1)))
-      this.server.advance(5)
-      expect(client.takeReplies()).toMatchObject([{ err: ErrorCode.OK }])
-      this.count++
-    }
-  }
-
-  async pass(durationMs: number): Promise<void> {
-    for (let left = durationMs; left > 0; left -= 250) {
-      this.server.advance(250)
-      await new Promise(setImmediate)
-    }
-  }
-
-  /** The number of acknowledged writes that the running server lacks. */
-  missing(): number {
-    const client = this.server.connect()
-    client.send(...Array.from({ length: this.count }, (_, index) => existsRequest(index, `/${index}`)))
-    this.server.settle()
-    return this.count - client.takeReplies().filter(({ err }) => err === ErrorCode.OK).length
-  }
-
-  /** Starts the server, and returns its refusal or `missing`. */
-  async outcome(): Promise<string | number> {
-    const refusal = await this.start().then(
-      () => null,
-      (error: Error) => error.message,
-    )
-    if (refusal !== null) return refusal
-    const missing = this.missing()
-    await this.server.stop()
-    return missing
-  }
-
-  /** Ends with a running server. */
-  async live(random: SeededRandom): Promise<this> {
-    for (let run = 0; run < 3; run++) {
-      if (run > 0) await this.server.stop()
-      await this.start()
-      this.write(random.between(1, 30))
-      await this.pass(random.pick([0, 250, 1500]))
-    }
-    return this
-  }
 }
 
 test.each(['yes', 'no'])(

@@ -60,6 +60,7 @@ export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>
     lastZxid: recovery.snapshotZxid >= 0 || recovery.replayedCount > 0 ? recovery.lastZxid : null,
     namedZxid: Math.max(logs.at(-1)?.zxid ?? 0, snapshots.findLast(({ zxid }) => !isEpochStart(zxid))?.zxid ?? 0),
     damage: recovery.damage instanceof CorruptLogError ? recovery.damage.problem : (recovery.damage?.message ?? null),
+    lacksFirstSnapshot: recovery.lacksFirstSnapshot && !recovery.isSnapshotNeeded,
     doubt,
     unloggedCommit: isEpochStart(commit) ? 0 : commit,
     acceptedEpoch: epochIn(ACCEPTED_EPOCH_FILE),
@@ -73,15 +74,27 @@ export function lossName({ lastZxid, missingZxid }: DiskLoss): string {
   return `${hexText(lastZxid)}-${hexText(missingZxid)}`
 }
 
-/** The step that accepts the loss, as the object of a sentence. */
+/**
+ * The step that accepts the loss, as the object of a sentence. JVMFLAGS works in every style of container, also with a mounted
+ * zoo.cfg. Its value may hold passwords, so the text only refers to it.
+ */
 export function acceptanceOf(loss: DiskLoss): string {
   const line = `acceptLoss=${lossName(loss)}`
-  return `the line ${line} in zoo.cfg (in a container: ZOO_CFG_EXTRA=${line})`
+  return `the line ${line} in zoo.cfg (in a container, add a flag to those that it has: JVMFLAGS="-Dzookeeper.${line} $JVMFLAGS")`
 }
 
 /** Names the missing transactions. The admin port shows this text without a login. */
-export function lossText({ lastZxid, missingZxid, isExact }: DiskLoss): string {
-  if (missingZxid <= lastZxid) return `the transactions after ${hexText(lastZxid)} may be missing`
-  const later = isExact ? '' : ', and perhaps later ones,'
-  return `the transactions after ${hexText(lastZxid)} up to ${hexText(missingZxid)}${later} are missing`
+export function lossText(loss: DiskLoss): string {
+  const { lastTimeMs = 0 } = loss
+  return lastTimeMs > 0
+    ? `${missingText(loss)}, and the data reach up to ${new Date(lastTimeMs).toISOString()}`
+    : missingText(loss)
+}
+
+function missingText({ lastZxid, missingZxid, isExact, lacksFirstSnapshot }: DiskLoss): string {
+  const last = hexText(lastZxid)
+  if (missingZxid > lastZxid)
+    return `${isExact ? '' : 'at least '}the transactions after ${last} up to ${hexText(missingZxid)} are missing`
+  if (lacksFirstSnapshot !== true) return `the transactions after ${last} may be missing`
+  return `the first snapshot is missing, but the logs have all transactions up to ${last}`
 }

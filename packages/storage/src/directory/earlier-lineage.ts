@@ -53,7 +53,8 @@ export function readEarlierParts(disk: Disk, directories: DataDirectories): Earl
   if (!disk.exists(path)) return []
   const earlier = parse(disk.readFile(path))
   if (earlier === null) return []
-  const isKnown = (name: string): boolean => earlier.folders.includes(name) || /-(truncated|damaged)(-\d+)?$/.test(name)
+  const isKnown = (name: string): boolean =>
+    earlier.folders.includes(name) || /-(truncated|damaged|swapped|saved)(-\d+)?$/.test(name)
   if (!listSetAside(disk, directories).every(({ name }) => isKnown(name))) return []
   const id = readLineageId(disk, directories.snapshotDirectory)
   return earlier.parts.slice(earlier.parts.findLastIndex(({ historyId }) => historyId !== 0 && historyId !== id) + 1)

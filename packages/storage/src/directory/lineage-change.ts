@@ -122,12 +122,13 @@ export function changeLineage(store: HistoryStore, change: LineageChange): void 
 }
 
 /** Moves files that no start needs. Each rename stands alone, so there is no plan that a failure could leave behind. */
-export function setFilesAside(store: HistoryStore, files: SetAsideFiles): void {
+export function setFilesAside(store: HistoryStore, files: SetAsideFiles): SetAsideFolder {
   const folder = makeFolder(store, files)
   for (const move of movesOf(files)) moveAside(store, folder, move)
   syncFolder(store, folder)
   syncLive(store)
   store.logger.warn(warningOf(files, pathsOf(store.directories, folder)))
+  return folder
 }
 
 /** Lists all snapshots and logs. */

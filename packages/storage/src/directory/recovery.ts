@@ -2,7 +2,7 @@
 // acknowledged transaction must never be lost silently, so the replay ends at any sign of damage, and the result names it.
 
 import type { DiskRecord, SnapshotTarget } from '@tskeeper/core'
-import { type Clock, epochOf, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
+import { type Clock, epochOf, epochStart, hexText, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
@@ -21,13 +21,15 @@ import { endAwaitingLeader, isAwaitingLeader } from './lineage-change.ts'
 
 /** The maximum number of snapshots to try, as in Apache's server. */
 const CANDIDATES_MAX = 100
+/** The first transaction of a standalone server, and of an ensemble. */
+const FIRST_ZXIDS = [1, epochStart(1) + 1]
 
 /** The database operations that recovery needs. A database that received a damaged snapshot is discarded. */
 export interface RecoveryTarget<T> {
   /** Creates an empty database and the target that loads a snapshot into it. */
   createForSnapshot(): { readonly database: T; readonly target: SnapshotTarget }
-  /** Creates a database with only the reserved nodes. */
-  createFresh(): T
+  /** Creates a database with only the reserved nodes. With `lacksFirstSnapshot`, all logs are replayed onto it. */
+  createFresh(lacksFirstSnapshot: boolean): T
   /** Applies one transaction: header, record and digest are `bytes[start, end)`. Throws `DecodeError`. */
   replay(database: T, bytes: Uint8Array, start: number, end: number): void
 }
@@ -65,6 +67,8 @@ export interface Recovery<T> {
    * False while the server waits for a leader's data.
    */
   readonly isSnapshotNeeded: boolean
+  /** True if no snapshot could be loaded, and the logs were replayed from the first transaction onto an empty database. */
+  readonly lacksFirstSnapshot: boolean
   /** Why the database may lack transactions that the files once had, or null. */
   readonly damage: Error | null
   /** The snapshot and the logs that were read, with the last zxid of each. */
@@ -149,6 +153,7 @@ function continueSnapshot<T>(
     snapshot: summary,
     snapshotLoadMs,
     isSnapshotNeeded: false,
+    lacksFirstSnapshot: false,
     damage: replayed.damage ?? (isShort ? new StartupError(shortage, 1) : null),
     files: [{ path: file.path, lastZxid: file.zxid }, ...replayed.files],
   }
@@ -157,9 +162,12 @@ function continueSnapshot<T>(
 function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readonly Failure[]): Recovery<T> {
   const { disk, directories, logger } = options
   const { snapshotDirectory, logDirectory } = directories
-  const database = options.target.createFresh()
+  const logs = listStoredFiles(disk, logDirectory, LOG_PREFIX)
+  const lacksFirstSnapshot = FIRST_ZXIDS.includes(logs[0]?.zxid ?? 0)
+  const database = options.target.createFresh(lacksFirstSnapshot)
   const empty = {
     database,
+    lacksFirstSnapshot,
     snapshotZxid: -1,
     snapshot: null,
     snapshotLoadMs: 0,
@@ -169,25 +177,28 @@ function recoverWithoutSnapshot<T>(options: RecoveryOptions<T>, failures: readon
     epochEnds: [],
   }
   const lost = (problem: string): Recovery<T> => {
-    return { ...empty, lastZxid: 0, isSnapshotNeeded: false, damage: new StartupError(problem, 1, { cause: failures[0]?.error }) }
+    const damage = new StartupError(problem, 1, { cause: failures[0]?.error })
+    // An operator who accepts the loss keeps what the logs have.
+    const replayed = lacksFirstSnapshot ? replayLogs(options, database, 0, false) : { lastZxid: 0, damage }
+    return { ...empty, ...replayed, isSnapshotNeeded: false, damage: replayed.damage ?? damage }
   }
   if (failures[0] !== undefined)
     return lost(
       `none of the ${failures.length} snapshots in ${snapshotDirectory} can be used, the newest because: ${failures[0].error.message}`,
     )
-  const logs = listStoredFiles(disk, logDirectory, LOG_PREFIX)
+  // A server that keeps a record has had a snapshot, so purging may have taken its first logs.
+  const hadSnapshot = (options.record?.floor ?? 0) > 0
   if (logs.length > 0 && !options.isEmptySnapshotTrusted) {
+    const advice = '. If there never was one (data of a release before 3.5), start once with zookeeper.snapshot.trust.empty=true'
     return lost(
-      `no usable snapshot in ${snapshotDirectory}, but ${logs.length} transaction logs in ${logDirectory} (the first is ${logs[0]?.name}). ` +
-        'If there never was one (data of a release before 3.5), start once with zookeeper.snapshot.trust.empty=true',
+      `no usable snapshot in ${snapshotDirectory}, but ${logs.length} transaction logs in ${logDirectory} (the first is ${logs[0]?.name})${hadSnapshot ? '' : advice}`,
     )
   }
   if (logs.length > 0) {
     logger.warn(
       `There is no snapshot in ${snapshotDirectory}: replaying the logs onto an empty database, as zookeeper.snapshot.trust.empty says`,
     )
-    // A server that keeps a record has had a snapshot, so purging may have taken its first logs.
-    const replayed = replayLogs(options, database, 0, (options.record?.floor ?? 0) === 0)
+    const replayed = replayLogs(options, database, 0, !hadSnapshot)
     removeInitializeFiles(disk, directories, logger)
     return { ...empty, ...replayed, isSnapshotNeeded: true }
   }

@@ -14,7 +14,7 @@ import { type DataDirectories, VERSION_DIRECTORY } from './data-directories.ts'
 
 /** The parent directory of all set-aside folders. */
 export const SET_ASIDE = 'set-aside'
-const NOTE = 'README.txt'
+export const NOTE = 'README.txt'
 
 /** Error codes that mean that files cannot be created in a location, or renamed into it. */
 const UNREACHABLE = new Set(['EXDEV', 'EACCES', 'EPERM', 'EROFS'])
@@ -71,7 +71,7 @@ export function makeSetAsideFolder(
   noteOf: (paths: { readonly snapshots: string; readonly logs: string }) => string,
 ): SetAsideFolder {
   const { dataDir, dataLogDir } = directories
-  const name = freeName(disk, directories, `${stampOf(nowMs)}-${word}`)
+  const name = newFolderName(disk, directories, nowMs, word)
   const snapshots = makePart(disk, dataDir, name)
   const logs = dataLogDir === dataDir ? snapshots : makePart(disk, dataLogDir, name)
   const folder = { name, snapshots, logs }
@@ -90,7 +90,8 @@ export function makeSetAsideFolder(
   return folder
 }
 
-function freeName(disk: Disk, directories: DataDirectories, wanted: string): string {
+export function newFolderName(disk: Disk, directories: DataDirectories, nowMs: number, word: string): string {
+  const wanted = `${stampOf(nowMs)}-${word}`
   const taken = new Set(listSetAside(disk, directories).map(({ name }) => name))
   let name = wanted
   for (let number = 2; taken.has(name); number++) name = `${wanted}-${number}`

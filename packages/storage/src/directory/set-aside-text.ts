@@ -12,6 +12,10 @@ export interface SetAsideReason {
 
 /** The word for files that no server can start from. */
 export const DAMAGED = 'damaged'
+/** The word for files that an operator has put in the place of the server's own. */
+export const SWAPPED = 'swapped'
+/** The word for a tree that only the server's memory had. */
+export const SAVED = 'saved'
 
 /** What is set aside, and why. */
 export interface SetAsideFiles {
@@ -43,9 +47,10 @@ export function noteOf({ change, atMs, snapshots, logs }: NoteParts): string {
     `Why:  ${change.reason.text}`,
   ]
   if (isApart) lines.push(`The snapshots are in ${snapshots}, the logs in ${logs}.`)
-  lines.push('', 'To see the transactions of a log:', '', `  bin/zkTxnLogToolkit.sh ${logs}/version-2/log.<zxid>`)
+  if (change.reason.word !== SAVED)
+    lines.push('', 'To see the transactions of a log:', '', `  bin/zkTxnLogToolkit.sh ${logs}/version-2/log.<zxid>`)
   if (isWhole(change)) lines.push('', ...howToSeeTheTree(snapshots, logs), '', ...howToTakeItBack(snapshots, logs))
-  else if (change.reason.word !== DAMAGED) lines.push('', ...HOW_TO_REPEAT)
+  else if (change.reason.word !== DAMAGED && change.reason.word !== SWAPPED) lines.push('', ...HOW_TO_REPEAT)
   lines.push('', 'Remove the whole folder when nobody needs it any more.', '')
   return lines.join('\n')
 }

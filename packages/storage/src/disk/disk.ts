@@ -56,6 +56,19 @@ export interface Disk {
    * `about` describes the holder to other servers. A disk that cannot be shared may omit this method.
    */
   lock?(paths: readonly string[], about: string): LockAttempt
+  /** Holds on to the file or directory that is at the path now. Never throws. */
+  pin?(path: string): Pin
+  /**
+   * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the
+   * operation fails with the code `FOREIGN_DIRECTORY`. Returns a function that ends the guard.
+   */
+  guard?(directory: string, mayChange: () => boolean): () => void
+}
+
+export interface Pin {
+  /** Whether the path now leads to another file or directory. False if it leads to none, in doubt, and after `release`. */
+  isReplaced(): boolean
+  release(): void
 }
 
 /** An operation that is pending for this long counts as hung. */

@@ -2,7 +2,8 @@
 // failure. A file sync makes bytes durable, and a directory sync makes names durable. The test chooses how much of the rest
 // survives a crash.
 
-import type { Disk, DiskFile, LockAttempt } from './disk.ts'
+import { DirectoryGuards } from './directory-guards.ts'
+import type { Disk, DiskFile, LockAttempt, Pin } from './disk.ts'
 import { type CrashOptions, keepWrites } from './disk-crash.ts'
 import { DiskFaults, type Fault, simulatedError } from './disk-faults.ts'
 import { directoryOf } from './file-names.ts'
@@ -30,6 +31,9 @@ export class MemoryDisk implements Disk {
   private durableNames = new Map<string, Inode>()
   private nameChanges: NameChange[] = []
   private readonly directories = new Set<string>(['/', '.'])
+  /** How often each directory has been removed, which tells it from an earlier one at its path. */
+  private readonly removals = new Map<string, number>()
+  private guards = new DirectoryGuards()
   /** Directories whose own entry is not durable yet. */
   private readonly newDirectories = new Set<string>()
   private readonly unwritable = new Set<string>()
@@ -72,14 +76,23 @@ export class MemoryDisk implements Disk {
     inode.makeDurable(this.sequence)
   }
 
+  /** Runs `change` as another process would, which no guard stops. */
+  asOtherProcess(change: () => void): void {
+    const { guards } = this
+    this.guards = new DirectoryGuards()
+    change()
+    this.guards = guards
+  }
+
   /** Completes all pending asynchronous syncs in order, including those that their callbacks start. */
   completeSyncs(): void {
     for (let sync = this.syncsInFlight.shift(); sync !== undefined; sync = this.syncsInFlight.shift()) sync.done()
   }
 
-  /** Simulates the exit of the process, which releases its locks. */
+  /** Simulates the exit of the process, which ends its locks and guards. */
   processEnded(): void {
     this.locks.clear()
+    this.guards = new DirectoryGuards()
   }
 
   /** Simulates a power failure. */
@@ -212,6 +225,7 @@ export class MemoryDisk implements Disk {
   }
 
   remove(path: string): void {
+    this.guards.check(path)
     this.onChange('remove', path)
     this.faults.check('remove', path)
     if (this.directories.has(path)) {
@@ -232,9 +246,11 @@ export class MemoryDisk implements Disk {
     this.syncDirectory(path)
     this.directories.delete(path)
     this.newDirectories.delete(path)
+    this.removals.set(path, (this.removals.get(path) ?? 0) + 1)
   }
 
   rename(from: string, to: string): void {
+    this.guards.check(from, to)
     this.onChange('rename', from)
     this.faults.check('rename', from)
     const inode = this.inodeAt('rename', from)
@@ -275,6 +291,7 @@ export class MemoryDisk implements Disk {
   }
 
   open(path: string, mode: 'read' | 'create' | 'update'): DiskFile {
+    if (mode !== 'read') this.guards.check(path)
     if (mode === 'create') this.onChange('create', path)
     this.faults.check('open', path)
     let inode = this.names.get(path)
@@ -303,6 +320,20 @@ export class MemoryDisk implements Disk {
       for (const path of paths) if (this.locks.get(path) === owner) this.locks.delete(path)
     }
     return { isHeld: true, doubt: null, release }
+  }
+
+  pin(path: string): Pin {
+    const identity = (): unknown => this.names.get(path) ?? this.removals.get(path)
+    const held = identity()
+    let isHeld = this.exists(path)
+    const release = (): void => {
+      isHeld = false
+    }
+    return { isReplaced: () => isHeld && this.exists(path) && identity() !== held, release }
+  }
+
+  guard(directory: string, mayChange: () => boolean): () => void {
+    return this.guards.add(directory, mayChange)
   }
 
   whenFull(directory: string, makeRoom: () => boolean): void {

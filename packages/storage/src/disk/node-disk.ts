@@ -31,6 +31,7 @@ import {
 } from 'node:fs'
 import { dirname } from 'node:path'
 import { setImmediate } from 'node:timers'
+import { DirectoryGuards } from './directory-guards.ts'
 import {
   type Disk,
   DiskError,
@@ -39,10 +40,12 @@ import {
   type FileAccess,
   type LockAttempt,
   type PendingOperation,
+  type Pin,
 } from './disk.ts'
 import { unfinishedName } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
 import { copyDirectoryAccess, createFile } from './node-file-access.ts'
+import { openSameFile, pinPath } from './node-file-identity.ts'
 import { lockFiles } from './node-file-lock.ts'
 import { stalls } from './stalls.ts'
 
@@ -52,6 +55,7 @@ const OPEN_FLAGS = { read: 'r', create: 'w+', update: 'r+' } as const
 export class NodeDisk implements Disk {
   readonly pending: readonly PendingOperation[] = stalls.pending
   private readonly full = new FullDisk()
+  private readonly guards = new DirectoryGuards()
 
   makeDirectory(path: string, like?: string): void {
     runWithRoom(this.full, 'create the directory', path, () => makeWithParents(path))
@@ -116,10 +120,12 @@ export class NodeDisk implements Disk {
   }
 
   writeFile(path: string, bytes: Uint8Array): void {
+    this.guards.check(path)
     runWithRoom(this.full, 'write', path, () => writeFileSync(path, bytes))
   }
 
   remove(path: string): void {
+    this.guards.check(path)
     run('remove', path, () => {
       if (lstatSync(path).isDirectory()) rmdirSync(path)
       else unlinkSync(path)
@@ -127,6 +133,7 @@ export class NodeDisk implements Disk {
   }
 
   rename(from: string, to: string): void {
+    this.guards.check(from, to)
     runWithRoom(this.full, 'rename', from, () => renameSync(from, to))
   }
 
@@ -169,6 +176,7 @@ export class NodeDisk implements Disk {
   }
 
   open(path: string, mode: 'read' | 'create' | 'update', access?: FileAccess): DiskFile {
+    if (mode !== 'read') this.guards.check(path)
     return new NodeDiskFile(
       path,
       runWithRoom(this.full, 'open', path, () =>
@@ -176,6 +184,7 @@ export class NodeDisk implements Disk {
       ),
       mode === 'read',
       this.full,
+      this.guards,
     )
   }
 
@@ -187,6 +196,14 @@ export class NodeDisk implements Disk {
     const lock = lockFiles(paths, about)
     return lock.isHeld ? { ...lock, release: () => run('remove', paths.join(' and '), () => lock.release()) } : lock
   }
+
+  pin(path: string): Pin {
+    return pinPath(path)
+  }
+
+  guard(directory: string, mayChange: () => boolean): () => void {
+    return this.guards.add(directory, mayChange)
+  }
 }
 
 class NodeDiskFile implements DiskFile {
@@ -195,16 +212,20 @@ class NodeDiskFile implements DiskFile {
   private openDescriptor: number
   /** Descriptors with no sync in progress. Linux reports a lost write once per descriptor, so concurrent syncs need one each. */
   private readonly idleDescriptors: number[]
+  /** Syncs that got no descriptor of their own. Each is called with that of the next sync to end, and with its error. */
+  private readonly waitingSyncs: ((descriptor: number, earlier: Error | null) => void)[] = []
   /** The number of asynchronous syncs and writes in progress. */
   private inFlight = 0
   private isClosed = false
   private readonly isReadOnly: boolean
   private readonly full: FullDisk
+  private readonly guards: DirectoryGuards
 
-  constructor(path: string, descriptor: number, isReadOnly: boolean, full: FullDisk) {
+  constructor(path: string, descriptor: number, isReadOnly: boolean, full: FullDisk, guards: DirectoryGuards) {
     this.isReadOnly = isReadOnly
     this.path = path
     this.full = full
+    this.guards = guards
     this.openDescriptor = descriptor
     this.idleDescriptors = [descriptor]
   }
@@ -215,6 +236,7 @@ class NodeDiskFile implements DiskFile {
   }
 
   rename(path: string): void {
+    this.guards.check(this.path, path)
     run('rename', this.path, () => renameSync(this.path, path))
     this.path = path
   }
@@ -276,20 +298,20 @@ class NodeDiskFile implements DiskFile {
   }
 
   datasync(done: (error: Error | null) => void): void {
-    const descriptor = this.idleDescriptors.pop() ?? this.openAgain()
+    if (this.openDescriptor < 0) throw new DiskError('sync', this.path, closedError())
+    const idle = this.idleDescriptors.pop() ?? openSameFile(this.openDescriptor, this.path)
     const pending = this.beginOperation('sync')
-    fdatasync(descriptor, (error) => {
-      this.idleDescriptors.push(descriptor)
-      this.endOperation(pending)
-      done(error === null ? null : new DiskError('sync', this.path, error))
-    })
-  }
-
-  private openAgain(): number {
-    return run('open', this.path, () => {
-      if (this.openDescriptor < 0) throw closedError()
-      return openSync(this.path, OPEN_FLAGS.update)
-    })
+    const sync = (descriptor: number, earlier: Error | null): void =>
+      fdatasync(descriptor, (own) => {
+        const error = earlier ?? own
+        const next = this.waitingSyncs.shift()
+        if (next === undefined) this.idleDescriptors.push(descriptor)
+        else next(descriptor, error)
+        this.endOperation(pending)
+        done(error === null ? null : new DiskError('sync', this.path, error))
+      })
+    if (idle === null) this.waitingSyncs.push(sync)
+    else sync(idle, null)
   }
 
   datasyncNow(): void {

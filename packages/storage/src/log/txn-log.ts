@@ -214,9 +214,9 @@ export class TxnLog {
     const name = logName(zxid)
     const path = `${directory}/${name}`
     if (disk.exists(path)) checkReplaceable(disk, path)
+    watcher?.begun(zxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
     const file = new OpenLog(disk, `${directory}/${unfinishedName(name)}`, preallocationBytes, random.next())
     file.nameDue = name
-    watcher?.begun(zxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
     if (!isSyncForced) this.giveName(file, name)
     return file
   }

@@ -1,0 +1,52 @@
+// The messages with which a server refuses its files. Each names the cause, and then the steps, the harmless ones first.
+
+import type { Database, DiskLoss } from '@tskeeper/core'
+import { hexText } from '@tskeeper/protocol/basics'
+import { type DataDirectories, EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
+import type { Recovery } from '@tskeeper/storage/directory/recovery'
+import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { firstSnapshotWarning } from './database-loading.ts'
+
+/** `isMisplaced` is true if the logs seem to be in another directory. */
+export function incompleteDataError(
+  store: HistoryStore,
+  loss: DiskLoss,
+  recovery: Recovery<Database>,
+  isMisplaced: boolean,
+): StartupError {
+  const { snapshotDirectory } = store.directories
+  const saved = savedSnapshotAt(store, loss.missingZxid)
+  const isReplayable = loss.lacksFirstSnapshot === true && loss.missingZxid <= loss.lastZxid
+  const sentences = [
+    `the data in ${snapshotDirectory} are incomplete: ${lossText(loss)}`,
+    `Cause: ${loss.cause}`,
+    'Nothing was changed',
+    'First check that all disks are mounted, and put back any files that were moved',
+    saved && `The server has saved these transactions. To keep them, run "cp -p ${saved} ${snapshotDirectory}/"`,
+    isReplayable
+      ? `If no snapshot is left, keep all these transactions: start with ${acceptanceOf(loss)}`
+      : `If you have restored a copy or a backup on purpose, or the files are gone, give up these transactions: start with ${acceptanceOf(loss)}`,
+    recovery.lacksFirstSnapshot && firstSnapshotWarning(recovery.database),
+  ]
+  return new StartupError(sentences.filter(Boolean).join('. '), isMisplaced ? EXIT_DATA_DIRECTORY : 1, {
+    cause: recovery.damage ?? undefined,
+  })
+}
+
+/** `swap` says which directory is not the server's own. */
+export function swapError(swap: string): StartupError {
+  return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, EXIT_DATA_DIRECTORY)
+}
+
+export function mixtureError({ snapshotDirectory, logDirectory }: DataDirectories, seamZxid: number): StartupError {
+  const where = [...new Set([snapshotDirectory, logDirectory])].join(' and ')
+  return new StartupError(
+    `the files in ${where} belong to two histories: the transactions after ${hexText(seamZxid)} do not fit the data before them. Nothing was changed. ` +
+      'This happens when a backup is copied into the directory of a running server, or only one of two volumes is mounted or restored. ' +
+      `Check the mounts. Otherwise move ${where} away, keep the files, and put one whole backup in their place`,
+    1,
+  )
+}

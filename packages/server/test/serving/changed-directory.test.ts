@@ -1,0 +1,324 @@
+// An operator swaps, mounts and copies under a running standalone server, restarts it, and does what its messages say.
+
+import { SeededRandom } from '@tskeeper/core'
+import { ErrorCode } from '@tskeeper/protocol/server'
+import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
+import { describe, expect, test } from 'vitest'
+import { firstSnapshot } from '../../../cli/src/init/first-snapshot.ts'
+import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { configFromProperties } from '../../src/config/load-config.ts'
+import { parseLaunchArguments } from '../../src/config/system-properties.ts'
+import { createRequest } from '../requests/virtual-server.ts'
+import { allContents, copyFiles, emptyDirectory, FILE_CHANGES, type Files, filesOf, swapDirectory } from './operator.ts'
+import { type Settings, Site } from './site.ts'
+
+const DATA = '/data/version-2'
+const LOGS = '/logs/version-2'
+const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
+const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_DIRECTORY_SEEDS'] ?? 8) }, (_, index) => FIRST_SEED + index)
+const SUPER_USER = { 'DigestAuthenticationProvider.superDigest': 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' }
+
+interface Scene {
+  readonly random: SeededRandom
+  readonly site: Site
+  /** The history of the operator's files: an earlier state of the site, or another installation. */
+  readonly source: Site
+  readonly directories: readonly string[]
+}
+
+async function sceneOf(seed: number): Promise<Scene> {
+  const random = new SeededRandom(seed)
+  const isApart = random.isLikely(0.5)
+  const settings = { snapCount: random.pick([20, 1000]), ...(isApart && { dataLogDir: '/logs' }) }
+  const site = await new Site(new MemoryDisk(), settings).start()
+  if (random.isLikely(0.8)) site.write(random.between(1, 30))
+  await site.pass(1250)
+  let source = site.copy()
+  if (random.isLikely(0.5)) {
+    source = await Object.assign(new Site(new MemoryDisk(), settings), { prefix: 'other' }).start()
+    source.write(random.between(1, 60))
+    await source.pass(250)
+    await source.server.stop()
+  }
+  if (random.isLikely(0.8)) site.write(random.between(1, 20))
+  await site.pass(random.pick([0, 1250]))
+  return { random, site, source, directories: isApart ? [DATA, LOGS] : [DATA] }
+}
+
+/** Clients keep writing for a while. Returns whether the server has acknowledged all their writes. */
+async function keepWriting({ site, random }: Scene): Promise<boolean> {
+  let isServing = true
+  for (let rounds = random.between(0, 3); rounds > 0 && site.server.ending === 'running'; rounds--) {
+    if (random.isLikely(0.6) && !site.tryToWrite(random.between(1, 25))) isServing = false
+    await site.pass(random.pick([250, 1250]))
+  }
+  return isServing
+}
+
+function hasData(files: Files): boolean {
+  return [...files.keys()].some((name) => /^(log|snapshot)\./.test(name))
+}
+
+/** Asserts that the running server has the beginning of at most one of the histories. Returns how many writes of each. */
+function expectOneHistory(running: Site, { site, source }: Scene): { own: number; other: number } {
+  const [own, other] = [running.served(site), source.prefix === site.prefix ? [] : running.served(source)]
+  for (const numbers of [own, other]) expect(numbers).toEqual(numbers.map((_, index) => index))
+  expect(own.length === 0 || other.length === 0).toBe(true)
+  return { own: own.length, other: other.length }
+}
+
+function acceptedLoss(refusal: string | null): Settings {
+  return { acceptLoss: /the line acceptLoss=(\S+) in zoo\.cfg/.exec(refusal ?? '')?.[1] ?? `none in: ${refusal}` }
+}
+
+/** Carries out each step of a refusal on a copy of the disk, and checks the data after it. */
+async function followEachStep(stopped: Site, refusal: string, scene: Scene): Promise<void> {
+  const [, saved, target] = /run "cp -p (\S+) (\S+)\/"/.exec(refusal) ?? []
+  if (saved !== undefined && target !== undefined) {
+    const copy = stopped.copy()
+    copyFiles(copy.disk, target, new Map([[saved.replace(/.*\//, ''), copy.disk.readFile(saved)]]))
+    const again = await copy.refusal()
+    if (again === null) expect(expectOneHistory(copy, scene).own).toBe(scene.site.count)
+    else expect([scene.source.prefix, again]).toEqual(['other', expect.stringContaining('two histories')])
+  }
+  if (refusal.includes('two histories')) {
+    const copy = stopped.copy()
+    const moved = /Otherwise move (.*) away/.exec(refusal)?.[1]?.split(' and ') ?? []
+    for (const directory of moved) swapDirectory(copy.disk, directory, filesOf(scene.source.disk, directory))
+    expect((await copy.start()).served(scene.source)).toHaveLength(scene.source.count)
+  } else expectOneHistory(await stopped.copy({ ...stopped.settings, ...acceptedLoss(refusal) }).start(), scene)
+}
+
+test.each(SEEDS.flatMap((seed) => [2 * seed, 2 * seed + 1]))(
+  'after a swap the server changes no file there, saves its tree and exits; the restart serves one history (seed %i)',
+  async (seed) => {
+    const scene = await sceneOf(seed)
+    const { random, site, source, directories } = scene
+    const withData = directories.filter((directory) => hasData(filesOf(source.disk, directory)))
+    const swapped = random.isLikely(0.5) ? withData : [random.pick(withData)]
+
+    for (const directory of swapped) swapDirectory(site.disk, directory, filesOf(source.disk, directory))
+    await keepWriting(scene)
+    if (random.isLikely(0.5)) await site.pass(1250)
+    else await site.server.stop()
+    await site.pass(250)
+
+    for (const directory of swapped) expect(filesOf(site.disk, directory)).toEqual(filesOf(source.disk, directory))
+    const stopped = site.copy()
+    stopped.disk.crash()
+    const folder = /run "bin\/tskeeper restore (\S+)"/.exec(String(site.server.ending))?.[1]
+    expect(await stopped.copy({ dataDir: folder ?? `none in: ${site.server.ending}` }).outcome()).toBe(0)
+
+    const restarted = stopped.copy()
+    const refusal = await restarted.refusal()
+    if (swapped.length === directories.length) {
+      expect(refusal).toBeNull()
+      expect(restarted.served(source)).toHaveLength(source.count)
+      expect(expectOneHistory(restarted, scene).own).toBe(source.prefix === '' ? source.count : 0)
+    } else if (refusal !== null) await followEachStep(stopped, refusal, scene)
+    else if (source.prefix === '' && withData.length === 2) expect(restarted.missing()).toBe(0)
+    else expectOneHistory(restarted, scene)
+  },
+)
+
+describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (_, operate) => {
+  test.each(SEEDS)('nothing stops, no such file counts as damaged, and no start mixes histories (seed %i)', async (seed) => {
+    const scene = await sceneOf(seed)
+    const { random, site, source, directories } = scene
+    if (random.isLikely(0.3)) {
+      for (const directory of directories) emptyDirectory(site.disk, directory)
+      await site.pass(4000)
+    }
+
+    for (const directory of directories) operate(site.disk, directory, filesOf(source.disk, directory))
+    // A log of another history may have the name that the next log needs.
+    if (source.prefix === '') expect(await keepWriting(scene)).toBe(true)
+    else await site.pass(random.pick([0, 3000]))
+    expect(site.server.ending).toBe('running')
+    const killed = site.copy()
+    await site.server.stop()
+
+    const aside = ['/data', '/logs'].flatMap((base) => [...allContents(site.disk, `${base}/set-aside`).values()])
+    expect(aside.filter((path) => path.includes('-damaged'))).toEqual([])
+    if (source.prefix === '') expect(await site.copy().outcome()).toBe(0)
+    for (const stopped of [site, killed]) {
+      const restarted = stopped.copy()
+      const refusal = await restarted.refusal()
+      if (refusal === null) expectOneHistory(restarted, scene)
+      else await followEachStep(stopped, refusal, scene)
+    }
+  })
+})
+
+async function siteWith(count: number, settings: Settings = {}, disk = new MemoryDisk()): Promise<Site> {
+  const site = await new Site(disk, { snapCount: 1000, ...settings }).start()
+  site.write(count)
+  await site.pass(1250)
+  return site
+}
+
+test('a backup that is copied into the emptied directory is refused, also after a kill', async () => {
+  const [site, backup] = [await siteWith(3), await Object.assign(await siteWith(0), { prefix: 'other' })]
+  backup.write(30)
+  await backup.server.stop()
+  emptyDirectory(site.disk, DATA)
+  await site.pass(4000)
+  copyFiles(site.disk, DATA, filesOf(backup.disk, DATA))
+
+  expect(await site.copy().refusal()).toMatch(/belong to two histories: the transactions after 0x4 do not fit/)
+  expect(await site.copy({ 'digest.enabled': 'false' }).refusal()).toBeNull()
+})
+
+test('a server without room for its tree acknowledges no write, deletes nothing, and saves the tree when there is room', async () => {
+  const [site, other] = [await siteWith(5, { 'autopurge.purgeInterval': 1 }), await siteWith(2)]
+  site.disk.makeDirectory('/data/set-aside/20200101-000000-restore/version-2')
+  copyFiles(site.disk, '/data/set-aside/20200101-000000-restore/version-2', filesOf(other.disk, DATA))
+  swapDirectory(site.disk, DATA, filesOf(other.disk, DATA))
+  site.disk.capacityBytes = site.disk.usedBytes()
+
+  await site.pass(5000)
+  expect([site.server.ending, site.tryToWrite(1)]).toEqual(['running', false])
+  expect(site.server.logger.text('error').match(/do not stop it/g)).toHaveLength(1)
+  expect(site.disk.list('/data/set-aside')).toEqual(['20200101-000000-restore'])
+  site.disk.capacityBytes = Number.POSITIVE_INFINITY
+  await site.pass(1250)
+
+  const folder = /, in (\S+), where no start loads it/.exec(String(site.server.ending))?.[1] ?? ''
+  expect(await site.copy({ dataDir: folder }).outcome()).toBe(0)
+  expect(filesOf(site.disk, DATA)).toEqual(filesOf(other.disk, DATA))
+})
+
+test('after the logs were replaced by their copy, the refusal names the saved tree', async () => {
+  const site = await siteWith(5, { dataLogDir: '/logs' })
+  swapDirectory(site.disk, LOGS, filesOf(site.disk, LOGS))
+  site.write(3)
+  await site.pass(1250)
+
+  const refusal = await site.copy().refusal()
+  expect(refusal).toMatch(/after 0x6 up to 0xa are missing, and the data reach up to \d{4}-.*run "cp -p \S+\/snapshot\.a /)
+  await followEachStep(site, refusal ?? '', { random: new SeededRandom(1), site, source: site, directories: [] })
+})
+
+test('a write right after the removal of the directory ends no server', async () => {
+  const site = await siteWith(5)
+  await site.server.stop()
+  await site.start()
+  emptyDirectory(site.disk, DATA)
+  site.disk.remove(DATA)
+
+  site.write(1)
+  await site.pass(3000)
+
+  expect([site.server.ending, await site.copy().outcome()]).toEqual(['running', 0])
+})
+
+test('a server whose log fails after its files were deleted saves its tree', async () => {
+  const site = await siteWith(5)
+  emptyDirectory(site.disk, DATA)
+  site.disk.failNext({ operation: 'sync', code: 'EIO', pathPart: '/log.1' })
+
+  expect(site.tryToWrite(1)).toBe(false)
+  await site.pass(250)
+
+  const folder = /restore (\S+)"/.exec(String(site.server.ending))?.[1] ?? ''
+  expect(await site.copy({ dataDir: folder }).outcome()).toBe(0)
+})
+
+test('a server without transactions keeps the first snapshot that an operator has put in', async () => {
+  const site = await new Site().start()
+  copyFiles(site.disk, DATA, new Map([['snapshot.0', firstSnapshot()]]))
+  await site.pass(3000)
+  await site.server.stop()
+
+  expect(site.disk.readFile(`${DATA}/snapshot.0`)).toEqual(firstSnapshot())
+})
+
+describe('with all logs but no snapshot', () => {
+  /** Leaves the directory as this server does, or as Apache's 3.4 does. */
+  async function withoutSnapshot(site: Site, isApaches = false): Promise<Site> {
+    await site.server.stop()
+    for (const name of site.disk.list(DATA))
+      if (isApaches ? !name.startsWith('log.') : name.startsWith('snapshot.')) site.disk.damage(`${DATA}/${name}`, null)
+    return site
+  }
+
+  function createAnonymously({ server }: Site): number | undefined {
+    const client = server.connect()
+    client.send(createRequest(1, '/new'))
+    server.advance(5)
+    return client.takeReplies()[0]?.err
+  }
+
+  test.each([
+    { isApaches: false, settings: {}, root: 'open', code: ErrorCode.OK },
+    { isApaches: false, settings: SUPER_USER, root: 'closed', code: ErrorCode.NO_AUTH },
+    { isApaches: true, settings: SUPER_USER, root: 'open', code: ErrorCode.OK },
+  ])('each step keeps all writes, and says that the root is $root (Apache: $isApaches)', async ({ isApaches, ...expected }) => {
+    const site = await withoutSnapshot(await siteWith(5, expected.settings), isApaches)
+
+    const refusal = await site.copy().refusal()
+    expect(refusal).toMatch(/the first snapshot is missing, but the logs have all transactions up to 0x6/)
+    expect(refusal).toContain(`The root is then ${expected.root}`)
+    expect(refusal?.includes('snapshot.trust.empty=true')).toBe(isApaches)
+    for (const step of [acceptedLoss(refusal), { 'snapshot.trust.empty': 'true' }]) {
+      const copy = await site.copy({ ...site.settings, ...step }).start()
+      expect([copy.missing(), createAnonymously(copy)]).toEqual([0, expected.code])
+      expect(copy.server.logger.text('warn')).toContain(`The root is then ${expected.root}`)
+    }
+  })
+
+  test('a corrupt first snapshot costs no transaction either', async () => {
+    const site = await siteWith(5)
+    await site.server.stop()
+    site.disk.damage(`${DATA}/snapshot.0`, site.disk.readFile(`${DATA}/snapshot.0`).fill(7, 30, 40))
+
+    expect(await site.copy(acceptedLoss(await site.copy().refusal())).outcome()).toBe(0)
+  })
+
+  test('the refusal says if the first snapshot had nodes', async () => {
+    const earlier = await siteWith(3)
+    await earlier.server.stop()
+    await earlier.start()
+    await earlier.pass(1000)
+    const disk = new MemoryDisk()
+    disk.makeDirectory(DATA)
+    copyFiles(disk, DATA, new Map([['snapshot.0', earlier.disk.readFile(`${DATA}/snapshot.4`)]]))
+    const site = await Object.assign(new Site(disk, { snapCount: 1000 }), { prefix: 'later' }).start()
+    site.write(5)
+
+    expect(await (await withoutSnapshot(site)).refusal()).toContain('Their digests show that it had nodes')
+  })
+})
+
+test('a copy whose record is later than its logs is refused with the steps for a copy, and starts in the documented order', async () => {
+  const site = await siteWith(5)
+  const early = filesOf(site.disk, DATA)
+  site.write(5)
+  await site.pass(1250)
+  const late = filesOf(site.disk, DATA)
+  const copyOf = (record: Files, data: Files): Site => {
+    const copy = site.copy()
+    swapDirectory(copy.disk, DATA, new Map([...data, ['diskRecord', record.get('diskRecord') ?? new Uint8Array(0)]]))
+    return copy
+  }
+
+  const refusal = await copyOf(late, early).refusal()
+  expect(refusal).toMatch(/after 0x6 up to 0xc are missing.*First check that all disks are mounted.*restored a copy or a backup/)
+  const accepted = copyOf(late, early)
+  expect(await accepted.copy(acceptedLoss(refusal)).outcome()).toBe(5)
+  expect(await copyOf(early, late).outcome()).toBe(0)
+})
+
+test('the flag for containers keeps the other flags, and counts beside those of earlier losses', async () => {
+  const site = await siteWith(5)
+  await site.server.stop()
+  site.disk.damage(`${DATA}/log.1`, null)
+  const earlier = '-Dzookeeper.snapCount=77 -Dzookeeper.acceptLoss=0x1-0x2'
+
+  const JVMFLAGS = /JVMFLAGS="([^"]*)"/.exec((await site.refusal()) ?? '')?.[1]?.replace('$JVMFLAGS', earlier)
+  const { properties } = parseLaunchArguments([], { JVMFLAGS })
+  const file = new Map(Object.entries({ dataDir: '/data', clientPort: '2181', acceptLoss: '0x3-0x4' }))
+  const config = configFromProperties(file, { disk: site.disk, logger: new RecordingLogger(), workingDirectory: '/', properties })
+
+  expect([config.snapCount, config.acceptedLosses]).toEqual([77, ['0x0-0x6', '0x1-0x2', '0x3-0x4']])
+})

@@ -1,0 +1,110 @@
+// Tells a running server's own directories and files from others at the same paths. An operator may mount a volume or restore a copy
+// before restarting the server, and a repair must not mistake those files for its own damaged ones.
+//
+// Only a directory counts as foreign. A file that is replaced within the server's own directory is merely lost, because `rsync` and
+// files that are put back must stop nothing.
+
+import { type Disk, DiskError, type Pin } from '../disk/disk.ts'
+import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
+import type { DataDirectories } from './data-directories.ts'
+
+/** Each pin costs a descriptor. A server needs more files than this only while its snapshots fail. */
+const PINNED_FILES_MAX = 32
+
+const UNPINNED: Pin = { isReplaced: () => false, release: () => {} }
+
+export class OwnFiles {
+  /** Called before a change in a foreign directory. The change is refused unless this leaves the directory without data. */
+  onForeign: () => void = () => {}
+  /** Called when another directory has become the server's own. */
+  onAdopted: () => void = () => {}
+  private readonly disk: Disk
+  private readonly directories = new Map<string, Pin>()
+  private readonly files = new Map<string, Pin>()
+  private readonly guardEnds: (() => void)[] = []
+  private isUnguarded = false
+
+  /** The directories that are at the paths now are the server's own. */
+  constructor(disk: Disk, { snapshotDirectory, logDirectory }: DataDirectories) {
+    this.disk = disk
+    for (const directory of new Set([snapshotDirectory, logDirectory])) {
+      this.pin(this.directories, directory)
+      if (disk.guard !== undefined) this.guardEnds.push(disk.guard(directory, () => this.mayChange(directory)))
+    }
+  }
+
+  private pin(pins: Map<string, Pin>, path: string): void {
+    pins.get(path)?.release()
+    pins.set(path, this.disk.pin?.(path) ?? UNPINNED)
+  }
+
+  /** The file that is at the path now is one that the server has loaded or written. */
+  add(path: string): void {
+    this.forget(path)
+    this.pin(this.files, path)
+    // A released pin never reports a replacement.
+    ;[...this.files.values()].at(-PINNED_FILES_MAX - 1)?.release()
+  }
+
+  forget(path: string): void {
+    this.files.get(path)?.release()
+    this.files.delete(path)
+  }
+
+  forgetAll(): void {
+    for (const path of this.files.keys()) this.forget(path)
+  }
+
+  /** Whether the path was added, and no other file has taken it since. */
+  has(path: string): boolean {
+    return this.files.get(path)?.isReplaced() === false
+  }
+
+  /** The paths at which another directory with data has taken the place of the server's own. */
+  foreignDirectories(): string[] {
+    return [...this.directories.keys()].filter((directory) => this.isForeign(directory))
+  }
+
+  /** Adopts another directory if it has no data, or has the server's own files, as after a remount. */
+  private isForeign(directory: string): boolean {
+    if (this.isUnguarded || this.directories.get(directory)?.isReplaced() !== true) return false
+    const own = [...this.files.keys()].filter((path) => directoryOf(path) === directory)
+    const hasOwnFiles = own.length > 0 && own.every((path) => this.disk.exists(path) && this.has(path))
+    if (!hasOwnFiles && this.hasData(directory)) return true
+    this.pin(this.directories, directory)
+    this.onAdopted()
+    return false
+  }
+
+  private hasData(directory: string): boolean {
+    try {
+      return [SNAPSHOT_PREFIX, LOG_PREFIX].some((prefix) => listStoredFiles(this.disk, directory, prefix).length > 0)
+    } catch (error) {
+      // A copy that root has made may be closed to the server.
+      return !(error instanceof DiskError && error.code === 'ENOENT')
+    }
+  }
+
+  private mayChange(directory: string): boolean {
+    if (!this.isForeign(directory)) return true
+    this.onForeign()
+    return !this.isForeign(directory)
+  }
+
+  /** Lets `change` move the files of foreign directories. */
+  unguarded(change: () => void): void {
+    this.isUnguarded = true
+    try {
+      change()
+    } finally {
+      this.isUnguarded = false
+    }
+  }
+
+  /** Call when the server has closed. */
+  release(): void {
+    this.forgetAll()
+    for (const pin of this.directories.values()) pin.release()
+    for (const end of this.guardEnds.splice(0)) end()
+  }
+}

@@ -1,0 +1,115 @@
+// Keeps both histories when another directory has taken the place of a running server's own (see own-files.ts). A standalone server
+// sets its own tree aside, and a member the operator's files.
+
+import { hexText } from '@tskeeper/protocol/basics'
+import { utf8Bytes } from '@tskeeper/protocol/server'
+import { writeFileAtomically } from '../disk/atomic-file.ts'
+import { DiskError } from '../disk/disk.ts'
+import { directoryOf, filesIn, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
+import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
+import { noRoomError, roomText } from '../snapshot/snapshot-room.ts'
+import { VERSION_DIRECTORY } from './data-directories.ts'
+import { type HistoryStore, setFilesAside, storedLineage } from './lineage-change.ts'
+import { isDamage } from './recovery.ts'
+import { listSetAside, logsIn, NOTE, newFolderName, SET_ASIDE, snapshotsIn } from './set-aside-folder.ts'
+import { noteOf, SAVED, SWAPPED } from './set-aside-text.ts'
+import { lastLoggedZxid } from './txn-log-truncate.ts'
+
+export function swapText(foreign: readonly string[]): string {
+  return `another directory with data has taken the place of ${foreign.join(' and ')} while the server was running`
+}
+
+/** Moves all files out of the foreign directories. Their epochs and record must go too, because they are as old as their data. */
+export function setForeignFilesAside(store: HistoryStore, foreign: readonly string[]): void {
+  const { disk, directories } = store
+  const stored = storedLineage(store)
+  const snapshots = foreign.includes(directories.snapshotDirectory) ? stored.snapshots : []
+  const logs = foreign.includes(directories.logDirectory) ? stored.logs : []
+  const lastZxid = Math.max(snapshots.at(-1)?.zxid ?? 0, logs.length === 0 ? 0 : endOfLogs(store))
+  const text = `${swapText(foreign)}, and a member must not vote with an operator's copy. The files are unchanged`
+  const folder = setFilesAside(store, { reason: { word: SWAPPED, text }, lastZxid, snapshots, logs })
+  for (const directory of foreign) {
+    const target = (directory === directories.snapshotDirectory ? snapshotsIn : logsIn)(directories, folder)
+    for (const name of filesIn(disk, directory)) if (name !== SET_ASIDE) disk.rename(`${directory}/${name}`, `${target}/${name}`)
+    for (const path of [target, directory]) disk.syncDirectory(path)
+  }
+}
+
+/** 0 if the newest log is corrupt. */
+function endOfLogs({ disk, directories }: HistoryStore): number {
+  try {
+    return lastLoggedZxid(disk, directories.logDirectory, ANY_ENTRY_LENGTH)
+  } catch (error) {
+    if (isDamage(error)) return 0
+    throw error
+  }
+}
+
+export interface SavedTree {
+  /** The reason for operators, as a clause that follows "because". */
+  readonly reason: string
+  readonly zxid: number
+  /** A lower bound for the size of the snapshot. */
+  readonly bytesMin: number
+  /** Writes the snapshot durably. */
+  readonly write: (directory: string) => void
+}
+
+/**
+ * Saves a tree in a new set-aside folder, and returns the folder's path. Tries `dataDir` and then `dataLogDir`, and changes nothing in
+ * their `version-2`. Throws a `DiskError` if neither works.
+ */
+export function saveTree(store: HistoryStore, tree: SavedTree): string {
+  const { dataDir, dataLogDir } = store.directories
+  try {
+    return saveTreeIn(store, dataDir, tree)
+  } catch (error) {
+    if (!(error instanceof DiskError) || dataLogDir === dataDir) throw error
+    return saveTreeIn(store, dataLogDir, tree)
+  }
+}
+
+function saveTreeIn({ disk, directories, clock }: HistoryStore, base: string, tree: SavedTree): string {
+  const freeBytes = disk.freeBytes(base)
+  // Some network file systems report no size at all.
+  if (freeBytes < tree.bytesMin && disk.totalBytes?.(base) !== 0) throw noRoomError(base, roomText(tree.bytesMin, freeBytes))
+  const atMs = clock.nowMs()
+  const folder = `${base}/${SET_ASIDE}/${newFolderName(disk, directories, atMs, SAVED)}`
+  const version = `${folder}/${VERSION_DIRECTORY}`
+  const like = `${base}/${VERSION_DIRECTORY}`
+  try {
+    // The permissions of `version-2` may be all that protects the data.
+    disk.makeDirectory(version, disk.exists(like) ? like : base)
+    for (const path of [base, directoryOf(folder), folder]) disk.syncDirectory(path)
+    tree.write(version)
+  } catch (error) {
+    // The caller tries again and again.
+    for (const path of [version, folder]) if (disk.exists(path)) disk.remove(path)
+    throw error
+  }
+  const snapshots = listStoredFiles(disk, version, SNAPSHOT_PREFIX)
+  const change = { reason: { word: SAVED, text: tree.reason }, lastZxid: tree.zxid, snapshots, logs: [] }
+  try {
+    writeFileAtomically(disk, `${folder}/${NOTE}`, utf8Bytes(noteOf({ change, atMs, snapshots: folder, logs: folder })))
+  } catch (error) {
+    // The tree is safe, and the server's log says where.
+    if (!(error instanceof DiskError)) throw error
+  }
+  return folder
+}
+
+/** The path of a snapshot that `saveTree` has written at this zxid, or null. */
+export function savedSnapshotAt({ disk, directories }: HistoryStore, zxid: number): string | null {
+  const snapshots = listSetAside(disk, directories)
+    .filter(({ name }) => name.includes(`-${SAVED}`))
+    .flatMap(({ paths }) => paths.map((path) => `${path}/${VERSION_DIRECTORY}`))
+    .flatMap((version) => (disk.exists(version) ? listStoredFiles(disk, version, SNAPSHOT_PREFIX) : []))
+  return snapshots.findLast((file) => file.zxid === zxid)?.path ?? null
+}
+
+export function savedText(folder: string, zxid: number): string {
+  return (
+    `It has saved its tree, up to zxid ${hexText(zxid)}, in ${folder}, where no start loads it. The next start uses the files that are in version-2 now. ` +
+    `To go back to the saved tree, start the server and run "bin/tskeeper restore ${folder}"`
+  )
+}
