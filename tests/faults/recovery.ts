@@ -1,7 +1,7 @@
 // Carries out docs/operating/recovery.md literally, and the procedures of other pages that move data. Each case causes one problem, runs
 // the commands of its section on the right members, and checks their data afterwards. Only hosts, ports and directories differ.
 
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { codeBlocks } from '../support/documented-file.ts'
@@ -12,6 +12,7 @@ import { expect, type FaultCase, type FaultSuite } from './suite.ts'
 const OTHER_PAGES: Readonly<Record<string, string>> = {
   'Back up': 'backup.md',
   Restore: 'backup.md',
+  "Copy a server's files": 'backup.md',
   'One server becomes three': 'ensemble.md',
   'Add a member': 'runbook.md',
 }
@@ -54,6 +55,38 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.run(accept.replace(/acceptLoss=\S+/, line))
     await lab.whenServing([1])
     expect(!(await lab.has(1, '/lost')), 'the server has a node whose log was deleted')
+  },
+
+  'Files were replaced under a running server': async (lab, [goBack = '']) => {
+    const [live, copy] = [lab.path(1, '/var/lib/tskeeper/version-2'), lab.path(1, '/var/lib/tskeeper/copy')]
+    lab.writeAlone(1, 'zoo.cfg', { 'admin.enableServer': 'true' })
+    await lab.run('# zk1\nzkServer.sh start')
+    await lab.whenServing([1])
+    await lab.create(1, '/early')
+    cpSync(live, copy, { recursive: true })
+    await lab.create(1, '/late')
+    renameSync(live, `${live}.old`)
+    renameSync(copy, live)
+    await lab.run('# zk1\nzkServer.sh restart')
+    await lab.whenServing([1])
+    expect((await lab.has(1, '/early')) && !(await lab.has(1, '/late')), 'the server does not serve the copy')
+    await lab.run(goBack)
+    await lab.whenServing([1])
+    expect(await lab.has(1, '/late'), 'the saved tree lacks a write')
+  },
+
+  "Copy a server's files": async (lab, [copy = '']) => {
+    lab.writeAlone(1, 'zoo.cfg')
+    await lab.run('# zk1\nzkServer.sh start')
+    await lab.whenServing([1])
+    await lab.create(1, '/early')
+    await lab.run(copy)
+    await lab.create(1, '/late')
+    await lab.run(
+      '# zk1\nzkServer.sh stop\nrm -r /var/lib/tskeeper/version-2\nmv /var/lib/copy/version-2 /var/lib/tskeeper/\nzkServer.sh start',
+    )
+    await lab.whenServing([1])
+    expect((await lab.has(1, '/early')) && !(await lab.has(1, '/late')), 'the server does not serve the copy')
   },
 
   'A disk of another history': async (lab, [takeOver = '']) => {
