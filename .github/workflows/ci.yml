@@ -1,10 +1,12 @@
-# The checks of every change. The suites are in tests/suites/table.ts; `.ci/run all` runs them on one machine.
+# The checks of every change. The suites are in tests/suites/table.ts; `.ci/run` runs them on one machine.
 name: CI
 
 on:
   push:
     branches: [main]
   pull_request:
+  # By release.yml, for a tag.
+  workflow_call:
 
 permissions:
   contents: read

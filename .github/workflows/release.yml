@@ -9,7 +9,11 @@ permissions:
   contents: read
 
 jobs:
+  checks:
+    uses: ./.github/workflows/ci.yml
+
   packages:
+    needs: checks
     runs-on: ubuntu-latest
     timeout-minutes: 45
     permissions:
@@ -19,7 +23,6 @@ jobs:
       - uses: ./.github/actions/set-up
       - name: The tag names the version of the packages
         run: test "$GITHUB_REF_NAME" = "v$(node --print 'require("./package.json").version')"
-      - run: npm test
       - name: Install nfpm
         run: mkdir "$RUNNER_TEMP/tools" && tests/operations/install.sh "$RUNNER_TEMP/tools" nfpm && echo "$RUNNER_TEMP/tools" >> "$GITHUB_PATH"
       - run: npm run release:address

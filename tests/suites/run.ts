@@ -6,7 +6,7 @@ import { delimiter, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { installRuntime, NEWEST_NODE, NODE_24, SOURCES } from '../runtimes/runtimes.ts'
 import { forwardSignals, type Outcome, runShell } from './shell.ts'
-import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite, TURNS } from './table.ts'
+import { CHANGE_SUITES, type ChangeSuite, NIGHTLY_SUITES, type Suite } from './table.ts'
 
 const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
 
@@ -14,8 +14,6 @@ const USAGE = `usage: npx tsx tests/suites/run.ts COMMAND
   install [NAME]        installs what a suite needs; without a name, what all suites of a change need (Debian, root)
   run NAME              runs one suite; \`npm run suite NAME\` does the same, and lists the names without one
   all                   runs all suites of a change
-  turn [NAME]           runs the short suites of a change, and the long ones of one turn (default: the seed picks it):
-                        ${TURNS.join(', ')}
 
 TSKEEPER_SEED sets the seed (default: 1). A suite that exceeds its time limit is ended, and fails.`
 
@@ -103,11 +101,11 @@ async function runInLane(suite: ChangeSuite, directory: string): Promise<Result>
 }
 
 /** A failed suite does not stop the others, so one run shows all failures. */
-async function runAll(chosen: readonly ChangeSuite[]): Promise<boolean> {
+async function runAll(): Promise<boolean> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-suites-'))
   const results: Result[] = []
-  for (const stage of new Set(chosen.map((suite) => suite.stage))) {
-    const suites = chosen.filter((suite) => suite.stage === stage)
+  for (const stage of new Set(CHANGE_SUITES.map((suite) => suite.stage))) {
+    const suites = CHANGE_SUITES.filter((suite) => suite.stage === stage)
     const runLane = async (lane: number): Promise<void> => {
       for (const suite of suites) if (suite.lane === lane) results.push(await runInLane(suite, directory))
     }
@@ -116,16 +114,6 @@ async function runAll(chosen: readonly ChangeSuite[]): Promise<boolean> {
   rmSync(directory, { recursive: true })
   printSummary(results)
   return results.every((result) => result.isPassed)
-}
-
-async function runTurn(name: string | undefined): Promise<boolean> {
-  const turn = name === undefined ? TURNS[Number(SEED) % TURNS.length] : TURNS.find((each) => each === name)
-  if (turn === undefined) refuse(`There is no turn for '${name ?? SEED}'. The turns are: ${TURNS.join(', ')}`)
-  const chosen = CHANGE_SUITES.filter((suite) => (suite.turn ?? turn) === turn)
-  const isPassed = await runAll(chosen)
-  const others = CHANGE_SUITES.filter((suite) => !chosen.includes(suite))
-  console.log(`== Not run in the turn '${turn}': ${others.map((suite) => suite.name).join(', ')}`)
-  return isPassed
 }
 
 function printSummary(results: readonly Result[]): void {
@@ -152,8 +140,7 @@ function refuse(message: string): never {
 
 async function main([command, argument, ...rest]: readonly string[]): Promise<boolean> {
   if (rest.length > 0) refuse(USAGE)
-  if (command === 'all' && argument === undefined) return runAll(CHANGE_SUITES)
-  if (command === 'turn') return runTurn(argument)
+  if (command === 'all' && argument === undefined) return runAll()
   if (command === 'run') {
     const suite = suiteNamed(argument)
     const outcome = await run(suite.command, environmentOf(suite), limitMinutesOf(suite))

@@ -18,25 +18,20 @@ export interface Suite {
 export interface ChangeSuite extends Suite {
   readonly stage: number
   readonly lane: number
-  /** Without one, the suite is part of every turn. */
-  readonly turn?: Turn
 }
-
-/** Two slow cores need over an hour for all suites of a change. So on one machine the long ones take turns, and the seed picks one. */
-export const TURNS = ['releases', 'compatibility', 'crashes', 'pauses'] as const
-export type Turn = (typeof TURNS)[number]
 
 const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
 const KERBEROS = `${APACHE} krb5-kdc krb5-admin-server krb5-user python3-kazoo python3-pure-sasl python3-kerberos`
+const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo maven'
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'
 const FAULTS = 'npm run --silent test:faults -- --seed "$TSKEEPER_SEED"'
 const QUICK_FAULTS = `${FAULTS} --size quick`
 
-/** To keep `.ci/run` under 40 minutes on a slow machine, these mixed ensembles run only at night. */
-const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oao: members are added'
+/** These repeat the cases of other mixed ensembles with more members or in another order, so they run only at night. */
+const NIGHTLY_MIXES = 'oaoA|aoaOA|aooao|oaoao|aoaoa|oao: members are added'
 /** The integration tests of what I/O threads do: connections, reads and watches. With threads, the others run only at night. */
 const THREAD_TESTS =
   'tests/integration/{access-,back-,client/,closing,ensemble-basics,frames,handshake,limits,lo{cal,ng}-,many-,missed-,move-,ordering,pipelining,read-,retried-,sasl,sessions,tls,watch,wrong-}'
@@ -47,13 +42,15 @@ const LIMITS = 'model,limits,silent'
 /** These start a Java process for nearly every case, so they run only at night, with `compatibility`. */
 const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle,locks-command'
 
-/** Every change must pass these. Seeds and counts bound them, not minutes, so that a failure repeats. */
+/**
+ * Every change must pass all of these. Seeds and counts bound them, not minutes, so that a failure repeats. With `npm test` they must
+ * stay under 60 minutes on two slow cores: if they do not, lower a count, and keep every kind of check.
+ */
 export const CHANGE_SUITES: readonly ChangeSuite[] = [
   {
     stage: 1,
     lane: 1,
     name: 'integration with threads',
-    turn: 'crashes',
     node: 'threads',
     command: `npx vitest run ${THREAD_TESTS}`,
   },
@@ -64,7 +61,6 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'release',
-    turn: 'releases',
     packages: 'iproute2',
     // Other package managers and other ways to install than the README's need more builds, so they run at night.
     command: `npm run --silent test:release -- --exclude tests/release/package-managers.test.ts -t '^(?!.*${OTHER_INSTALLS})'`,
@@ -73,7 +69,6 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 1,
     name: 'operations',
-    turn: 'releases',
     packages: 'prometheus systemd python3 python3-pip rpm libgssapi-krb5-2',
     setUp: 'tests/operations/install.sh',
     command: 'npm run --silent test:operations',
@@ -82,29 +77,27 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 2,
     name: 'previous release',
-    turn: 'releases',
     command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}`,
   },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
-  { stage: 2, lane: 1, name: 'models', turn: 'pauses', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
+  { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },
+  { stage: 2, lane: 1, name: 'models', packages: 'spin gcc libc6-dev', command: 'npm run --silent test:models' },
 
   // These spend much of their time waiting. The simulator takes the processor time that they leave.
   {
     stage: 3,
     lane: 1,
     name: 'client',
-    turn: 'compatibility',
     packages: APACHE,
-    command: 'TSKEEPER_GRANTS=2000 npm run --silent test:client',
+    command: 'TSKEEPER_OPERATIONS=30000 TSKEEPER_GRANTS=1000 TSKEEPER_TERMS=150 npm run --silent test:client',
   },
-  { stage: 3, lane: 1, name: 'crashes', turn: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
+  { stage: 3, lane: 1, name: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only ${CRASHES}` },
   { stage: 3, lane: 2, name: 'random requests', packages: CLIENTS, command: `${COMPAT} --only differential` },
-  { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm` },
+  { stage: 3, lane: 2, name: 'storm', node: 'threads', command: `${QUICK_FAULTS} --only ensemble-storm --rounds 5` },
   {
     stage: 3,
     lane: 2,
     name: 'secure ensembles',
-    turn: 'compatibility',
     node: 'threads',
     packages: CLIENTS,
     command: `${COMPAT} --only ensemble,tls`,
@@ -117,13 +110,12 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     packages: KERBEROS,
     command: 'npm run --silent test:kerberos -- --exclude tests/kerberos/long-life.test.ts',
   },
-  { stage: 3, lane: 3, name: 'recovery', turn: 'crashes', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
+  { stage: 3, lane: 3, name: 'recovery', packages: DISKS, command: `${QUICK_FAULTS} --only recovery` },
   { stage: 3, lane: 3, name: 'protocol', node: 'threads', packages: CLIENTS, command: `${COMPAT} --only protocol,kazoo` },
   {
     stage: 3,
     lane: 3,
     name: 'clients and files',
-    turn: 'compatibility',
     packages: CLIENTS,
     command: `${COMPAT} --except ${NIGHTLY_TOOLS},differential,ensemble,mixed,configuration,tls,protocol,kazoo`,
   },
@@ -140,7 +132,6 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 3,
     lane: 4,
     name: 'limits',
-    turn: 'crashes',
     node: 'threads',
     packages: DISKS,
     command: `${QUICK_FAULTS} --only ${LIMITS}`,
@@ -149,7 +140,6 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 3,
     lane: 4,
     name: 'mixed ensembles',
-    turn: 'compatibility',
     packages: CLIENTS,
     command: `${COMPAT} --only mixed --case '^(?!.*(${NIGHTLY_MIXES}))'`,
   },
@@ -162,12 +152,11 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
 
   // These have time limits, so they run alone.
   { stage: 4, lane: 1, name: 'partitions', node: 'threads', command: `${FAULTS} --only ensemble-partitions` },
-  { stage: 4, lane: 1, name: 'unread replies', turn: 'pauses', node: 'threads', command: `${QUICK_FAULTS} --only non-reader` },
+  { stage: 4, lane: 1, name: 'unread replies', node: 'threads', command: `${QUICK_FAULTS} --only non-reader` },
   {
     stage: 4,
     lane: 1,
     name: 'pauses and links',
-    turn: 'pauses',
     packages: DISKS,
     command: `${QUICK_FAULTS} --except ensemble-storm,ensemble-operators,ensemble-partitions,leader-changes,retried-writes,scale,side-jobs,recovery,${CRASHES},${LIMITS}`,
   },
@@ -175,12 +164,18 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 4,
     lane: 1,
     name: 'changes of leader',
-    turn: 'pauses',
     node: 'threads',
-    packages: 'default-jdk-headless python3-kazoo maven',
+    packages: CURATOR_AND_KAZOO,
     command: `${QUICK_FAULTS} --only leader-changes`,
   },
-  { stage: 4, lane: 1, name: 'retried writes', turn: 'pauses', command: `${QUICK_FAULTS} --only retried-writes` },
+  {
+    stage: 4,
+    lane: 1,
+    name: 'restore from an archive',
+    packages: CURATOR_AND_KAZOO,
+    command: 'TSKEEPER_NODES=1000 npm run --silent test:drill',
+  },
+  { stage: 4, lane: 1, name: 'retried writes', command: `${QUICK_FAULTS} --only retried-writes` },
 ]
 
 const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
@@ -221,9 +216,8 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long storm with threads', node: 'threads', packages: DISKS, command: `${FAULTS} --only ensemble-storm` },
   { name: 'long pauses', packages: DISKS, command: `${FAULTS} --only ensemble-pauses` },
   { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
-  { name: 'loss of all voters', packages: 'default-jdk-headless python3-kazoo maven', command: 'npm run test:drill' },
+  { name: 'loss of all voters', packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
   { name: 'migration', packages: APACHE, command: 'npm run demo:migrate' },
-  { name: 'console', packages: 'chromium', command: 'npm run test:console' },
   { name: 'playground', packages: 'chromium', command: 'npm run test:playground' },
   { name: 'site', packages: 'chromium', command: 'npm run test:site' },
   { name: 'newest Node', node: 'newest', command: 'npx vitest run packages/{cli,client,server,storage,history,testing}' },

@@ -16,8 +16,15 @@ interface Step {
   readonly with?: Readonly<Record<string, unknown>>
 }
 
+interface Job {
+  readonly needs?: string
+  readonly uses?: string
+  readonly steps?: readonly Step[]
+}
+
 interface Workflow {
-  readonly jobs?: Readonly<Record<string, { readonly steps: readonly Step[] }>>
+  readonly on?: object
+  readonly jobs?: Readonly<Record<string, Job>>
   readonly runs?: { readonly steps: readonly Step[] }
 }
 
@@ -63,7 +70,7 @@ test.each(files)('the scripts, files and inputs that %s names exist', (path) => 
   const text = read(path)
   expect(missingIn(text)).toEqual([])
   const { jobs = {}, runs } = parse(text) as Workflow
-  for (const step of [...Object.values(jobs).flatMap((job) => job.steps), ...(runs?.steps ?? [])]) {
+  for (const step of [...Object.values(jobs).flatMap((job) => job.steps ?? []), ...(runs?.steps ?? [])]) {
     if (step.uses === undefined) continue
     const inputs = inputsOf(step.uses)
     expect(inputs, step.uses).toBeDefined()
@@ -94,6 +101,26 @@ test('every test script is in the table', () => {
 test('a script runs every project of Vitest', () => {
   const named = [...`${read('package.json')} ${read('tests/kubernetes/run.sh')}`.matchAll(/--project ([\w.-]+)/g)]
   expect(new Set([...Object.keys(GROUPS), ...named.map(([, name]) => name)])).toEqual(new Set(Object.keys(PROJECTS)))
+})
+
+test('a tag publishes nothing before the checks of a change have passed', () => {
+  const { jobs = {} } = parse(read('.github/workflows/release.yml')) as Workflow
+  const firstBefore = (job?: Job): Job | undefined => (job?.needs === undefined ? job : firstBefore(jobs[job.needs]))
+
+  expect(new Set(Object.values(jobs).map((job) => firstBefore(job)?.uses))).toEqual(new Set(['./.github/workflows/ci.yml']))
+  expect((parse(read('.github/workflows/ci.yml')) as Workflow).on).toHaveProperty('workflow_call')
+})
+
+test.each([
+  ['a power cut', /test:faults .*--only \S*kill9/],
+  ['a rolling upgrade from the last release', /test:upgrade/],
+  ['a mixed ensemble', /test:compat .*--only mixed/],
+  ['a failover under Curator and kazoo', /test:faults .*--only leader-changes/],
+  ['a restore from an archive', /test:drill/],
+  ["the README's install", /test:release/],
+  ['the console in a browser', /test:console/],
+])('every change is tried with %s', (_, command) => {
+  expect(CHANGE_SUITES.map((suite) => suite.command)).toContainEqual(expect.stringMatching(command))
 })
 
 test('no suite that gates a change is bounded by minutes', () => {
