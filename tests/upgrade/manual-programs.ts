@@ -49,7 +49,7 @@ export const PROGRAMS: Readonly<Record<string, Program>> = {
   },
   services: { block: [RECIPES, 'provider.use('] },
   group: {
-    block: ['docs/api/recipes.md', 'group.changes('],
+    block: ['docs/api/recipes/services.md', 'group.changes('],
     feed: (zk, { Group }) => new Group(zk, '/workers').join(crypto.randomUUID()),
   },
 }

@@ -15,10 +15,7 @@ import { compile, Instance, PROGRAMS, type Program } from './manual-programs.ts'
 import { checkoutOf, type Libraries, librariesOf, RELEASES, REPOSITORY } from './releases.ts'
 
 /** The allowed differences between the previous release and today's, as the test prints them. */
-const IMPROVEMENTS: readonly string[] = [
-  // A job runs alone only after its second interruption.
-  "queue, a lost worker, the survivor's tasks: 1, now 4",
-]
+const IMPROVEMENTS: readonly string[] = []
 
 const AFTER_0_4_0: readonly string[] = [
   // A break: each interrupted job ran alone.

@@ -12,12 +12,16 @@ export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 
 /** The newest comes first. `reports` is the version that the release's servers report. */
 export const RELEASES = [
+  { version: '0.6.0', reports: '0.6.0', commit: '588a4778ce9b7faac4bda65378df610f8755e611' },
   { version: '0.5.0', reports: '0.5.0', commit: '3e6a64bbbe30351bf343375fbbf761309474c825' },
   { version: '0.4.0', reports: '0.4.0', commit: '2da8a673dbc0246a0682277f6aaf109c18abcce4' },
   { version: '0.3.0', reports: '0.3.0', commit: '333b060280c786d036f92accc478f827b81bd1b1' },
   { version: '0.2.0', reports: '0.1.0', commit: '327d08fd74f17106b43fb6971182bc321ddf3980' },
   { version: '0.1.0', reports: '0.1.0', commit: 'ee5da41acb3ee9d3b2f159be9980692e44490051' },
 ] as const
+
+/** `TSKEEPER_SHORT=1` selects the short form of the suite, which has every kind of check but leaves out repetitions. */
+export const IS_SHORT: boolean = process.env['TSKEEPER_SHORT'] === '1'
 
 export type Release = (typeof RELEASES)[number]
 export type Version = Release['version']

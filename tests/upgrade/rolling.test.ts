@@ -7,7 +7,7 @@ import { judgeHistory } from '../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../support/ensemble-load.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
 import { fourLetterWord } from '../support/server-process.ts'
-import { checkoutOf, RELEASES, REPOSITORY } from './releases.ts'
+import { checkoutOf, IS_SHORT, RELEASES, REPOSITORY } from './releases.ts'
 
 const MAX_BUFFER = 4 * 1024 * 1024
 /** Larger than the default limit of `jute.maxbuffer`. */
@@ -26,7 +26,9 @@ async function write(ensemble: ProcessEnsemble, id: number, data: Uint8Array): P
 /** A new leader refuses large writes until its old followers have answered its probe. */
 const patiently = { timeout: 30_000, interval: 200 }
 
-const WAYS = RELEASES.flatMap((release) => (['last', 'first'] as const).map((leader) => ({ ...release, leader })))
+/** With the leader last, each release leads followers of the other one. */
+const ORDERS = IS_SHORT ? ['last'] : ['last', 'first']
+const WAYS = RELEASES.flatMap((release) => ORDERS.map((leader) => ({ ...release, leader })))
 
 test.each(WAYS)(
   'from $version and back, the leader $leader: no write is lost, and large writes keep working',
@@ -63,8 +65,9 @@ test.each(WAYS)(
     }
     // Shrink the node, because the client that compares the trees cannot read large data.
     expect(await write(ensemble, 1, new Uint8Array(1))).toBe('written')
-    await ensemble.checkTrees()
-    const { violations, lost, acknowledged } = judgeHistory(load.history, LOAD_ROOT, await ensemble.tree(1))
+    // On an overloaded machine, an election can close the connections that read the trees.
+    const tree = await ensemble.readWhenServing('the trees are read', () => ensemble.checkTrees().then(() => ensemble.tree(1)))
+    const { violations, lost, acknowledged } = judgeHistory(load.history, LOAD_ROOT, tree)
     console.log(`${version}, the leader ${leader}: ${acknowledged} writes acknowledged, ${lost} lost`)
     expect({ violations, lost }).toEqual({ violations: [], lost: 0 })
   },

@@ -18,7 +18,7 @@ import { tmpdir } from 'node:os'
 import { join, relative, resolve } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { KNOWN_FAILURES } from './known-failures.ts'
-import { checkoutOf, RELEASES, REPOSITORY } from './releases.ts'
+import { checkoutOf, IS_SHORT, RELEASES, REPOSITORY } from './releases.ts'
 
 /** Vitest's filters for each part. Not every release has every file. */
 const PARTS = {
@@ -30,6 +30,22 @@ const PARTS = {
   ],
   examples: ['examples', 'master-worker', 'documented-code'].map((name) => `tests/integration/${name}`),
   scripts: ['launcher', 'shell-process', 'container-entrypoint'].map((name) => `tests/integration/${name}`),
+}
+
+/** The short form runs these even if they are unchanged: the release's examples and manual, and one file of each other part. */
+const ALWAYS_RUN = [...PARTS.examples, 'packages/recipes/test/every-recipe.test.ts', 'tests/integration/shell-process.test.ts']
+
+/** The files of the short form. It leaves out those that are the same today, because `npm test` runs them. */
+function changedFiles(release: string, filters: readonly string[]): string[] {
+  const folders = ['tests/integration', ...filters.filter((filter) => filter.startsWith('packages/'))]
+  const isSame = (file: string): boolean =>
+    existsSync(join(REPOSITORY, file)) && readFileSync(join(REPOSITORY, file)).equals(readFileSync(join(release, file)))
+  return folders
+    .flatMap((folder) =>
+      readdirSync(join(release, folder), { recursive: true, encoding: 'utf8' }).map((name) => join(folder, name)),
+    )
+    .filter((file) => file.endsWith('.test.ts') && filters.some((filter) => file.startsWith(filter)))
+    .filter((file) => ALWAYS_RUN.some((start) => file.startsWith(start)) || !isSame(file))
 }
 
 /**
@@ -132,7 +148,8 @@ function matches(entry: string, name: string): boolean {
 
 const RUNS = RELEASES.flatMap(({ version }) => Object.entries(PARTS).map(([part, filters]) => [version, part, filters] as const))
 
-test.each(RUNS)('the tests of %s for its %s pass, except for the known failures', async (version, part, filters) => {
+test.each(RUNS)('the tests of %s for its %s pass, except for the known failures', async (version, part, all) => {
+  const filters = IS_SHORT ? changedFiles(checkoutOf(version), all) : all
   const expected = KNOWN_FAILURES.filter(({ versions }) => versions.includes(version))
     .flatMap(({ tests }) => tests)
     .filter(({ test }) => filters.some((filter) => test.startsWith(filter)))
