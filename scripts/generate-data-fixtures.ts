@@ -1,18 +1,26 @@
-// Uses the servers, recipes and shell of a release (0.5.0 or later) to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of a release (0.6.0 or later) to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
 import { execFileSync, spawn } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { join, resolve } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
+import { parseEnv } from 'node:util'
 import type { ZooKeeper } from '@tskeeper/client'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../tests/support/process-ensemble.ts'
 import { RawClient, RawCreateMode } from '../tests/support/raw-client.ts'
 import { keeperOps, RawKeeper } from '../tests/support/raw-keeper.ts'
-import { createServerDirectory, freePort, removeServerDirectory, startServer } from '../tests/support/server-process.ts'
+import {
+  createServerDirectory,
+  freePort,
+  launchServer,
+  removeServerDirectory,
+  type ServerProcess,
+  startServer,
+} from '../tests/support/server-process.ts'
 import { type ProxyLink, TcpProxy } from '../tests/support/tcp-proxy.ts'
 import { until } from '../tests/support/waiting.ts'
 
@@ -22,9 +30,18 @@ const checkout = resolve(path)
 const program = join(checkout, 'packages/cli/dist/bundle/main.js')
 const load = createRequire(join(checkout, 'package.json'))
 const { CREATOR_ALL_ACL, connect } = load('tskeeper/client') as typeof import('@tskeeper/client')
-const { AtomicCounter, Barrier, Configuration, FifoQueue, ScheduledJob, textCodec } = load(
-  'tskeeper/recipes',
-) as typeof import('@tskeeper/recipes')
+const {
+  AtomicCounter,
+  Barrier,
+  Configuration,
+  FifoQueue,
+  LeaderLatch,
+  Lock,
+  Partitioner,
+  PriorityQueue,
+  ScheduledJob,
+  textCodec,
+} = load('tskeeper/recipes') as typeof import('@tskeeper/recipes')
 const target = fileURLToPath(new URL(`../packages/storage/test/golden/${version}`, import.meta.url))
 /** Several small logs and snapshots. */
 const config = {
@@ -41,6 +58,20 @@ const MEMBERS = [{ target: 'ours' }, { target: 'ours' }, { target: 'ours' }] as 
 const TTL_MS = 2 ** 40 - 1
 /** Servers update `tskeeper.alive` once a second. */
 const HEARTBEATS_MS = 2500
+/** For sessions that must still be open while a test reads their nodes. */
+const LASTING = { sessionTimeoutMs: 40_000 }
+/** `tskeeper lock` stores the host's name, which must not get into the repository. */
+const NEUTRAL_HOST =
+  "data:text/javascript,import os from 'node:os'; import m from 'node:module'; os.hostname = () => 'example'; m.syncBuiltinESMExports()"
+
+/** Copies a data directory to the fixtures. Its notes name the temporary path, which says something about this machine. */
+function keep(data: string, name: string): void {
+  const copy = join(target, name)
+  cpSync(data, copy, { recursive: true })
+  for (const file of readdirSync(copy, { recursive: true, encoding: 'utf8' }).map((each) => join(copy, each)))
+    if (/(README\.txt|journal\.\d+)$/.test(file))
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll(data, '/var/lib/tskeeper'))
+}
 
 async function withClient(port: number, work: (zk: ZooKeeper) => Promise<unknown>): Promise<void> {
   const zk = await connect(`127.0.0.1:${port}`, { auth: [{ scheme: 'digest', auth: 'user:secret' }] })
@@ -116,20 +147,27 @@ async function moveSession(fromPort: number, toPort: number): Promise<void> {
   moved.destroy()
 }
 
-/** Passes on requests up to the first one with a temporary ACL entry. */
+/** Passes on requests up to the first one that contains `mark`. */
 class StoppingProxy extends TcpProxy {
+  private readonly mark: Buffer
+
+  constructor(port: number, mark: Buffer) {
+    super(port)
+    this.mark = mark
+  }
+
   protected override relay({ client, server }: ProxyLink): void {
     server.pipe(client)
     client.on('data', (chunk: Buffer) => {
       server.write(chunk)
-      if (chunk.includes('0001001e', 0, 'hex')) client.pause()
+      if (chunk.includes(this.mark)) client.pause()
     })
   }
 }
 
 /** Kills a `create -p` while the new parent still has its temporary ACL entry. */
 async function interruptShell(port: number): Promise<void> {
-  await using proxy = await new StoppingProxy(port).listen()
+  await using proxy = await new StoppingProxy(port, Buffer.from('0001001e', 'hex')).listen()
   const words = ['shell', '-server', proxy.address, 'create', '-p', '/unfinished/child', 'text', 'world:anyone:r']
   const shell = spawn(process.execPath, [program, ...words], { stdio: 'inherit' })
   await withClient(port, (zk) => until(async () => (await zk.exists('/unfinished')) !== null))
@@ -138,7 +176,7 @@ async function interruptShell(port: number): Promise<void> {
 
 /** Under a full quota on bytes, a claim has no data. It lasts as long as the returned client. */
 async function claimAtQuota(port: number): Promise<ZooKeeper> {
-  const zk = await connect(`127.0.0.1:${port}`, { sessionTimeoutMs: 40_000 })
+  const zk = await connect(`127.0.0.1:${port}`, LASTING)
   const queue = new FifoQueue(zk, '/full')
   for (const text of ['claimed', 'free']) await queue.put(text)
   execFileSync(process.execPath, [program, 'shell', '-server', `127.0.0.1:${port}`, 'setquota', '-B', '20', '/full'])
@@ -146,29 +184,155 @@ async function claimAtQuota(port: number): Promise<ZooKeeper> {
   return zk
 }
 
+/** A producer loses the race for its key, and lines up. A proxy then stalls it, so its place stays. */
+async function lineUpProducer(zk: ZooKeeper, port: number): Promise<void> {
+  const put = (client: ZooKeeper, deduplicationKey: string) => new FifoQueue(client, '/keyed').put('job', { deduplicationKey })
+  class OvertakingProxy extends TcpProxy {
+    protected override relay({ client, server }: ProxyLink): void {
+      server.pipe(client)
+      client.on('data', (chunk: Buffer) => {
+        if (chunk.includes('key=stalled=')) void put(zk, 'second').then(() => server.write(chunk))
+        else server.write(chunk)
+      })
+    }
+  }
+  await put(zk, 'first')
+  const stopping = await new StoppingProxy(port, Buffer.from('-lock-')).listen()
+  const { address } = await new OvertakingProxy(stopping.port).listen()
+  put(await connect(address, LASTING), 'stalled').catch(() => undefined)
+  await until(async () => (await zk.children('/keyed/receipts')).some((name) => name.includes('-lock-')))
+}
+
+/** A consumer runs one job, and so must drain for the last attempt of another, whose first attempt was interrupted. */
+async function drain(zk: ZooKeeper, port: number): Promise<void> {
+  const queue = new PriorityQueue(zk, '/risky', { attemptsMax: 2 })
+  await queue.put('suspect', { priority: 5 })
+  await withClient(port, async (doomed) => {
+    await new PriorityQueue(doomed, '/risky', { attemptsMax: 2 }).take()
+    await queue.put('endless', { priority: 5 })
+    await new Promise<void>((started) => {
+      queue.process(() => new Promise(() => started()), { concurrency: 2 }).catch(() => undefined)
+    })
+  })
+  await until(async () => (await zk.children('/risky/waiting').catch(() => [])).some((name) => name.includes('draining-')))
+}
+
+/** The ephemeral nodes of programs that still run when their server stops. */
+async function stopAmidWork(): Promise<void> {
+  const server = await startServer({ target: 'ours', checkout, config: { ...config, snapCount: 1000 } })
+  const zk = await connect(`127.0.0.1:${server.port}`, { ...LASTING, name: 'billing-7f9c' })
+  await new Lock(zk, '/named/lock').acquire()
+  await new LeaderLatch(zk, '/named/leader').whenLeading()
+  new Partitioner(zk, '/inboxes', ['a', 'b'], { id: 'old' }).run(() => undefined).catch(() => undefined)
+  await until(async () => (await zk.children('/inboxes/shards').catch(() => [])).length === 2)
+  await drain(zk, server.port)
+  await lineUpProducer(zk, server.port)
+  await server.stop()
+  keep(join(server.directory, 'data'), 'busy')
+  removeServerDirectory(server.directory)
+}
+
+/** The returned function runs a command against the admin port. */
+async function startWithAdmin(isMember = false): Promise<[ServerProcess, (...words: string[]) => void]> {
+  const port = await freePort()
+  const admin = { 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1', 'admin.serverPort': port }
+  const directory = createServerDirectory()
+  const member = {
+    initLimit: 20,
+    syncLimit: 6,
+    standaloneEnabled: 'false',
+    'server.1': `127.0.0.1:${await freePort()}:${await freePort()}`,
+  }
+  if (isMember) {
+    mkdirSync(join(directory, 'data'))
+    writeFileSync(join(directory, 'data/myid'), '1\n')
+  }
+  const server = await startServer({
+    target: 'ours',
+    checkout,
+    directory,
+    config: { ...config, ...admin, ...(isMember ? member : {}) },
+  })
+  const flags = ['--admin', `127.0.0.1:${port}`, '--auth', 'digest user:secret']
+  return [server, (...words) => void execFileSync(process.execPath, [program, ...words, ...flags], { cwd: target })]
+}
+
 /** The second server has lost the data of the first, so its backup marks the first backup to be kept. */
 async function backUpAcrossLoss(): Promise<void> {
   mkdirSync(join(target, 'backups'))
   for (const work of [fill, async () => {}]) {
-    const port = await freePort()
-    const admin = { 'admin.enableServer': 'true', 'admin.serverAddress': '127.0.0.1', 'admin.serverPort': port }
-    const server = await startServer({ target: 'ours', checkout, config: { ...config, ...admin } })
+    const [server, run] = await startWithAdmin()
     await withClient(server.port, work)
-    const words = ['backup', 'backups', '--keep', '1', '--admin', `127.0.0.1:${port}`, '--auth', 'digest user:secret']
-    execFileSync(process.execPath, [program, ...words], { cwd: target })
+    run('backup', 'backups', '--keep', '1')
     await server.stop()
     removeServerDirectory(server.directory)
   }
 }
 
-/** Member 1 starts without its logs and without a leader, and so records that its disk belongs to no member. */
-async function loseLogs(ensemble: ProcessEnsemble): Promise<void> {
+/** Restores a backup with an open session into a new ensemble of one, which skips epochs. The session's node holds its password. */
+async function restoreIntoNewEnsemble(): Promise<void> {
+  const [[lost, runOnLost], [next, runOnNext]] = [await startWithAdmin(), await startWithAdmin(true)]
+  const client = await RawClient.connect('127.0.0.1', lost.port, { timeoutMs: 40_000 })
+  await client.create('/held', client.password, RawCreateMode.ephemeral)
+  client.destroy()
+  const backup = join(lost.directory, 'backup.snap')
+  runOnLost('backup', backup)
+  runOnNext('restore', backup, '--yes')
+  await Promise.all([lost.stop(), next.stop()])
+  keep(join(next.directory, 'data'), 'restored-1')
+  for (const { directory } of [lost, next]) removeServerDirectory(directory)
+}
+
+/** Empties the newest log of a running member, which repairs its files and sets that log aside as `damaged`. */
+async function damageLog(member: ServerProcess): Promise<void> {
+  const folder = join(member.directory, 'data/version-2')
+  const zxids = readdirSync(folder).flatMap((name) => (name.startsWith('log.') ? Number.parseInt(name.slice(4), 16) : []))
+  truncateSync(join(folder, `log.${Math.max(...zxids).toString(16)}`), 20)
+  await until(() => member.log().includes('The disk has all data again'))
+}
+
+/** Member 1 starts without its epochs and without a leader, and so records that its disk belongs to no member. */
+async function loseEpochs(ensemble: ProcessEnsemble): Promise<void> {
   const data = join(ensemble.serverDirectory(1), 'data')
-  for (const name of readdirSync(join(data, 'version-2'))) if (name.startsWith('log.')) rmSync(join(data, 'version-2', name))
-  const member = await ensemble.launch(1)
-  await until(() => member.log().includes('the logs were deleted'), 'a snapshot has the last write, so run the script again')
+  for (const name of ['diskRecord', 'acceptedEpoch']) writeFileSync(join(data, 'version-2', name), '')
+  await ensemble.launch(1)
+  await until(() => readFileSync(join(data, 'version-2/memberId'), 'utf8') === '-1\n')
   await ensemble.stop(1)
-  cpSync(data, join(target, 'disowned-1'), { recursive: true })
+  keep(data, 'disowned-1')
+  rmSync(join(target, 'disowned-1/set-aside'), { recursive: true, force: true })
+}
+
+/** Adds the archive 4 to an ensemble, and replaces member 3. `server-3` is the disk of the old machine. */
+async function changeMembers(): Promise<void> {
+  const site = createServerDirectory('members')
+  const env = { ...process.env }
+  const run = (line: string): void => void execFileSync(process.execPath, [program, ...line.split(' ')], { cwd: site, env })
+  const ports = await Promise.all(Array.from({ length: 20 }, freePort))
+  const address = (slot: number): string => `127.0.0.1:${ports.slice(4 * slot - 4, 4 * slot).join(':')}`
+  const launch = (folder: string, slot: number): Promise<ServerProcess> =>
+    launchServer({ target: 'ours', checkout, directory: join(site, folder), port: ports[4 * slot - 4] ?? 0, keepsConfig: true })
+  const admit = async (line: string, folder: string, slot: number): Promise<ServerProcess> => {
+    run(`${line} --config server-1/zoo.cfg --no-wait`)
+    const member = await launch(folder, slot)
+    run(`${line} --config server-1/zoo.cfg`)
+    return member
+  }
+  run(`init . --members ${[1, 2, 3].map(address).join()}`)
+  Object.assign(env, parseEnv(readFileSync(join(site, 'admin.env'), 'utf8')))
+  for (const id of [1, 2, 3]) appendFileSync(join(site, `server-${id}/zoo.cfg`), 'preAllocSize=8\n')
+  const voters = await Promise.all([1, 2, 3].map((id) => launch(`server-${id}`, id)))
+  run('status --wait')
+  const archive = await admit(`member add 4 ${address(4)} --archive`, 'member-4', 4)
+  await voters[2]?.stop()
+  const successor = await admit(`member replace 3 ${address(5)}`, 'member-3', 5)
+  await sleep(HEARTBEATS_MS)
+  await Promise.all([...voters, archive, successor].map((member) => member.stop()))
+  for (const folder of ['server-1', 'server-2', 'server-3', 'member-4']) {
+    keep(join(site, folder, 'data'), `replaced/${folder.replace('member', 'server')}`)
+  }
+  const list = /^dynamicConfigFile=(.*)/m.exec(readFileSync(join(site, 'server-1/zoo.cfg'), 'utf8'))?.[1] ?? ''
+  cpSync(list, join(target, 'replaced', basename(list)))
+  removeServerDirectory(site)
 }
 
 /** Member 1 becomes the only member, while a directory is in the way of its new configuration file. */
@@ -186,7 +350,7 @@ async function shrinkWithoutConfiguration(): Promise<void> {
   })
   await until(async () => (await ensemble.mode(1)) === 'leader')
   await ensemble.stop(1)
-  cpSync(join(ensemble.serverDirectory(1), 'data'), join(target, 'shrunk-1'), { recursive: true })
+  keep(join(ensemble.serverDirectory(1), 'data'), 'shrunk-1')
 }
 
 rmSync(target, { recursive: true, force: true })
@@ -197,6 +361,7 @@ await useKeeper(server.port)
 const shell = [program, 'shell', '-server', `127.0.0.1:${server.port}`]
 writeFileSync(join(target, 'numbered.jsonl'), execFileSync(process.execPath, [...shell, 'export', '/numbered']))
 execFileSync(process.execPath, [
+  `--import=${NEUTRAL_HOST}`,
   program,
   'lock',
   '/hourly',
@@ -212,7 +377,7 @@ const consumer = await claimAtQuota(server.port)
 await sleep(HEARTBEATS_MS)
 await server.stop()
 await consumer.close()
-cpSync(join(server.directory, 'data'), join(target, 'alone'), { recursive: true })
+keep(join(server.directory, 'data'), 'alone')
 removeServerDirectory(server.directory)
 
 const ensemble = await ProcessEnsemble.start(MEMBERS, { config, checkout: () => checkout })
@@ -223,19 +388,24 @@ await withClient(ensemble.portsOf(await ensemble.whenServing()).client, (zk) => 
 // The old leader gets a snapshot, so it sets its own files aside.
 await ensemble.launch(first)
 await useKeeper(ensemble.portsOf(await ensemble.whenServing()).client)
+await damageLog(ensemble.process(first))
 await moveSession(ensemble.portsOf(1).client, ensemble.portsOf(2).client)
 await sleep(HEARTBEATS_MS)
 await Promise.all(ensemble.ids.map((id) => ensemble.stop(id)))
-for (const id of ensemble.ids)
-  cpSync(join(ensemble.serverDirectory(id), 'data'), join(target, `member-${id}`), { recursive: true })
-await loseLogs(ensemble)
+for (const id of ensemble.ids) keep(join(ensemble.serverDirectory(id), 'data'), `member-${id}`)
+await loseEpochs(ensemble)
 await ensemble[Symbol.asyncDispose]()
 
 await shrinkWithoutConfiguration()
 await backUpAcrossLoss()
+await restoreIntoNewEnsemble()
+await stopAmidWork()
+await changeMembers()
 
 const site = createServerDirectory('init')
 const members = [1, 2, 3].map((id) => `127.0.0.${id}`).join()
 execFileSync(process.execPath, [program, 'init', site, '--members', members])
 cpSync(join(site, 'server-1/data/version-2'), join(target, 'init/version-2'), { recursive: true })
 removeServerDirectory(site)
+// The programs of `stopAmidWork` still wait for their server.
+process.exit(0)

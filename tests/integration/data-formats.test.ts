@@ -2,28 +2,48 @@
 // its server (`format-1` is from between the first two): `alone` by a standalone server, `member-1` to `member-3` by an ensemble that
 // changed its leader once, and `init` by the command of that name. `scripts/generate-data-fixtures.ts` describes the others.
 
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { connect, decodeText, READ_ACL } from '@tskeeper/client'
-import { AtomicCounter, Barrier, Configuration, FifoQueue, Lock, ScheduledJob, textCodec } from '@tskeeper/recipes'
+import { connect, decodeText, READ_ACL, type ZooKeeper } from '@tskeeper/client'
+import { restoreMarkOf } from '@tskeeper/core'
+import { epochOf } from '@tskeeper/protocol/basics'
+import {
+  AtomicCounter,
+  Barrier,
+  Configuration,
+  FifoQueue,
+  Lock,
+  Partitioner,
+  PriorityQueue,
+  ScheduledJob,
+  textCodec,
+} from '@tskeeper/recipes'
 import { NodeDisk } from '@tskeeper/server/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { rotate } from '../../packages/cli/src/backup/backup-files.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { openHistory } from '../../packages/history/src/history-source.ts'
 import { readJournals } from '../../packages/history/src/journal-reader.ts'
+import { PastTree } from '../../packages/history/src/past-tree.ts'
 import { isFromElsewhere } from '../../packages/storage/src/directory/disk-owner.ts'
 import { ProcessEnsemble } from '../support/process-ensemble.ts'
-import type { RawClient } from '../support/raw-client.ts'
+import { type RawClient, SessionRefusedError } from '../support/raw-client.ts'
+import { frame, RawConnection } from '../support/raw-connection.ts'
+import { fourLetterWord } from '../support/server-process.ts'
+import { until } from '../support/waiting.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
 import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
+/** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
+const WITH_RECORD = ['0.6.0']
 /** These add what mishaps leave behind, and the records of `lock --once-per`. */
-const WITH_MISHAPS = ['0.5.0']
+const WITH_MISHAPS = ['0.5.0', ...WITH_RECORD]
 /** These add schedules, deduplication keys, resumptions, Keeper's writes and `init`. */
 const WITH_SCHEDULES = ['0.4.0', ...WITH_MISHAPS]
 /** These add the heartbeat, the nodes of recipes and an export. */
@@ -50,9 +70,9 @@ async function expectWhole(client: RawClient): Promise<void> {
   expect(await text('/closed')).toBe('private')
 }
 
-async function startOn(format: string, more: Readonly<Record<string, string>> = {}): Promise<ServerFixture> {
+async function startOn(format: string, more: Readonly<Record<string, string>> = {}, name = 'alone'): Promise<ServerFixture> {
   const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
-  cpSync(join(GOLDEN, format, 'alone'), join(directory, 'data'), { recursive: true })
+  cpSync(join(GOLDEN, format, name), join(directory, 'data'), { recursive: true })
   return await ServerFixture.start({ ...PROPERTIES, ...more }, { directory })
 }
 
@@ -306,4 +326,148 @@ test.each(WITH_MISHAPS)('a backup that %s has marked stays out of the rotation, 
   expect(rotate(join(directory, kept.replace(/\d{4}/, '9999')), 1)).toHaveLength(1)
   expect(readdirSync(directory).sort()).toEqual([kept, `${kept}.keep`])
   expect(await printed('snapshot', join(directory, kept))).toContain('/plain/child')
+})
+
+test.each(WITH_RECORD)('only the `diskRecord` of %s shows that a log has lost its end', async (format) => {
+  const startWithShortLog = (leftOut: string | null): Promise<ServerFixture> => {
+    const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
+    cpSync(join(GOLDEN, format, 'busy'), join(directory, 'data'), {
+      recursive: true,
+      filter: (path) => basename(path) !== leftOut,
+    })
+    truncateSync(join(directory, 'data/version-2/log.1'), 2000)
+    return ServerFixture.start({}, { directory })
+  }
+  await expect(startWithShortLog(null)).rejects.toThrow(/are incomplete: the transactions after 0x\w+ up to 0x\w+ are missing/)
+  await using server = await startWithShortLog('diskRecord')
+  expect(await (await server.connect()).getChildren('/')).toContain('named')
+})
+
+test.each(WITH_RECORD)('a `damaged` folder of %s does not hide the history that was set aside before it', async (format) => {
+  const data = join(GOLDEN, format, 'member-3')
+  expect(readdirSync(join(data, 'set-aside')).sort()).toEqual([
+    expect.stringMatching(/-leader-snapshot$/),
+    expect.stringMatching(/-damaged$/),
+  ])
+  expect(await printed('history', '/plain', '--data', data)).toContain('created: "one"')
+})
+
+test.each(WITH_RECORD)('the mark of a restore by %s expires only a session that has seen lost writes', async (format) => {
+  const data = join(GOLDEN, format, 'restored-1')
+  const mark = restoreMarkOf((await PastTree.open(openHistory(new NodeDisk(), data, null), null)).database)
+  expect({ ...mark, zxid: epochOf(mark.zxid) }).toEqual({ zxid: 1001, backupZxid: 2, endsSessions: true, skipsEpochs: true })
+
+  await using ensemble = await EnsembleFixture.prepare(1, { properties: { standaloneEnabled: false, maxSessionTimeout: 40_000 } })
+  cpSync(data, ensemble.dataDirectory(1), { recursive: true })
+  await ensemble.startServer(1)
+  await ensemble.whenServing()
+  const { data: password, stat } = await (await ensemble.connect(1)).getData('/held')
+  const resume = (lastZxidSeen: number) => ensemble.connect(1, { sessionId: stat.ephemeralOwner, password, lastZxidSeen })
+  expect(await (await resume(2)).exists('/held')).not.toBeNull()
+  await expect(resume(3)).rejects.toThrow(SessionRefusedError)
+})
+
+test.each(WITH_RECORD)(
+  'the members that %s has changed feed their archive, and refuse the machine that was replaced',
+  async (format) => {
+    const golden = join(GOLDEN, format, 'replaced')
+    const list = readdirSync(golden).find((name) => name.startsWith('zoo.cfg.dynamic.')) ?? ''
+    const archive = { archive: 'true', 'history.retain': '7d', 'autopurge.purgeInterval': '10m' }
+    const voter = { target: 'ours' } as const
+    await using ensemble: ProcessEnsemble = await ProcessEnsemble.plan([voter, voter, voter, { ...voter, role: 'observer' }], {
+      config: { reconfigEnabled: 'true', ...Object.fromEntries([1, 2, 3, 4].map((id) => [`server.${id}`, null])) },
+      memberConfig: (id) => ({ dynamicConfigFile: join(ensemble.serverDirectory(id), list), ...(id === 4 ? archive : {}) }),
+    })
+    // The recorded ports may be in use. The archive keeps its quorum port 0.
+    const lines = readFileSync(join(golden, list), 'utf8')
+      .replace(/^server\.([1-3])=.*/gm, (_, id) => `server.${id}=${ensemble.memberText(Number(id))}`)
+      .replace(/(?<=:0:)\d+/, `${ensemble.portsOf(4).election}`)
+    const dataOf = (id: number): string => join(ensemble.serverDirectory(id), 'data')
+    for (const id of ensemble.ids) {
+      cpSync(join(golden, `server-${id}`), dataOf(id), { recursive: true })
+      writeFileSync(join(ensemble.serverDirectory(id), list), lines)
+    }
+    await Promise.all(ensemble.ids.map((id) => ensemble.launch(id)))
+    const leaderId = await ensemble.whenServing([1, 2])
+    const untilLogged = (text: string) =>
+      until(
+        () => [1, 2].some((id) => ensemble.process(id).log().includes(text)),
+        () => ensemble.logTails(),
+      )
+    await untilLogged('its disk is from before server 3 was replaced')
+    await ensemble.kill(3)
+
+    const client = await ensemble.connect(leaderId)
+    const [former] = JSON.parse(await client.getText('/zookeeper/replaced-3')).formerAddresses
+    const link = await RawConnection.open(HOST, ensemble.portsOf(leaderId).election)
+    onTestFinished(() => link.destroy())
+    // The handshake of an election link: the protocol's version, the server's id and its address.
+    link.sendBytes(Buffer.concat([Buffer.from('ffffffffffff0000' + '0000000000000003', 'hex'), frame(Buffer.from(former))]))
+    await untilLogged(`it is the machine at ${former}, which was replaced`)
+
+    await client.create('/next', 'archived')
+    const isLogged = (name: string): boolean => readFileSync(join(dataOf(4), 'version-2', name)).includes('archived')
+    await until(
+      () => readdirSync(join(dataOf(4), 'version-2')).some((name) => name.startsWith('log.') && isLogged(name)),
+      () => ensemble.logTails(),
+    )
+    expect(await fourLetterWord(ensemble.portsOf(leaderId).client, 'mntr')).toContain('archive_lag_time')
+    expect(readdirSync(dataOf(4))).not.toContain('set-aside')
+  },
+)
+
+test.each(WITH_RECORD)('a client of %s holds its lock and leads its election under its name', async (format) => {
+  await using server = await startOn(format, {}, 'busy')
+  const address = `${HOST}:${server.port}`
+  const { locks } = JSON.parse(await printed('locks', '/named', '--json', '--server', address))
+  const holders = [{ name: 'billing-7f9c' }]
+  expect(locks).toMatchObject([
+    { path: '/named/leader', kind: 'election', holders },
+    { path: '/named/lock', kind: 'lock', holders },
+  ])
+  await using zk = await connect(address)
+  expect(await new Lock(zk, '/named/lock').tryAcquire()).toBeNull()
+})
+
+test.each(WITH_RECORD)('a member of %s gets no shard that its stored list lacks', async (format) => {
+  await using server = await startOn(format, {}, 'busy')
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const shards = ['c', 'd', 'e', 'f']
+  const owned: string[] = []
+  const shutdown = new AbortController()
+  await new Partitioner(zk, '/inboxes', shards, { id: 'new' }).run(
+    (shard) => void (owned.push(shard) === shards.length && shutdown.abort()),
+    { signal: shutdown.signal },
+  )
+  expect(owned.sort()).toEqual(shards)
+})
+
+test.each(WITH_RECORD)('while a consumer of %s drains for a last attempt, another goes on with later jobs', async (format) => {
+  await using server = await startOn(format, {}, 'busy')
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const queue = new PriorityQueue(zk, '/risky', { attemptsMax: 2 })
+  await queue.put('earlier', { priority: 1 })
+  await queue.put('later', { priority: 9 })
+  const started: string[] = []
+  const shutdown = new AbortController()
+  const work = async (data: Uint8Array): Promise<void> => {
+    if (started.push(decodeText(data)) === 2) shutdown.abort()
+    else await once(shutdown.signal, 'abort')
+  }
+  await queue.process(work, { concurrency: 2, signal: shutdown.signal })
+  expect(started).toEqual(['earlier', 'later'])
+  expect(await zk.children('/risky/waiting')).toContainEqual(expect.stringContaining('-draining-'))
+})
+
+test.each(WITH_RECORD)('producers with keys pass the place of a stalled producer of %s', async (format) => {
+  await using server = await startOn(format, {}, 'busy')
+  await using one = await connect(`${HOST}:${server.port}`)
+  await using other = await connect(`${HOST}:${server.port}`)
+  const [place] = (await one.children('/keyed/receipts')).filter((name) => name.includes('-lock-'))
+  // The queue has the keys `first` and `second`.
+  const putAll = (zk: ZooKeeper) =>
+    Promise.all(['second', 'stalled'].map((deduplicationKey) => new FifoQueue(zk, '/keyed').put('job', { deduplicationKey })))
+  await Promise.all([one, other].map(putAll))
+  expect(await new FifoQueue(one, '/keyed').size()).toBe(3)
+  expect(await one.exists(`/keyed/receipts/${place}`)).not.toBeNull()
 })
