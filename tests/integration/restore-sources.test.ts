@@ -176,6 +176,31 @@ test('a backup goes through pipes, and one that is cut short anywhere near its e
   expect([await namesIn(server), readdirSync(join(directory, 'tmp'))]).toEqual(['a', []])
 })
 
+test('a second backup in the same file gets a warning', async () => {
+  await using server = await ServerFixture.start(UNLIMITED)
+  await create(server, 'a')
+  const first = await saveBackup(server, 'first')
+  await create(server, 'b')
+  const second = await saveBackup(server, 'second')
+  const both = Buffer.concat([first, second])
+  expect(await start('restore', '-', '--yes', '--admin', server.adminUrl).end(both)).toMatchObject({
+    code: 0,
+    error: expect.stringContaining('another backup is appended'),
+  })
+  for (const [bytes, warning] of [
+    [Buffer.concat([gzipSync(first), gzipSync(second)]), /^Warning: another backup is appended/],
+    [Buffer.concat([first, Buffer.from('\n')]), /^Warning: there are more bytes/],
+    [gzipSync(first), /^$/],
+  ] as const) {
+    writeFileSync(join(directory, 'file'), bytes)
+    expect(await restore(server.adminUrl, join(directory, 'file'))).toMatchObject({
+      code: 0,
+      error: expect.stringMatching(warning),
+    })
+  }
+  expect(await namesIn(server)).toBe('a')
+})
+
 test.runIf(isPosix)('Ctrl-C at the question leaves no snapshot in the temporary folder', async () => {
   await using server = await ServerFixture.start(UNLIMITED)
   const { child } = start('restore', copyFiles(server, 'copy'), '--admin', server.adminUrl)

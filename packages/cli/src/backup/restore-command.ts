@@ -1,7 +1,7 @@
 // `tskeeper restore`: restores a backup to all members. The server replaces the data (see `data-replacement.ts`). This command
 // validates the backup, shows what it would replace, asks for confirmation, and finally compares the members.
 
-import { createWriteStream, existsSync } from 'node:fs'
+import { createWriteStream, existsSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
@@ -26,6 +26,7 @@ import { type RestoreArguments, readRestoreArguments } from './restore-options.t
 import { backupText, replacedText } from './restore-text.ts'
 import { checkRoom } from './room.ts'
 import { sessionForecast } from './sessions.ts'
+import { trailingBytesWarning } from './trailing-bytes.ts'
 import { upload } from './upload.ts'
 import { makeWorkDirectory } from './work-directory.ts'
 
@@ -49,19 +50,26 @@ export async function runRestore(args: readonly string[], environment: Environme
   if (given === null) return 0
   using work = makeWorkDirectory('restore')
   environment.progress?.('Checking the backup')
-  const backup = await readBackup(given, work.path)
+  const backup = await readBackup(given, work.path, environment)
   const outcome = await restore(given, backup, given.isJson ? withTextOnStderr(environment) : environment)
   const fields = { outcome, zxid: hexText(backup.zxid), nodeCount: backup.nodeCount }
   if (given.isJson) environment.out(`${JSON.stringify(fields)}\n`)
   return outcome === 'restored' ? 0 : 1
 }
 
-async function readBackup({ backup, logs, moment }: RestoreArguments, workDirectory: string): Promise<Backup> {
+async function readBackup(
+  { backup, logs, moment }: RestoreArguments,
+  workDirectory: string,
+  environment: Environment,
+): Promise<Backup> {
   const isPiped = backup === '-'
   const source = isPiped ? await receive(join(workDirectory, 'stdin')) : backup
   for (const path of [source, logs]) if (path !== null && !existsSync(path)) throw new CommandError(`There is nothing at ${path}`)
   try {
-    return await openBackup(source, logs, workDirectory, moment, isPiped)
+    const opened = await openBackup(source, logs, workDirectory, moment, isPiped)
+    const warning = statSync(source).isFile() ? await trailingBytesWarning(source) : null
+    if (warning !== null) environment.error(warning)
+    return opened
   } catch (error) {
     const isItsFault =
       error instanceof HistoryError ||
