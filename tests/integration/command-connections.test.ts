@@ -32,7 +32,8 @@ const pemPart = (name: string, label: string) =>
 const LOGIN = 'digest super:a-secret'
 const CA = golden('authority.pem')
 const CERT = write('cert.pem', pemPart('client.pem', 'CERTIFICATE'))
-const KEY = write('key.pem', pemPart('client.pem', '[A-Z ]*PRIVATE KEY'))
+const KEY_TEXT = pemPart('client.pem', '[A-Z ]*PRIVATE KEY')
+const KEY = write('key.pem', KEY_TEXT)
 const TLS = [
   'zookeeper.client.secure=true',
   `zookeeper.ssl.keyStore.location=${golden('client.pem')}`,
@@ -228,6 +229,63 @@ test('every command names TLS as the cause at a TLS port', async () => {
   const results = names.map((name) => run(name, COMMANDS[name]?.words ?? [], { variables: { TSKEEPER_SERVER: server.secure } }))
   for (const { name, code, out, error } of await Promise.all(results))
     expect([name, code > 0, out + error]).toEqual([name, true, expect.stringMatching(/TLS.*--ca FILE/)])
+})
+
+test('the variables may hold PEM text, for the client port and the admin port', async () => {
+  await using server = await start()
+  const variables = {
+    TSKEEPER_SERVER: server.secure,
+    TSKEEPER_AUTH: LOGIN,
+    TSKEEPER_CA: readFileSync(CA, 'utf8'),
+    TSKEEPER_CERT: readFileSync(CERT, 'utf8').replaceAll('\n', '\r\n'),
+    TSKEEPER_KEY: KEY_TEXT.replaceAll('\n', '\\n'),
+  }
+  await expectSuccess(['get', 'backup'], { variables })
+})
+
+test('no command advises a certificate to a user whose certificate is refused', async () => {
+  await using server = await start()
+  const variables = { TSKEEPER_CA: CA, TSKEEPER_CERT: golden('unknown.pem') }
+  // From the plain port, commands get as far as the admin port.
+  for (const address of [server.secure, server.plain]) {
+    for (const name of address === server.secure ? ['get', 'shell', 'status', 'restore'] : ['history', 'backup']) {
+      const way = { variables: { ...variables, TSKEEPER_SERVER: address } }
+      const { out, error } = await run(name, name === 'restore' ? [server.data, '--yes'] : (COMMANDS[name]?.words ?? []), way)
+      expect([name, out + error]).toEqual([name, expect.stringMatching(/^(?![^]*--cert)[^]*may not trust your certificate/)])
+    }
+  }
+})
+
+test('no command shows a key or a password that is malformed or misplaced', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  const lines = KEY_TEXT.split('\n').slice(1, -1)
+  const secrets = ['hunter2', ...lines.map((line) => line.slice(0, 16)), btoa(KEY_TEXT).slice(40, 60)]
+  const keys = [KEY_TEXT, KEY_TEXT.slice(0, -40), btoa(KEY_TEXT), lines.join(''), lines.join('\n'), 'hunter2']
+  const logins = ['bob:hunter2', 'hunter2', 'digest hunter2', 'digets bob:hunter2', 'digest bob hunter2']
+  const ways: Way[] = [
+    ...keys.map((key) => ({ variables: { TSKEEPER_CERT: golden('server.pem'), TSKEEPER_KEY: key } })),
+    ...keys.map((key) => ({ options: ['--cert', CERT, `--key=${key}`] })),
+    ...keys.slice(0, -1).flatMap((key) => [{ variables: { TSKEEPER_CA: key } }, { variables: { TSKEEPER_CERT: key } }]),
+    ...logins.map((login) => ({ variables: { TSKEEPER_AUTH: login } })),
+    { options: ['--cert', CERT, '--key', KEY_TEXT] },
+    { options: [`--client-configuration=${KEY_TEXT}`] },
+    { options: [KEY_TEXT] },
+    { options: ['--auth', 'digest', 'bob:hunter2'] },
+    { options: ['--auth digest bob:hunter2'] },
+    { options: ['--server', 'digest bob:hunter2'] },
+    { options: ['--server', 'zk://bob:hunter2@127.0.0.1:1'] },
+  ]
+  const shown: string[] = []
+  for (const { options = [], variables } of ways) {
+    const way = { options, variables: { TSKEEPER_SERVER: `127.0.0.1:${server.port}`, ...variables } }
+    // All commands read the variables in one place, but parse their arguments in several ways.
+    const some = variables === undefined && options.length < 3 ? names : ['set', 'shell', 'lock', 'doctor', 'backup']
+    const results = some.map((name) => run(name, name === 'lock' ? ['/lock', '--', 'true'] : (COMMANDS[name]?.words ?? []), way))
+    for (const { name, out, error } of await Promise.all(results))
+      if (secrets.some((secret) => (out + error).includes(secret)))
+        shown.push(`${name} ${JSON.stringify(way).slice(0, 130)}: ${(out + error).slice(0, 300)}`)
+  }
+  expect(shown).toEqual([])
 })
 
 test("every command reports the keys of Kafka's TLS file", async () => {

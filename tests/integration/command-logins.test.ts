@@ -323,7 +323,7 @@ test('revert and the shell fail with the cause after a refused certificate, and 
   ])
     for (const [port, flags, cause] of [
       [server.port, FLAGS.replace('authority.pem', 'stranger.pem'), 'its certificate is refused'],
-      [server.port, FLAGS.replace('client.pem', 'unknown.pem'), 'It may need a client certificate'],
+      [server.port, FLAGS.replace('client.pem', 'unknown.pem'), 'It may not trust your certificate'],
       [(mute.address() as AddressInfo).port, FLAGS, 'it answers neither TLS nor srvr'],
     ] as const)
       expect(await run(port, { JAVA_TOOL_OPTIONS: flags }, ...words)).toMatchObject({

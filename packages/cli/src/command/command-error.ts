@@ -1,7 +1,9 @@
+import { withoutSecrets } from './secrets.ts'
+
 /** An expected failure. The user sees its message, without a stack trace. */
 export class CommandError extends Error {
   constructor(message: string) {
-    super(message)
+    super(withoutSecrets(message))
     this.name = 'CommandError'
   }
 }

@@ -69,6 +69,11 @@ function parse(syntax: Syntax, args: readonly string[]): { values: Record<string
   const options: ParseArgsConfig['options'] = { help: { type: 'boolean', ...(syntax.hasLongOptionsOnly ? {} : { short: 'h' }) } }
   for (const [name, { value, short, multiple = false }] of Object.entries(syntax.options))
     options[name] = { type: value === undefined ? 'boolean' : 'string', multiple, ...(short === undefined ? {} : { short }) }
+  // Without quotes the password would be an operand, which messages show.
+  const isSplitLogin = (word: string, at: number): boolean =>
+    /(^| )--auth[ =](digest|sasl)$/.test(`${args[at - 2]} ${args[at - 1]}`) && /^[^-/].*:/s.test(word)
+  if ('auth' in options && args.some(isSplitLogin))
+    throw new CommandError("--auth takes one word, so it needs quotes: --auth 'digest user:password'")
   const spelled = 'server' in options ? withLongServer(args) : [...args]
   const words = syntax.hasLongOptionsOnly ? longOptionsFirst(syntax, spelled) : spelled
   try {

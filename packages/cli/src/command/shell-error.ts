@@ -1,3 +1,5 @@
+import { withoutSecrets } from './secrets.ts'
+
 /** The optional details of a `ShellError`. */
 export interface ShellErrorDetails {
   readonly code?: string
@@ -26,7 +28,7 @@ export class ShellError extends Error {
   readonly remedy: string | null
 
   constructor(message: string, details: ShellErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause })
+    super(withoutSecrets(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = details.code ?? 'USAGE'
     this.path = details.path ?? null
     this.paths = details.paths ?? null

@@ -15,10 +15,17 @@ export const COMMANDS_PREFIX = '/commands'
 /** The body of a `POST`, which may be empty; null for a `GET`. */
 type Body = AsyncIterable<Uint8Array> | readonly Uint8Array[] | null
 
+/** A TLS connection whose certificate was accepted. */
+export interface SecureConnection {
+  readonly socket: Socket
+  /** With TLS 1.3, a server that refuses the client's certificate fails the request, not the handshake. */
+  refusalAdvice(): string
+}
+
 /** Decides on the encryption and the login of each request. See `Connector`. */
 export interface Caller {
-  /** A TLS connection whose certificate was accepted; null for plain HTTP. */
-  secure(url: URL, signal: AbortSignal): Promise<Socket | null>
+  /** Null for plain HTTP. */
+  secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null>
   /** The value of the header `Authorization`. */
   authorization(url: URL, isSecure: boolean): string
   /** The server has refused the login. */
@@ -84,24 +91,24 @@ export async function openRequest(
   })
   try {
     const headers = { ...options.headers, host: url.host, authorization: caller.authorization(url, secure !== null) }
-    const createConnection = (): Socket => secure ?? connect(hostPortOf(url))
+    const createConnection = (): Socket => secure?.socket ?? connect(hostPortOf(url))
     const request = httpRequest({ ...options, path: url.pathname + url.search, headers, createConnection })
+    if (secure !== null) request.on('error', (error) => Object.assign(error, { advice: secure.refusalAdvice() }))
     return request.on('response', ({ statusCode }) => {
       if (statusCode === 401 || statusCode === 403) caller.onRefusal?.()
     })
   } catch (error) {
-    secure?.destroy()
+    secure?.socket.destroy()
     throw error
   }
 }
 
-export function noAnswer({ host, protocol }: URL, error: unknown): CommandError {
+export function noAnswer({ host }: URL, error: unknown): CommandError {
   const reason = error instanceof Error ? reasonOf(error) : String(error)
-  const advice =
-    protocol === 'http:'
-      ? `If it accepts only HTTPS, write https://${host}`
-      : 'If it needs a client certificate, name one with --cert FILE --key FILE, or zookeeper.ssl.keyStore.location in --client-configuration FILE'
-  return new CommandError(`There is no admin server at ${host}: ${reason}${/hang up|alert/.test(reason) ? `. ${advice}` : ''}`)
+  if (error instanceof Error && 'advice' in error && /hang up|alert|ECONNRESET|EPIPE/.test(reason))
+    return new CommandError(`${host} closes the connection after the TLS handshake (${reason}). ${String(error.advice)}`)
+  const advice = reason.includes('hang up') ? `. If it accepts only HTTPS, write https://${host}` : ''
+  return new CommandError(`There is no admin server at ${host}: ${reason}${advice}`)
 }
 
 function exchange(request: ClientRequest, body: Body): Promise<IncomingMessage> {

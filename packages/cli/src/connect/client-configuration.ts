@@ -11,10 +11,7 @@ import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { SCRIPT_VARIABLES } from './options.ts'
-
-/** `source` is the option or variable that names the file. */
-type PemFile = { readonly path: string; readonly source: string }
-export type PemFiles = Readonly<Record<'ca' | 'cert' | 'key', PemFile | null>>
+import { isFileName, type PemSource, type PemSources, pemTextOf } from './pem-source.ts'
 
 const SECURE = 'zookeeper.client.secure'
 const SSL = 'zookeeper.ssl.'
@@ -96,7 +93,7 @@ export class ClientConfiguration {
     return false
   }
 
-  async tls(pem: PemFiles): Promise<TlsOptions> {
+  async tls(pem: PemSources): Promise<TlsOptions> {
     return {
       ...(await this.trust(pem.ca)),
       ...(await this.identity(pem)),
@@ -105,7 +102,7 @@ export class ClientConfiguration {
     }
   }
 
-  async identity({ cert, key }: PemFiles): Promise<TlsOptions> {
+  async identity({ cert, key }: PemSources): Promise<TlsOptions> {
     // As in Apache's 3.10, the store for outgoing connections wins. The other one may hold a certificate that only a server can use.
     const keys = this.text(`${SSL}client.keyStore.location`) ? `${SSL}client.keyStore` : `${SSL}keyStore`
     const passphrase = this.password(`${keys}.password`)
@@ -126,7 +123,9 @@ export class ClientConfiguration {
     } catch (error) {
       const reason =
         own.includes('ENCRYPTED') && 'code' in (error as Error) ? `the key needs its ${keys}.password` : messageOf(error)
-      throw configurationError(`${cert.source}: ${cert.path} cannot be used with the key in ${(key ?? cert).path}: ${reason}`)
+      throw configurationError(
+        `${cert.source}: ${this.nameOf(cert)} cannot be used with the key in ${this.nameOf(key ?? cert)}: ${reason}`,
+      )
     }
     return { certificate, key: own, ...(passphrase && { passphrase }) }
   }
@@ -169,7 +168,7 @@ export class ClientConfiguration {
   }
 
   /** Verifies certificates by Java's rules, because existing trust stores rely on Java accepting more than OpenSSL does. */
-  private async trust(ca: PemFile | null): Promise<TlsOptions> {
+  private async trust(ca: PemSource | null): Promise<TlsOptions> {
     const [hasOcsp, hasCrl = false] = [`${SSL}ocsp`, `${SSL}crl`].map((key) => {
       if (!/^(true|false)?$/i.test(this.text(key))) this.warn(`${key}=${this.text(key)} counts as false: write true or false`)
       return this.text(key).toLowerCase() === 'true'
@@ -239,10 +238,25 @@ export class ClientConfiguration {
     })
   }
 
-  private readPem({ path, source }: PemFile, mark: string, content: string): string {
-    const text = this.readFile(path, `${source}: `, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, path)))
-    if (!text.includes(mark)) throw configurationError(`${source}: ${path} has no ${content}`)
-    return text
+  private readPem(pem: PemSource, mark: string, content: string): string {
+    const { value, source } = pem
+    const isOption = source.startsWith('--')
+    const given = pemTextOf(value)
+    if (given !== null && isOption)
+      throw configurationError(
+        `${source} takes a file's name, because other users of the machine can see arguments. Put PEM text into TSKEEPER_${source.slice(2).toUpperCase()}`,
+      )
+    if (given === null && !isFileName(pem, this.environment.workingDirectory))
+      throw configurationError(
+        `${source} ${isOption ? 'names no file' : 'names no file, and has no PEM text (-----BEGIN ...)'}. Its value is not shown, because it may be a secret`,
+      )
+    const text = given ?? this.readFile(value, `${source}: `, (bytes) => (isBinaryStore(bytes) ? '' : readText(bytes, value)))
+    if (text.includes(mark)) return text
+    throw configurationError(`${source}: ${given === null ? `${value} has no` : 'the text has no complete'} ${content}`)
+  }
+
+  private nameOf({ value, source }: PemSource): string {
+    return pemTextOf(value) === null ? value : `the text of ${source}`
   }
 
   private readFile<T>(file: string, prefix: string, parse: (bytes: Uint8Array, name: string) => T): T {

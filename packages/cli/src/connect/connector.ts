@@ -4,18 +4,17 @@
 // - A command does not change from TLS to plain text without a warning, and not at all if the user required TLS.
 
 import { isUtf8 } from 'node:buffer'
-import type { Socket } from 'node:net'
 import type { TlsOptions } from '@tskeeper/client'
 import { addressText, messageOf } from '@tskeeper/protocol/basics'
 import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
-import { adminAddress, type Caller, hostPortOf } from './admin-client.ts'
+import { adminAddress, type Caller, hostPortOf, type SecureConnection } from './admin-client.ts'
 import { askServer } from './ask-server.ts'
 import type { HostPort } from './member-places.ts'
 import { loginsOf, type Target } from './options.ts'
 import { ConnectSettings } from './settings.ts'
-import { askOverTls, connectTls, TlsError } from './tls-connection.ts'
+import { askOverTls, connectTls, refusalAdvice, TlsError } from './tls-connection.ts'
 
 /** Without a login, the server judges the caller by its IP address. */
 const NO_LOGIN = 'ip'
@@ -67,16 +66,19 @@ export class Connector extends ConnectSettings implements Caller {
     else this.trusted.delete(host)
   }
 
-  async secure(url: URL, signal: AbortSignal): Promise<Socket | null> {
+  async secure(url: URL, signal: AbortSignal): Promise<SecureConnection | null> {
     const { 'require-tls': isRequired = url.protocol === 'https:' } = this.target
     if (!isRequired && !this.asksForTls) return null
     // A trust store is meant for the client port, so Node's authorities count, too. Versions and suites are not restricted.
     const { ca: authorities, ciphers: _ciphers, versionMin: _versionMin, ...tls } = await this.usableTls()
     const trust = this.pem.ca === null || authorities === undefined ? {} : { ca: authorities }
-    return connectTls(hostPortOf(url), { ...tls, ...trust, maxVersion: 'TLSv1.3' }, signal).catch((error: TlsError) => {
-      if (isRequired || error.kind !== 'no TLS') throw error
-      return null
-    })
+    return connectTls(hostPortOf(url), { ...tls, ...trust, maxVersion: 'TLSv1.3' }, signal).then(
+      (socket) => ({ socket, refusalAdvice: () => refusalAdvice(tls) }),
+      (error: TlsError) => {
+        if (isRequired || error.kind !== 'no TLS') throw error
+        return null
+      },
+    )
   }
 
   authorization({ host }: URL, isSecure: boolean): string {

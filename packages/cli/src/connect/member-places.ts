@@ -4,6 +4,7 @@
 import { addressText } from '@tskeeper/protocol/basics'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
 import { CommandError } from '../command/command-error.ts'
+import { withoutSecrets } from '../command/secrets.ts'
 import { COMMANDS_PREFIX } from './admin-client.ts'
 import { withoutChroot } from './options.ts'
 
@@ -46,7 +47,8 @@ const USUAL_PORTS: PortPair = { clientPort: CLIENT_PORT, adminPort: 8080 }
 
 /** The servers of a connect string. */
 export async function clientAddresses(text: string, source: string): Promise<HostPort[]> {
-  if (/^https?:/.test(text))
+  // A single item of the list would no longer look like a secret.
+  if (/^https?:/.test(text) || withoutSecrets(text) !== text)
     throw new CommandError(
       `${source} must be a host and its client port, as in zk1.example.org:2181, not ${text}. Pass an admin URL with --admin`,
     )

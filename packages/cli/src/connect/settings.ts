@@ -5,8 +5,9 @@
 import type { ClientOptions, TlsOptions } from '@tskeeper/client'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
-import type { ClientConfiguration, PemFiles } from './client-configuration.ts'
+import type { ClientConfiguration } from './client-configuration.ts'
 import { type ConnectValues, DEFAULT_CLIENT_ADDRESS, namedServers, SCRIPT_VARIABLES } from './options.ts'
+import type { PemSources } from './pem-source.ts'
 
 const SESSION_TIMEOUT_MS = 30_000
 const DEFAULT_PACKET_BYTES = 0xfffff
@@ -26,7 +27,7 @@ export interface SessionSettings {
 export class ConnectSettings {
   readonly values: ConnectValues
   readonly environment: Environment
-  readonly pem: PemFiles
+  readonly pem: PemSources
   /** An option or its variable turns TLS on, whatever `zookeeper.client.secure` says. */
   readonly asksForTls: boolean
   /** `asksForTls`, or a file of --client-configuration. */
@@ -46,12 +47,12 @@ export class ConnectSettings {
   constructor(values: ConnectValues, environment: Environment, command?: 'shell' | 'revert') {
     this.values = values
     this.environment = environment
-    const pemFile = (name: keyof PemFiles): PemFiles['ca'] => {
+    const pemSource = (name: keyof PemSources): PemSources['ca'] => {
       const variable = `TSKEEPER_${name.toUpperCase()}`
-      const path = values[name] ?? (environment.variables[variable]?.trim() || undefined)
-      return path === undefined ? null : { path, source: values[name] === undefined ? variable : `--${name}` }
+      const value = values[name] ?? (environment.variables[variable]?.trim() || undefined)
+      return value === undefined ? null : { value, source: values[name] === undefined ? variable : `--${name}` }
     }
-    this.pem = { ca: pemFile('ca'), cert: pemFile('cert'), key: pemFile('key') }
+    this.pem = { ca: pemSource('ca'), cert: pemSource('cert'), key: pemSource('key') }
     const [hasFile, isShell] = [values['client-configuration'] !== undefined, command === 'shell']
     this.asksForTls = values['require-tls'] === true || Object.values(this.pem).some((file) => file !== null)
     this.hasTlsOption = this.asksForTls || hasFile

@@ -1,9 +1,11 @@
 // Opens a TLS connection to a member, and hands it over only after the certificate was accepted, so nothing is sent before that.
 
+import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
 import { isIP } from 'node:net'
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls'
 import type { TlsOptions } from '@tskeeper/client'
+import { messageOf } from '@tskeeper/protocol/basics'
 import type { HostPort } from './member-places.ts'
 
 const TIMEOUT_MS = 5000
@@ -54,7 +56,7 @@ export async function connectTls(
     throw new TlsError('refused', reason)
   } catch (error) {
     socket?.destroy()
-    throw error instanceof TlsError ? error : tlsErrorOf(error as Error)
+    throw error instanceof TlsError ? error : tlsErrorOf(error as Error, tls)
   }
 }
 
@@ -68,15 +70,46 @@ function whyRefused(socket: TLSSocket, host: string, { verifyCertificate, verify
   if (typeof verifyCertificate === 'function' && verifyCertificate(shown))
     return verifyHostName === false || (isIP(host) ? own?.checkIP(host) : own?.checkHost(host)) !== undefined ? null : wrongName
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') return wrongName
+  const outdated = /^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(code) ? whyOutdated(shown) : null
+  if (outdated !== null) return `its certificate is refused (${code}): ${outdated}`
   return `its certificate is refused (${code}). ${code === 'CERT_HAS_EXPIRED' ? 'Renew it' : TRUST_ADVICE}`
 }
 
-function tlsErrorOf(error: Error & { readonly code?: unknown; readonly reason?: string }): TlsError {
+/** The likely cause if a server ends a connection during the handshake or just after it. Servers do not tell the client. */
+export function refusalAdvice({ certificate }: TlsOptions): string {
+  const text = [certificate ?? []].flat().map((pem) => Buffer.from(pem).toString())
+  const chain = text.join('').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g)
+  if (chain === null) return KEY_ADVICE
+  try {
+    const outdated = whyOutdated(chain)
+    if (outdated !== null) return `Your certificate is not valid: ${outdated}`
+    const { subject, issuer } = new X509Certificate(chain[0])
+    return `It may not trust your certificate ${nameText(subject)}. Check that the server's trust store has the issuer ${nameText(issuer)}, and that the certificate is for clients and is not revoked`
+  } catch (error) {
+    return `Your certificate cannot be read: ${messageOf(error)}`
+  }
+}
+
+function whyOutdated(chain: readonly (string | Uint8Array)[]): string | null {
+  for (const { subject, validFrom, validTo } of chain.map((each) => new X509Certificate(each))) {
+    const [from, to] = [new Date(validFrom), new Date(validTo)]
+    if (to.getTime() < Date.now()) return `${nameText(subject)} expired at ${to.toISOString()}. Renew it`
+    if (from.getTime() > Date.now()) return `${nameText(subject)} is not valid before ${from.toISOString()}. Check the clocks`
+  }
+  return null
+}
+
+/** Node has a line for each part of a name, and no text for an empty name. */
+function nameText(name = ''): string {
+  return `"${name.replaceAll('\n', ', ')}"`
+}
+
+function tlsErrorOf(error: Error & { readonly code?: unknown; readonly reason?: string }, tls: TlsOptions): TlsError {
   const code = String(error.code)
   if (error.name === 'AbortError') return new TlsError('unreachable', 'it did not answer in time')
   if (NO_TLS.test(code)) return new TlsError('no TLS', 'it does not answer with TLS')
   if (!/^ERR_O?SSL_/.test(code)) return new TlsError('unreachable', error.message || code)
-  const advice = code.startsWith('ERR_OSSL_') ? 'Check that your key store has a key and its certificate' : KEY_ADVICE
+  const advice = code.startsWith('ERR_OSSL_') ? 'Check that your key store has a key and its certificate' : refusalAdvice(tls)
   return new TlsError('refused', `TLS fails (${error.reason ?? code}). ${advice}`)
 }
 
@@ -92,5 +125,5 @@ export async function askOverTls(address: HostPort, word: string, tls: TlsOption
     if (error instanceof TlsError) return error
   }
   // With TLS 1.3, a server judges the client's certificate after the client has finished its handshake.
-  return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${KEY_ADVICE}`)
+  return text || new TlsError('refused', `it closes the connection after the TLS handshake. ${refusalAdvice(tls)}`)
 }

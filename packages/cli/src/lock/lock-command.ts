@@ -12,6 +12,7 @@ import { readCommandLine, type Values } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { callersDescriptors, stdioWith } from '../command/inheritance.ts'
 import { programArguments } from '../command/program-file.ts'
+import { withoutSecrets } from '../command/secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { SESSION_OPTIONS } from '../connect/options.ts'
 import { connectTo, settleTls } from '../connect/session.ts'
@@ -105,7 +106,7 @@ export async function runLock(args: readonly string[], environment: Environment)
     const job = readJob(args, environment)
     outcome = job === null ? { exitCode: 0 } : await runJob(job, signals, environment)
   } catch (error) {
-    if (isZooKeeperError(error)) environment.error(`${failureText(error)}\n`)
+    if (isZooKeeperError(error)) environment.error(`${withoutSecrets(failureText(error))}\n`)
     else if (error instanceof CommandError || error instanceof ShellError) environment.error(`${error.message}\n`)
     else environment.error(`${String(error)}\n`)
     outcome = { exitCode: EXIT_FAILED }

@@ -1,6 +1,7 @@
 // Parses the arguments of `zkCli.sh`: options, optionally followed by one command.
 
 import { readDuration } from '@tskeeper/server/time-text'
+import { withoutSecrets } from '../command/secrets.ts'
 import { ACCESS_OPTIONS, type ConnectValues } from '../connect/options.ts'
 
 /** How the shell was called. */
@@ -46,7 +47,7 @@ export function readShellArguments(args: readonly string[]): ShellArguments {
       else if (name === 'auth') auth.push(value)
       else shared[name] = value
     } else if (/^-D|tls|ssl|sasl|secur|cert|key|auth|config|^--?ca/i.test(word))
-      complaints.push(`Warning: the option ${word.split('=')[0]} has no effect. See tskeeper shell --help`)
+      complaints.push(`Warning: the option ${withoutSecrets(word).split('=')[0]} has no effect. See tskeeper shell --help`)
   }
   const timeout = values.get('-timeout')
   const timeoutMs = Math.ceil(readDuration(timeout ?? '', 1) ?? Number.NaN)

@@ -17,17 +17,17 @@ const SYNTAX = {
   options: { algorithm: { value: 'NAME', help: "the servers' DigestAuthenticationProvider.digestAlg (default: SHA1)" } },
 } as const
 
+/** The messages omit the arguments, which may contain the password. */
+const PASSWORD_ADVICE = 'The password is read from the terminal or from standard input'
+
 export async function runDigest(args: readonly string[], environment: Environment): Promise<number> {
   const given = readCommandLine(SYNTAX, args, environment)
   if (given === null) return 0
   const [user = 'super', ...more] = given.positionals
   const algorithm = given.values.algorithm ?? 'SHA1'
-  if (more.length > 0) throw new CommandError(`Expected one user, but also got ${more.join(' ')}`)
+  if (more.length > 0) throw new CommandError(`Expected one user, but got ${more.length + 1} words. ${PASSWORD_ADVICE}`)
   // Reject `user:password`, because other users of the machine can see command lines.
-  if (user === '' || user.includes(':'))
-    throw new CommandError(
-      `The user must be a name without a colon, not ${user}. The password is read from the terminal or from standard input`,
-    )
+  if (user === '' || user.includes(':')) throw new CommandError(`The user must be a name without a colon. ${PASSWORD_ADVICE}`)
   if (!isKnownHash(algorithm))
     throw new CommandError(`--algorithm must be a hash such as SHA1, SHA-256 or SHA-512, not ${algorithm}`)
   const password = await readPassword(user, environment)

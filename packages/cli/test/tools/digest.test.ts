@@ -15,11 +15,8 @@ test('the digest equals the one from Apache’s DigestAuthenticationProvider', (
 })
 
 test.each([
-  [
-    ['super:test'],
-    'The user must be a name without a colon, not super:test. The password is read from the terminal or from standard input',
-  ],
-  [['a', 'b'], 'Expected one user, but also got b'],
+  [['super:test'], 'The user must be a name without a colon. The password is read from the terminal or from standard input'],
+  [['a', 'b'], 'Expected one user, but got 2 words. The password is read from the terminal or from standard input'],
   [['--algorithm', 'ROT13'], '--algorithm must be a hash such as SHA1, SHA-256 or SHA-512, not ROT13'],
   [[], 'The password is empty'],
 ])('%j is refused', (args, message) => {

@@ -1,0 +1,21 @@
+import { X509Certificate } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { afterEach, expect, test, vi } from 'vitest'
+import { refusalAdvice } from '../../src/connect/tls-connection.ts'
+
+const certificate = readFileSync(new URL('../../../server/test/security/tls/golden/client.pem', import.meta.url), 'utf8')
+const { validFrom, validTo } = new X509Certificate(certificate)
+const [from, to] = [new Date(validFrom), new Date(validTo)]
+
+afterEach(() => vi.useRealTimers())
+
+test.each([
+  [to.getTime() + 1000, `expired at ${to.toISOString()}`],
+  [from.getTime() - 1000, `is not valid before ${from.toISOString()}`],
+  [from.getTime() + 1000, 'It may not trust your certificate'],
+])('a refused certificate gets its own cause, and only a missing one the advice to name one (%#)', (nowMs, cause) => {
+  vi.setSystemTime(nowMs)
+  expect(refusalAdvice({ certificate })).toContain(cause)
+  expect(refusalAdvice({ certificate })).not.toContain('--cert')
+  expect(refusalAdvice({})).toContain('--cert')
+})
