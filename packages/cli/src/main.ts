@@ -1,4 +1,6 @@
-import { processEnvironment } from './command/environment.ts'
+import { closeLostTerminals, processEnvironment } from './command/environment.ts'
 import { runCommand } from './run-command.ts'
 
-process.exit(await runCommand(process.argv.slice(2), processEnvironment()))
+const exitCode = await runCommand(process.argv.slice(2), processEnvironment())
+closeLostTerminals()
+process.exit(exitCode)

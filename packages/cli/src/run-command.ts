@@ -3,7 +3,8 @@
 
 import { nearestName } from '@tskeeper/protocol/basics'
 import { CommandError, EXIT_NOT_FOUND } from './command/command-error.ts'
-import type { Environment } from './command/environment.ts'
+import { type Environment, withGuardedOutput } from './command/environment.ts'
+import { withoutSecrets } from './command/secrets.ts'
 import type { Completions } from './tools/completion.ts'
 
 /** Runs a command and returns the exit code of the process. */
@@ -203,6 +204,15 @@ const LISTED = Object.values(TASKS)
 
 /** Runs the command named by the first argument with the remaining arguments. */
 export async function runCommand(argv: readonly string[], environment: Environment): Promise<number> {
+  const guarded = withGuardedOutput(environment)
+  const exitCode = await dispatch(argv, guarded)
+  const failure = guarded.outFailure()
+  if (failure === null) return exitCode
+  guarded.error(`Cannot write to stdout: ${failure.message}. This has not stopped or undone any change\n`)
+  return exitCode || 1
+}
+
+async function dispatch(argv: readonly string[], environment: Environment): Promise<number> {
   const [name, ...rest] = argv
   if (name === undefined || name === 'help' || name === '--help' || name === '-h') {
     environment.out(helpText((await import('./command/program-file.ts')).manualDirectory()))
@@ -215,7 +225,7 @@ export async function runCommand(argv: readonly string[], environment: Environme
   try {
     return await run(rest, environment)
   } catch (error) {
-    environment.error(`${describe(error)}\n`)
+    environment.error(`${withoutSecrets(describe(error))}\n`)
     return 1
   } finally {
     environment.progress?.('')
@@ -240,13 +250,15 @@ function refuse(name: string, environment: Environment): number {
     name,
     LISTED.map((command) => command.name),
   )
-  environment.error(`There is no command ${name}.${meant === null ? '' : ` Did you mean ${meant}?`} See tskeeper --help.\n`)
+  environment.error(
+    `There is no command ${withoutSecrets(name)}.${meant === null ? '' : ` Did you mean ${meant}?`} See tskeeper --help.\n`,
+  )
   return EXIT_NOT_FOUND
 }
 
 const VARIABLES_HELP =
   "TSKEEPER_SERVER=host:port names a member for all commands, and TSKEEPER_AUTH='digest user:password' is your login.\n" +
-  'For TLS, TSKEEPER_CA, TSKEEPER_CERT and TSKEEPER_KEY name PEM files.\n'
+  'For TLS, TSKEEPER_CA, TSKEEPER_CERT and TSKEEPER_KEY name PEM files, or hold their text.\n'
 
 function helpText(manual: string | null): string {
   const rows = Object.entries(TASKS).flatMap(([task, commands]) => [

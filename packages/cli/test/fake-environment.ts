@@ -26,3 +26,27 @@ export class FakeEnvironment implements Environment {
     this.sleptMs += timeMs
   }
 }
+
+/** Like a lost terminal or a full disk: after `goodCount` calls of `out`, `error` and `progress`, each further one throws. */
+export class FailingEnvironment extends FakeEnvironment {
+  goodCount = Number.POSITIVE_INFINITY
+  code = 'EIO'
+  /** The text of each call, also of the failed ones. */
+  readonly calls: string[] = []
+  hasLostStdout = false
+
+  override out(text: string): void {
+    this.hasLostStdout ||= this.calls.length >= this.goodCount
+    this.progress(text)
+    super.out(text)
+  }
+
+  override error(text: string): void {
+    this.progress(text)
+    super.error(text)
+  }
+
+  progress(text: string): void {
+    if (this.calls.push(text) > this.goodCount) throw Object.assign(new Error(`${this.code}: write`), { code: this.code })
+  }
+}

@@ -1,6 +1,7 @@
 // Runs the commands that change subtrees on random trees. Each scenario runs once undisturbed, and then again for each request
 // that changed the tree and for one other: just before it, the command is interrupted or another client writes.
-// Before the last such request, each kind of fault is tried. TSKEEPER_SEED and TSKEEPER_SCENARIOS choose other and more scenarios.
+// Before the last such request, each kind of fault is tried. In further runs, the output fails from some call on.
+// TSKEEPER_SEED and TSKEEPER_SCENARIOS choose other and more scenarios.
 
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,7 +11,7 @@ import { formatAcl, Op, PIN_NAME } from '@tskeeper/protocol'
 import { generateDigest } from '@tskeeper/server/tools'
 import { expect, onTestFinished, test } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
-import { FakeEnvironment } from '../../../packages/cli/test/fake-environment.ts'
+import { FailingEnvironment } from '../../../packages/cli/test/fake-environment.ts'
 import { ServerFixture } from '../server-fixture.ts'
 import { type Entered, ShellStage } from '../shell-stage.ts'
 import {
@@ -47,8 +48,8 @@ interface Scenario {
 }
 
 interface Fault {
-  readonly type: (typeof FAULTS)[number]
-  /** The number of requests before it. */
+  readonly type: (typeof FAULTS)[number] | 'output'
+  /** The number of requests before it, or of output calls. */
   readonly at: number
   /** The other client prefers these paths, which that request changes. */
   readonly paths: readonly string[]
@@ -60,6 +61,12 @@ function scenarioOf(command: Scenario['command'], random: SeededRandom): Scenari
   const from = randomTree(random, '/from', 'new', acls)
   const old = randomTree(random, '/to', 'old', acls)
   const past: Tree = new Map([...from].map(([path, node]) => [path.replace('/from', '/to'), node]))
+  // Some targets already have the data of their source.
+  if (command === 'cp' || command === 'import')
+    for (const [path, { value, size }] of past) {
+      const node = old.get(path)
+      if (node !== undefined && random.below(3) === 0) old.set(path, { ...node, value, size })
+    }
   const isForced = random.below(3) > 0
   const there: Tree = isForced ? old : new Map()
   const flag = isForced ? '-f ' : ''
@@ -96,7 +103,7 @@ function login(servers: string, name: string): Promise<ZooKeeper> {
   return new ZooKeeper(servers, { auth: [{ scheme: 'digest', auth: `${name}:pw` }] }).connect()
 }
 
-/** Returns the violations, and the requests that changed the tree. */
+/** Returns the violations, the requests that changed the tree, and the output calls. */
 async function play(server: ServerFixture, name: string, scenario: Scenario, fault: Fault | null) {
   const { command, line, past, start, goal, quota } = scenario
   const chroot = `/${scenario.isInheriting ? 'inheriting' : 'plain'}/${name}`
@@ -124,12 +131,17 @@ async function play(server: ServerFixture, name: string, scenario: Scenario, fau
   await using gate = await new RequestGate(server.port).listen()
   await using stage = await ShellStage.connect(gate.address + chroot, { workingDirectory: server.directory })
   await stage.ask('addauth digest ops:pw')
-  let environment = new FakeEnvironment()
+  let environment = new FailingEnvironment()
   const enter = async (words: string): Promise<Entered> => {
-    if (words !== 'revert') return stage.enter(words)
-    environment = new FakeEnvironment({ TSKEEPER_AUTH: 'digest ops:pw' })
-    const place = ['--server', gate.address + chroot, '--data', join(server.directory, 'data')]
-    const exitCode = await runCommand(['revert', '/to', '--to', moment, '--yes', ...place], environment)
+    const isProgram = words === 'revert' || (words === line && (fault === null || fault.type === 'output'))
+    if (!isProgram) return stage.enter(words)
+    environment = new FailingEnvironment({ TSKEEPER_AUTH: 'digest ops:pw' }, server.directory)
+    if (fault?.type === 'output') environment.goodCount = fault.at
+    const [name = '', ...rest] =
+      words === 'revert'
+        ? ['revert', '/to', '--to', moment, '--yes', '--data', join(server.directory, 'data')]
+        : ['shell', ...words.split(' ')]
+    const exitCode = await runCommand([name, '--server', gate.address + chroot, ...rest], environment).catch(() => -1)
     return { exitCode, out: environment.stdout, err: environment.stderr }
   }
 
@@ -176,7 +188,7 @@ async function play(server: ServerFixture, name: string, scenario: Scenario, fau
     for (const acl of acls) for (const access of accessTo(path, { ...written, acl })) allowed.add(access)
   }
   gate.before = async (op) => {
-    if (count++ === fault?.at) await disturb(fault, op)
+    if (count++ === fault?.at && fault.type !== 'output') await disturb(fault, op)
   }
   gate.afterWrite = async () => {
     const before = tree
@@ -215,9 +227,19 @@ async function play(server: ServerFixture, name: string, scenario: Scenario, fau
       problems.add(`the other client's ACL at ${write.path} is lost`)
   }
 
+  const result = () => {
+    const where = `${line.slice(0, 30)}, ${fault?.type ?? 'no fault'} ${write.path} at ${fault?.at}`
+    return { problems: [...problems].map((problem) => `${problem} (${where}): ${said}`), changing, requestCount, calls }
+  }
   const isTouched = (path: string): boolean =>
     write.path !== '' && path.replace('/from', '/to') === write.path.replace('/from', '/to')
   const missing = () => differences(tree, goal).filter((path) => !isTouched(path))
+  const { calls, hasLostStdout } = environment
+  if (fault?.type === 'output') {
+    if (missing().length > 0) problems.add(`a failure of output leaves ${missing().join()}`)
+    if (exitCode !== Number(hasLostStdout)) problems.add(`exit code ${exitCode}`)
+    return result()
+  }
   if (exitCode === 0 && missing().length > 0) problems.add(`exit code 0, but not done: ${missing().join()}`)
   if (exitCode !== 0 && !isInterrupted && write.node === undefined) problems.add('the command failed without a cause')
   if (exitCode === 0 && fault === null) {
@@ -227,8 +249,10 @@ async function play(server: ServerFixture, name: string, scenario: Scenario, fau
     for (const [path, node] of past) {
       const isValueInContainer =
         start.get(path)?.isContainer && goal.get(path) === node && !(command === 'revert' && node.isContainer)
-      if (isValueInContainer && (await other.exists(`${path}/${PIN_NAME}`)) === null)
-        problems.add(`the value of ${path} may vanish`)
+      if (!isValueInContainer) continue
+      const needsPin = start.get(path)?.value !== node.value
+      const hasPin = (await other.exists(`${path}/${PIN_NAME}`)) !== null
+      if (hasPin !== needsPin) problems.add(needsPin ? `the value of ${path} may vanish` : `${path} is pinned for no new value`)
     }
   }
   const isOutdated =
@@ -249,8 +273,7 @@ async function play(server: ServerFixture, name: string, scenario: Scenario, fau
     tree = await readTree(other)
     if (missing().length > 0) problems.add(`the next step leaves ${missing().join()}`)
   }
-  const where = `${line.slice(0, 30)}, ${fault?.type ?? 'no fault'} ${write.path} at ${fault?.at}`
-  return { problems: [...problems].map((problem) => `${problem} (${where}): ${said}`), changing, requestCount }
+  return result()
 }
 
 function differences(left: Tree, right: Tree): string[] {
@@ -280,10 +303,19 @@ test.each(SCENARIOS)(
     })
     const random = new SeededRandom(seed * COMMANDS.length + COMMANDS.indexOf(command))
     const scenario = scenarioOf(command, random)
-    const { problems, changing, requestCount } = await play(server, 'calm', scenario, null)
+    const { problems, changing, requestCount, calls } = await play(server, 'calm', scenario, null)
+    // A progress line comes between two transactions.
+    const outputs = new Set([
+      Math.max(
+        0,
+        calls.findIndex((text) => /^\d+ of \d+ nodes$/.test(text)),
+      ),
+      random.below(calls.length),
+    ])
     const faults = [
       ...[...changing, { at: random.below(requestCount), paths: [] }].map((place) => ({ ...place, type: pick(random, FAULTS) })),
       ...changing.slice(-1).flatMap((place) => FAULTS.map((type) => ({ ...place, type }))),
+      ...[...outputs].map((at) => ({ at, paths: [], type: 'output' as const })),
     ]
     for (const [index, fault] of faults.entries())
       problems.push(...(await play(server, `run${index}`, scenario, { ...fault, random })).problems)

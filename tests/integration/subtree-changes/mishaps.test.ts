@@ -4,11 +4,12 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
-import { Op } from '@tskeeper/protocol'
+import { Op, PIN_NAME } from '@tskeeper/protocol'
 import { generateDigest } from '@tskeeper/server/tools'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../../packages/cli/src/run-command.ts'
-import { FakeEnvironment } from '../../../packages/cli/test/fake-environment.ts'
+import { applyPlan } from '../../../packages/cli/src/subtree/apply-plan.ts'
+import { FailingEnvironment, FakeEnvironment } from '../../../packages/cli/test/fake-environment.ts'
 import { isPosix } from '../../support/system.ts'
 import { ServerFixture } from '../server-fixture.ts'
 import { ShellStage } from '../shell-stage.ts'
@@ -37,8 +38,8 @@ async function start() {
   return { client, gate, shell, revert, [Symbol.asyncDispose]: close }
 }
 
-test.runIf(isPosix).each(['SIGINT', 'SIGTERM'] as const)(
-  '%s ends a script only after its command has cleaned up',
+test.runIf(isPosix).each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
+  '%s ends a script only after its command has cleaned up, and only Ctrl-C may not be repeated',
   async (signal) => {
     await using stage = await start()
     const { client, gate } = stage
@@ -50,7 +51,7 @@ test.runIf(isPosix).each(['SIGINT', 'SIGTERM'] as const)(
     child.stdin.end('cp -r -a /from /to\ncreate /next\n')
     let isSent = false
     gate.afterWrite = async () => {
-      if (!isSent && (await client.exists('/to')) !== null) isSent = child.kill(signal)
+      if (isSent ? signal !== 'SIGINT' : (await client.exists('/to')) !== null) isSent = child.kill(signal)
     }
     expect(await once(child, 'close')).toEqual([null, signal])
     const count = (await client.children('/to')).length + 1
@@ -58,6 +59,51 @@ test.runIf(isPosix).each(['SIGINT', 'SIGTERM'] as const)(
     expect([(await client.getAcl('/to')).acl, await client.exists('/next')]).toEqual([CLOSED, null])
   },
 )
+
+test('after any failure, a node with the new data does not get its former ACL back', async () => {
+  await using stage = await start()
+  const { client } = stage
+  const paths = ['/a', '/b']
+  for (const path of paths) await client.create(path, 'open')
+  const multi = client.multi.bind(client)
+  vi.spyOn(client, 'multi').mockImplementation(async (...call) => {
+    await multi(...call)
+    throw new TypeError('a bug')
+  })
+  const acl = [{ scheme: 'digest', id: generateDigest('ops:pw', 'SHA1'), perms: 31 }]
+  const steps = paths.map((path) => ({ type: 'set', path, data: Buffer.from('secret'), acl, oldLength: 4 }) as const)
+  const context = { operation: {}, environment: {}, warn: () => undefined }
+  await expect(applyPlan(client, { steps, report: () => [] }, context)).rejects.toThrow('a bug')
+  for (const path of paths) await expect(client.get(path)).rejects.toMatchObject({ code: 'NO_AUTH' })
+})
+
+test.each([
+  ['EPIPE', 0],
+  ['ENOSPC', 1],
+])('after %s on stdout, commands that only print stop, with the exit code %i', async (code, exitCode) => {
+  await using stage = await start()
+  const { client, gate } = stage
+  await client.create('/app/a/b/c/d/e/f/g/h/i/j', '', { withParents: true })
+  let count = 0
+  gate.before = async () => void count++
+  for (const line of ['watch /app', 'shell watch /app', 'shell export /app', 'shell ls -R /app']) {
+    const environment = Object.assign(new FailingEnvironment({ TSKEEPER_SERVER: gate.address }), { code, goodCount: 0 })
+    count = 0
+    expect([line, await runCommand(line.split(' '), environment), count < 10]).toEqual([line, exitCode, true])
+  }
+})
+
+test('cp -f pins a container only if its value changes', async () => {
+  await using stage = await start()
+  const { client, shell } = stage
+  await client.create('/from', 'one')
+  await client.create('/to', 'one', { mode: 'container' })
+  await shell.ask('cp -f /from /to')
+  expect(await client.children('/to', { withPin: true })).toEqual([])
+  await client.set('/from', 'two')
+  await shell.ask('cp -f /from /to')
+  expect(await client.children('/to', { withPin: true })).toEqual([PIN_NAME])
+})
 
 test.each(['deleteall /app', 'deleteall /app -b 1'])('%s succeeds although nodes vanish meanwhile', async (line) => {
   await using stage = await start()

@@ -100,7 +100,8 @@ export class PartialBackup implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.guard[Symbol.dispose]()
+    // Without the guard, a repeated signal would end the process at once.
+    using _ = this.guard
     closeSync(this.descriptor)
     rmSync(this.path, { force: true })
   }

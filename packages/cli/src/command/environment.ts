@@ -1,5 +1,5 @@
-import { fstatSync, writeSync } from 'node:fs'
-import { shownLines, shownText } from '@tskeeper/protocol/basics'
+import { closeSync, fstatSync, writeSync } from 'node:fs'
+import { asError, shownLines, shownText } from '@tskeeper/protocol/basics'
 
 /** The parts of its process that a command may use. Tests pass their own. */
 export interface Environment {
@@ -11,13 +11,51 @@ export interface Environment {
   readonly hasTerminal?: boolean
   /** Writes to stdout, without adding a newline. Control characters are escaped on a terminal, but not in a pipe or file. */
   out(text: string): void
-  /** Whether `out` has found that the pipe's reader is gone. */
+  /** Whether `out` has failed. A command that only prints can then stop. */
   isOutClosed?(): boolean
   /** Like `out`, for stderr. */
   error(text: string): void
   /** If stderr is a terminal, shows a line there until the next output replaces it. The empty text removes it. */
   progress?(text: string): void
   sleep(timeMs: number): Promise<void>
+}
+
+/** An environment whose output never throws. */
+export interface GuardedEnvironment extends Environment {
+  /** Why stdout lacks a part of the result. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
+  outFailure(): Error | null
+}
+
+/** Every command runs with this, because a lost terminal or a full disk must not stop it between two changes. */
+export function withGuardedOutput(environment: Environment): GuardedEnvironment {
+  let failure: NodeJS.ErrnoException | null = null
+  return {
+    ...environment,
+    // Later text would hide the gap in a file.
+    out: (text) => void (failure ??= failureOf(() => environment.out(text))),
+    isOutClosed: () => failure !== null,
+    outFailure: () => (failure?.code === 'EPIPE' ? null : failure),
+    error: (text) => void failureOf(() => environment.error(text)),
+    progress: (text) => void failureOf(() => environment.progress?.(text)),
+    sleep: (timeMs) => environment.sleep(timeMs),
+  }
+}
+
+function failureOf(action: () => void): Error | null {
+  try {
+    action()
+    return null
+  } catch (error) {
+    return asError(error)
+  }
+}
+
+/** Call this just before the exit. Node then restores the modes of its terminals, and aborts if one is gone and still open. */
+export function closeLostTerminals(): void {
+  // A thread's exit leaves the process running.
+  const isLost = (descriptor: number): boolean =>
+    !process.getBuiltinModule('node:tty').isatty(descriptor) && process.getBuiltinModule('node:worker_threads').isMainThread
+  for (const descriptor of [0, 1, 2]) if (isTerminal(descriptor) && isLost(descriptor)) failureOf(() => closeSync(descriptor))
 }
 
 /** The environment of this process. Output is written synchronously, so that none is lost when the process exits. */
@@ -29,7 +67,6 @@ export function processEnvironment(): Environment {
     hasOneOutput: isSameFile(1, 2),
     hasTerminal: isTerminal(1),
     out: writerTo(1, progress),
-    isOutClosed: () => closedPipes.has(1),
     error: writerTo(2, progress),
     progress,
     sleep: (timeMs) => new Promise((resolve) => setTimeout(resolve, timeMs)),
@@ -72,7 +109,8 @@ function progressLine(): (text: string) => void {
   return (text) => {
     if (!isShown || text === shown) return
     shown = text
-    write(2, ERASE_LINE + shownText(text).slice(0, PROGRESS_LENGTH_MAX))
+    // Stdout removes the line before it writes, and may still work.
+    failureOf(() => write(2, ERASE_LINE + shownText(text).slice(0, PROGRESS_LENGTH_MAX)))
   }
 }
 
@@ -96,7 +134,7 @@ function isSameFile(one: number, other: number): boolean {
   }
 }
 
-/** Writes the whole text. A closed pipe, as in `tskeeper --help | head -1`, is not an error. */
+/** Writes the whole text. */
 function write(descriptor: number, text: string): void {
   const bytes = Buffer.from(text, 'utf8')
   for (let offset = 0; offset < bytes.length; ) {
@@ -104,7 +142,6 @@ function write(descriptor: number, text: string): void {
       offset += writeSync(descriptor, bytes, offset)
     } catch (error) {
       const code = error instanceof Error && 'code' in error ? error.code : ''
-      if (code === 'EPIPE') return void closedPipes.add(descriptor)
       if (code !== 'EAGAIN') throw error
       // The pipe is full and another process has made it non-blocking. Wait for the reader.
       Atomics.wait(PAUSE, 0, 0, FULL_PIPE_PAUSE_MS)
@@ -112,6 +149,5 @@ function write(descriptor: number, text: string): void {
   }
 }
 
-const closedPipes = new Set<number>()
 const FULL_PIPE_PAUSE_MS = 5
 const PAUSE = new Int32Array(new SharedArrayBuffer(4))

@@ -66,8 +66,8 @@ class LocalEnsemble {
     this.stopRequested = new Promise((resolve) => {
       for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
         process.on(signal, () => {
-          // A second signal kills the members without waiting.
-          if (this.isStopping) for (const member of this.processes) member.kill()
+          // A second Ctrl-C kills the members without waiting. A closing terminal repeats its signal by itself.
+          if (this.isStopping && signal === 'SIGINT') for (const member of this.processes) member.kill()
           this.isStopping = true
           resolve()
         })

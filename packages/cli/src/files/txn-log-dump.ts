@@ -53,6 +53,7 @@ function dump(path: string, isJson: boolean, environment: Environment): void {
       const entry = new ByteReader(reader.buffer.bytes.subarray(reader.start, reader.end))
       const transaction = readTransaction(entry)
       environment.out(`${isJson ? transactionJson(transaction) : transactionText(transaction, field)}\n`)
+      if (environment.isOutClosed?.()) return
       count++
     }
     reader.judge()

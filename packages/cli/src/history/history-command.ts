@@ -63,6 +63,7 @@ async function print(
   let isIncomplete = false
   let mayHide = false
   for await (const item of ask(place, question, environment)) {
+    if (environment.isOutClosed?.()) return 0
     if (item.item === 'denied') throw new CommandError(`You may not read ${path}`)
     isIncomplete ||= touchesGap(item)
     mayHide ||= item.item === 'unknown-acls'

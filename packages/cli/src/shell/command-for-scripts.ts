@@ -84,17 +84,8 @@ export async function runForScript(name: Name, args: readonly string[], environm
     const call = await callOf(command, given.positionals, environment)
     path = call.rawPath
     await using client = await connect(new ConnectSettings(given.values, environment))
-    const outputClosed = new AbortController()
-    const print = (line: string): void => {
-      environment.out(`${line}\n`)
-      // `watch` ends when its reader has, as in `tskeeper watch /app | head -2`.
-      if (environment.isOutClosed?.()) outputClosed.abort()
-    }
-    const {
-      out = [],
-      json,
-      exitCode = 0,
-    } = await command.run(call, contextAlone(client, isJson, print, environment, outputClosed.signal))
+    const print = (line: string): void => environment.out(`${line}\n`)
+    const { out = [], json, exitCode = 0 } = await command.run(call, contextAlone(client, isJson, print, environment))
     const lines = isJson
       ? json === null
         ? []

@@ -99,8 +99,8 @@ export function contextAlone<Client extends TreeClient>(
   isJson: boolean,
   print: (line: string) => void,
   environment: Environment,
-  signal: AbortSignal = new AbortController().signal,
 ): ReadContext & { readonly client: Client } {
+  const { signal } = new AbortController()
   const warn = (line: string): void => environment.error(`${line}\n`)
   return {
     client,

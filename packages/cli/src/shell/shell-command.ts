@@ -4,6 +4,7 @@ import { isatty } from 'node:tty'
 import { TextError } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
+import { withoutSecrets } from '../command/secrets.ts'
 import { ShellError } from '../command/shell-error.ts'
 import { type SessionTarget, settleTls } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
@@ -121,7 +122,7 @@ class ShellRun {
 
   async run(): Promise<number> {
     const { command, waitsForConnection, isJson } = this.parsed
-    const banner = `Connecting to ${this.session.servers}\n`
+    const banner = `Connecting to ${withoutSecrets(this.session.servers)}\n`
     if (this.hasPlainOutput && !isJson) this.terminal.error(banner)
     else if (!isJson) this.terminal.out(banner)
     try {
@@ -152,7 +153,7 @@ class ShellRun {
     // Exit with an error if a script's line was refused for extra arguments. Apache's shell would have run that line, so the
     // script's author expects its write to have happened.
     const hasLostWrite = this.shell.hasRefusedWords && !isatty(STDIN)
-    return this.shell.exitCode || Number(hasLostWrite)
+    return this.shell.exitCode || Number(hasLostWrite || this.terminal.isLost === true)
   }
 
   private async runAlone(command: readonly string[]): Promise<number> {

@@ -13,6 +13,8 @@ export type Complete = (line: string) => Promise<[string[], string]>
 export type Paint = (text: string) => string
 
 export interface Terminal {
+  /** The terminal has failed, so results may be lost. Unset if the output goes through the environment. */
+  readonly isLost?: boolean
   /** Prints whole lines on stdout. */
   out(text: string, paint?: Paint): void
   /** Prints whole lines on stderr. */
@@ -80,6 +82,7 @@ const HINT = 'To exit, press Ctrl-C again or Ctrl-D, or type quit\n'
 
 /** A terminal with line editing, history and tab completion. */
 export class InteractiveTerminal implements Terminal {
+  isLost = false
   private readonly options: TerminalOptions
   private readonly editor: Interface
   private readonly streams: TerminalStreams
@@ -92,6 +95,9 @@ export class InteractiveTerminal implements Terminal {
   constructor(options: TerminalOptions, streams: TerminalStreams) {
     this.options = options
     this.streams = streams
+    // A lost terminal fails writes, reads and changes of its mode. Without a listener, that would end the process in the middle of a
+    // command.
+    for (const stream of [streams.input, streams.output]) stream.on('error', () => (this.isLost = true))
     this.editor = createInterface({
       input: streams.input,
       output: streams.output,
@@ -112,6 +118,8 @@ export class InteractiveTerminal implements Terminal {
       this.lines.push(line)
     })
     this.editor.on('close', () => this.leave())
+    // Closing changes the mode, and so may report another error.
+    this.editor.once('error', () => this.editor.on('error', () => undefined).close())
     this.editor.on('SIGINT', () => this.interrupt())
   }
 
@@ -125,7 +133,7 @@ export class InteractiveTerminal implements Terminal {
   }
 
   nextLine(): Promise<string | null> {
-    if (this.lines.isEmpty) {
+    if (this.lines.isEmpty && !this.isClosed) {
       this.isAsking = true
       this.editor.setPrompt(this.options.prompt())
       this.editor.prompt(true)

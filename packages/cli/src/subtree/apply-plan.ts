@@ -77,7 +77,7 @@ class Application {
   private readonly done = new Map<string, bigint>()
   /** The units that need no further attempt. */
   private readonly finished = new WeakSet<Unit>()
-  /** The nodes of transactions whose reply was lost. */
+  /** The nodes of transactions whose outcome is unknown: they are in flight, or their reply was lost. */
   private readonly doubtful = new Set<string>()
   private readonly changed = new Set<string>()
   /** Skipped creations, and the parents of skipped deletions. */
@@ -168,13 +168,17 @@ class Application {
     const parts = units.flatMap((unit) => this.operationsOf(unit).map((operation) => ({ unit, operation })))
     if (parts.length === 0) return null
     this.stopIfInterrupted()
+    if (this.done.size > 0) this.showProgress()
+    // Whatever fails from here on, the cleanup must not take these nodes for unwritten, and give them their former ACLs.
+    for (const { path } of units) this.doubtful.add(path)
     try {
       const results = await this.send(parts.map(({ operation }) => operation))
       for (const [index, { unit }] of parts.entries()) this.record(unit, results[index])
+      for (const { path } of units) this.doubtful.delete(path)
       return null
     } catch (error) {
       if (!isZooKeeperError(error)) throw error
-      if (error.mayHaveBeenApplied) for (const { path } of units) this.doubtful.add(path)
+      if (!error.mayHaveBeenApplied) for (const { path } of units) this.doubtful.delete(path)
       const failed = parts[error instanceof TransactionError && !isTooLong(error) ? error.failedIndex : 0]
       if (failed === undefined || error.mayHaveBeenApplied || !(error.category === 'server' || isTooLong(error))) throw error
       const { unit, operation } = failed
@@ -233,14 +237,11 @@ class Application {
     const stat = result?.type === 'set' ? result.stat : null
     if (stat !== null && seen !== undefined && stat.czxid !== seen.czxid) this.overwritten.push({ path, zxid: stat.mzxid })
     if (type === 'delete') this.access.forget(path)
-    this.note(path, stat?.mzxid)
+    this.done.set(path, stat?.mzxid ?? this.client.lastZxid)
   }
 
-  private note(path: string, zxid: bigint = this.client.lastZxid): void {
-    const isNew = !this.done.has(path)
-    this.done.set(path, zxid)
-    if (isNew && this.done.size % 1000 === 0)
-      this.context.environment.progress?.(`${this.done.size} of ${this.plan.steps.length} nodes`)
+  private showProgress(): void {
+    this.context.environment.progress?.(`${this.done.size} of ${this.plan.steps.length} nodes`)
   }
 
   /** Prepares another attempt after a refusal, or throws. */
@@ -354,7 +355,8 @@ class Application {
     this.stopIfInterrupted()
     try {
       await client.setAcl(path, acl, { ...operation, version: seen?.aversion ?? step.version ?? -1 })
-      this.note(path)
+      this.done.set(path, client.lastZxid)
+      if (this.done.size % 1000 === 0) this.showProgress()
     } catch (error) {
       // One forbidden node, such as /zookeeper/config, must not leave the later ones open.
       if (isZooKeeperError(error, 'NO_AUTH')) this.refusal ??= error

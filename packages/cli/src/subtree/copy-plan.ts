@@ -135,7 +135,7 @@ async function parentCounter({ root, operation }: SubtreeTarget, from: number, s
   return { ...counter, to, least: to }
 }
 
-/** Servers delete a container after its last child, so one that gets a value also gets a pin. Returns those steps by container. */
+/** Servers delete a container after its last child, so one that gets a new value also gets a pin. Returns those steps by container. */
 async function findPins(
   { client, operation, warn }: SubtreeTarget,
   wanted: ReadonlyMap<string, NodeRecord>,
@@ -145,6 +145,9 @@ async function findPins(
   await forEachWide(wanted, async ([container, { data, acl }]) => {
     const path = childPath(container, PIN_NAME)
     if (!present.has(container) || !data?.length || wanted.has(path) || !(await client.isContainer(container, operation))) return
+    const isAsLong = present.get(container)?.dataLength === data.length
+    const now = isAsLong ? await client.get(container, operation) : null
+    if (now !== null && Buffer.compare(now.data, data) === 0) return
     if ((await client.children(container, { ...operation, withPin: true })).includes(PIN_NAME)) return
     const refusal = await tryOut(client, [{ type: 'create', path }])
     // A command that replaces the ACL gives itself the permission.

@@ -16,7 +16,8 @@ export interface ChangeContext {
 
 /**
  * Runs `work` with a context that the process's signals interrupt, too. A signal that nobody else handles still ends the process,
- * but only after `work` has ended and its error is printed. A second signal of the same kind ends it at once.
+ * but only after `work` has ended and its error is printed. Only a second Ctrl-C ends it at once: a closing
+ * terminal sends SIGHUP twice, and `timeout` and npm repeat SIGTERM.
  */
 export async function interruptible<Context extends ChangeContext, Result>(
   context: Context,
@@ -25,7 +26,7 @@ export async function interruptible<Context extends ChangeContext, Result>(
   const stop = new AbortController()
   const fatal = STOP_SIGNALS.filter((name) => process.listenerCount(name) === 0)
   const onSignal = (name: NodeJS.Signals): void => stop.abort(name)
-  for (const name of STOP_SIGNALS) process.once(name, onSignal)
+  for (const name of STOP_SIGNALS) process[name === 'SIGINT' ? 'once' : 'on'](name, onSignal)
   const signal = AbortSignal.any([stop.signal, context.operation.signal ?? stop.signal])
   let lastWords = 'The command had finished before the signal could stop it'
   try {
@@ -36,12 +37,10 @@ export async function interruptible<Context extends ChangeContext, Result>(
     lastWords = failure instanceof Error ? failure.message : String(failure)
     throw failure
   } finally {
-    for (const name of STOP_SIGNALS) process.off(name, onSignal)
     const name = fatal.find((each) => each === stop.signal.reason)
-    if (name !== undefined) {
-      context.warn(lastWords)
-      process.kill(process.pid, name)
-    }
+    if (name !== undefined) context.warn(lastWords)
+    for (const each of STOP_SIGNALS) process.off(each, onSignal)
+    if (name !== undefined) process.kill(process.pid, name)
   }
 }
 

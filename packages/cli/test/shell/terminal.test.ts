@@ -173,3 +173,22 @@ test('escape sequences in data reach the screen as text', async () => {
   expect(await person.sees()).toContain('one\n\\u001b[1A\\u009b\\u202etwo\\u000dthree')
   person.terminal.close()
 })
+
+test('a lost terminal ends the input, and not the process', async () => {
+  const lost = new Error('EIO')
+  const output = new PassThrough()
+  const input = Object.assign(new PassThrough(), { setRawMode: (isRaw: boolean): boolean => isRaw || input.emit('error', lost) })
+  const terminal = new InteractiveTerminal(
+    {
+      environment: new FakeEnvironment(),
+      prompt: () => '> ',
+      complete: async (line) => [[], line],
+      onInterrupt: () => undefined,
+    },
+    { input, output, isErrorHere: true },
+  )
+  output.emit('error', lost)
+  input.emit('error', lost)
+  terminal.out('a result\n')
+  expect([await terminal.nextLine(), terminal.isLost]).toEqual([null, true])
+})

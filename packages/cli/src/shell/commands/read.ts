@@ -93,6 +93,7 @@ async function listDeep(call: CommandCall, context: ReadContext): Promise<Answer
   for await (const { path, children } of walkTree(context.client, call.path, context.operation)) {
     if (path === call.path) show(path)
     for (const child of children) show(child)
+    if (context.environment.isOutClosed?.()) break
   }
   return { json: { paths } }
 }

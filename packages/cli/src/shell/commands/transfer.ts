@@ -58,7 +58,10 @@ async function exportSubtree(call: CommandCall, context: ReadContext): Promise<A
   const warn = (line: string): void => context.warn(line)
   const records = readSubtree(context.client, path, { operation: context.operation, warn, hasAcl: call.has('a'), hasCounters })
   if (file === undefined || file === STANDARD_OUTPUT) {
-    for await (const record of records) context.print(JSON.stringify(recordToJson(record)))
+    for await (const record of records) {
+      context.print(JSON.stringify(recordToJson(record)))
+      if (context.environment.isOutClosed?.()) break
+    }
     return { json: null }
   }
   let nodes = 0

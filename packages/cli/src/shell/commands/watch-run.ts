@@ -68,7 +68,7 @@ export async function watchAndRun(call: CommandCall, context: NodeContext): Prom
       if (stopped.signal.aborted) break
       // The reader may have ended, as in `watch /app -- cat | head -1`. Only a write shows whether the broken pipe is ours.
       if (exitCode === 128 + constants.signals.SIGPIPE) context.print('')
-      if (context.signal.aborted) return { json: null }
+      if (environment.isOutClosed?.()) return { json: null }
       if (exitCode !== 0) context.warn(`Warning: ${shownText(program)} has failed with exit code ${exitCode}`)
       if (++runCount >= runsMax) break
     }

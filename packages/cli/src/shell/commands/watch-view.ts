@@ -31,7 +31,8 @@ async function watch(call: CommandCall, context: NodeContext): Promise<Answer> {
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
-      if (view.isOver) break
+      // The later lines of a script must still wait for the changes.
+      if (view.isOver || (context.isAlone && context.environment.isOutClosed?.())) break
     }
   } catch (error) {
     // Ctrl-C is the normal way to end this command.
