@@ -166,6 +166,20 @@ export const MUTANTS: readonly Mutant[] = [
     finder: { file: 'tests/integration/admin-https.test.ts', tests: /trusted certificate/ },
   },
   {
+    name: 'short-write-to-socket',
+    file: 'packages/server/src/runtime/node/node-network.ts',
+    text: 'if (socket.writableLength === 0) return true',
+    replacement: 'return true',
+    finder: { file: 'packages/server/test/runtime/node/node-network.test.ts', tests: /only in part/ },
+  },
+  {
+    name: 'socket-error-ignored',
+    file: 'packages/server/src/runtime/node/direct-write.ts',
+    text: 'complete(status === 0)',
+    replacement: 'complete(true)',
+    finder: { file: 'packages/server/test/runtime/node/accepted-connection.test.ts', tests: /pending write that fails/ },
+  },
+  {
     name: 'predictable-secrets',
     file: 'packages/server/src/runtime/node/node-runtime.ts',
     text: "process.getBuiltinModule('node:crypto').randomBytes(count)",

@@ -167,6 +167,17 @@ test('a write that is pending when the connection is destroyed does not cause on
   client.destroy()
 })
 
+test('a pending write that fails closes the connection, and does not cause onDrain', async () => {
+  const { client, connection, far } = await open()
+  connection.pause()
+  const length = 32 * 1024 * 1024
+  expect(connection.write(new Uint8Array(length), length)).toBe(false)
+  client.resetAndDestroy()
+  const first = await Promise.race([far.drained.then(() => 'drained'), far.closed.then(() => 'closed')])
+  connection.destroy()
+  expect(first).toBe('closed')
+})
+
 test('without native handles, ordinary sockets are read through their data events', async () => {
   takeConnections(createServer(), () => expect.unreachable('a server that does not listen has no handle'))
   const received = new Promise<string>((resolve) => {

@@ -1,5 +1,6 @@
-import { Socket } from 'node:net'
-import { expect, test } from 'vitest'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, Socket } from 'node:net'
+import { expect, onTestFinished, test } from 'vitest'
 import type { ConnectionHandler, Listener, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeNetwork } from '../../../src/runtime/node/node-network.ts'
 
@@ -160,4 +161,47 @@ test('a closed connection drops its socket, and ignores further calls', async ()
     end?.destroy()
   }
   await close(listener)
+})
+
+/** An outgoing connection, and the paused socket at its other end. */
+async function connectToSocket(handler: ConnectionHandler): Promise<[NetworkConnection, Socket]> {
+  const server = createServer({ pauseOnConnect: true }).listen(0, LOOPBACK)
+  await once(server, 'listening')
+  const accepted = once(server, 'connection') as Promise<[Socket]>
+  const [connection, [socket]] = await Promise.all([connect((server.address() as AddressInfo).port, handler), accepted])
+  onTestFinished(() => {
+    connection.destroy()
+    socket.destroy()
+    server.close()
+  })
+  return [connection, socket]
+}
+
+test('the array of a write that the kernel takes only in part stays in use until onDrain', async () => {
+  const near = new Receiver()
+  const [connection, socket] = await connectToSocket(near)
+  const bytes = new Uint8Array(32 * 1024 * 1024)
+  let drainCount = 0
+  near.onDrain = () => {
+    drainCount++
+    bytes.fill(1, -1)
+    connection.end()
+  }
+  expect([connection.write(bytes, bytes.length), drainCount]).toEqual([false, 0])
+  let [length, isChanged] = [0, false]
+  for await (const chunk of socket as AsyncIterable<Buffer>) {
+    length += chunk.length
+    isChanged ||= chunk.includes(1)
+  }
+  expect([length, isChanged, drainCount]).toEqual([bytes.length, false, 1])
+})
+
+test('the handler receives the error that broke an outgoing connection', async () => {
+  const near: ConnectionHandler = new Receiver()
+  const closed = new Promise((resolve) => {
+    near.onClose = resolve
+  })
+  const [, socket] = await connectToSocket(near)
+  socket.resetAndDestroy()
+  expect(await closed).toMatchObject({ code: 'ECONNRESET' })
 })

@@ -516,3 +516,17 @@ test('a small write is copied, so the caller may reuse its array at once', async
   await receiver.until(() => receiver.byteCount >= 6)
   expect(receiver.text).toBe('aabbcc')
 })
+
+test('the handler receives the error that broke a connection', async () => {
+  const server = await listen(new NodeSecureNetwork(options('server', { 'ssl.clientAuth': 'none' }), new Gate()))
+  const socket = connectPlain(server.port, LOOPBACK)
+  const client = connectTls({ socket, host: LOOPBACK, ca: readFileSync(golden('authority.pem')) }).on('error', () => {})
+  open.push(client)
+  const { connection, receiver } = await server.next()
+  // The kernel reports a reset only once. If it met the write of a session ticket, the server would read a plain end of input.
+  send(connection, 'after the tickets')
+  await new Promise((resolve) => client.once('data', resolve))
+  socket.resetAndDestroy()
+  const ended = receiver.until(() => receiver.text === '(end)')
+  expect(await Promise.race([receiver.closed, ended])).toMatchObject({ code: 'ECONNRESET' })
+})
