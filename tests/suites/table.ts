@@ -77,7 +77,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     stage: 2,
     lane: 2,
     name: 'previous release',
-    command: `npm run --silent test:upgrade -- -t ${RELEASES[0].version}`,
+    command: `TSKEEPER_SHORT=1 npm run --silent test:upgrade -- -t ${RELEASES[0].version}`,
   },
   { stage: 2, lane: 2, name: 'lint', command: 'npm run --silent lint' },
   { stage: 2, lane: 2, name: 'console', packages: 'chromium', command: 'npm run --silent test:console' },

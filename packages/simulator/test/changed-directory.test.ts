@@ -172,6 +172,63 @@ describe.each(Object.entries(OPERATIONS))('under a running member, with an older
   })
 })
 
+test('a member that is killed as soon as it has noticed a swap still knows its epochs, and that it had the last write', async () => {
+  const trio = await Trio.start({ tickTime: '500' })
+  const paths: string[] = []
+  await write(trio, paths)
+  const [changedId, laggingId] = trio.followerIds
+  const { disk } = trio.node(changedId).disk
+  const copy = filesOf(disk, DATA)
+  trio.node(laggingId).killProcess()
+  await write(trio, paths)
+  const identity = (): unknown =>
+    pathsOn(disk, /Epoch$|Id$/)
+      .sort()
+      .map((path) => [path, disk.readFile(path).join()])
+  const before = identity()
+
+  swapDirectory(disk, DATA, copy)
+  await trio.until(() => trio.errors.length > 0)
+  for (const node of trio.nodes) node.killProcess()
+
+  expect(identity()).toEqual(before)
+  await start(trio, changedId, laggingId)
+  expect(trio.warnings).toContainEqual(expect.stringContaining('its own disk is incomplete'))
+  expect(serves(trio, laggingId)).toBe(false)
+  await start(trio, 6 - changedId - laggingId)
+  await expectNodes(trio, changedId, paths)
+})
+
+test.each([false, true])('members without a snapshot keep their logs, unless it had nodes (%s)', async (hadNodes) => {
+  const [trio, seed] = [await Trio.start({ tickTime: '500' }), await Trio.start({ tickTime: '500' })]
+  const paths: string[] = []
+  if (hadNodes) {
+    await write(seed, paths)
+    seed.node(1).killProcess()
+    await start(seed, 1)
+    const { disk: source } = seed.node(1).disk
+    const snapshot = source.readFile(pathsOn(source, /^snapshot\.1.*[^0]$/)[0] ?? '')
+    for (const node of trio.nodes) {
+      node.killProcess()
+      swapDirectory(node.disk.disk, DATA, new Map([['snapshot.0', snapshot]]))
+    }
+    await start(trio, 1, 2, 3)
+  }
+  await write(trio, paths)
+  // Only a member whose tree is wrong needs the others.
+  const ids = hadNodes ? [trio.followerIds[0]] : [1, 2, 3]
+  for (const id of ids) {
+    const { disk } = trio.node(id).disk
+    trio.node(id).killProcess()
+    for (const path of pathsOn(disk, /^snapshot/)) disk.damage(path, null)
+    trio.node(id).putFile('/data', '/data/initialize', '')
+  }
+
+  await start(trio, ...ids)
+
+  for (const id of ids) await expectNodes(trio, id, paths)
+})
+
 test('a member that waits with an incomplete disk leaves a late volume alone, and its next start uses it', async () => {
   const trio = await Trio.start({ tickTime: '500' })
   const paths: string[] = []

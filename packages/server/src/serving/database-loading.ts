@@ -14,7 +14,6 @@ import {
 import type { Logger } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { readLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { type Recovery, salvage } from '@tskeeper/storage/directory/recovery'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
@@ -54,6 +53,15 @@ export async function recoverDatabase(
   let replayedTimeMs = 0
   /** The last replayed transaction whose digest did not contradict the tree. */
   let agreedZxid = -1
+  let hadOrphans: boolean | null = null
+  const createFresh = (lacksFirstSnapshot: boolean): Database => {
+    window.clear()
+    const database = newDatabase(parts)
+    database.createReservedNodes()
+    // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's server keeps no record.
+    if (lacksFirstSnapshot && record !== null && config.superDigest !== null) closeSystemNodes(database)
+    return database
+  }
   const recovery = await salvage<Database>({
     disk: runtime.disk,
     directories,
@@ -63,18 +71,11 @@ export async function recoverDatabase(
         const database = newDatabase(parts)
         return { database, target: new DatabaseRestorer(database) }
       },
-      createFresh(lacksFirstSnapshot): Database {
-        window.clear()
-        const database = newDatabase(parts)
-        database.createReservedNodes()
-        // Nothing shows whether the lost snapshot had closed the root. That takes a super user, and Apache's snapshots never do.
-        const isOurs = record !== null || (lacksFirstSnapshot && readLineageId(runtime.disk, directories.snapshotDirectory) !== 0)
-        if (lacksFirstSnapshot && isOurs && config.superDigest !== null) closeSystemNodes(database)
-        return database
-      },
+      createFresh,
       replay(database, bytes, start, end): void {
         // The replay reuses one buffer for many entries, so `area` is recreated only when the buffer changes.
         if (bytes !== area.bytes) area = byteAreaOf(bytes)
+        hadOrphans ??= hasOrphans(database, database.lastZxid)
         database.apply(bytes, area.view, start, end)
         replayedTimeMs = txnTimeMs(area.view, start)
         if (!database.isDigestDifferent) agreedZxid = database.appliedZxid
@@ -90,7 +91,13 @@ export async function recoverDatabase(
     clock: runtime.clock,
     logger,
   })
-  return { ...recovery, replayedTimeMs, seamZxid: seamOf(recovery, Math.max(agreedZxid, recovery.snapshotZxid)) }
+  const { database, lacksFirstSnapshot, isSnapshotNeeded, snapshotZxid } = recovery
+  if (config.isDistributed && lacksFirstSnapshot && !isSnapshotNeeded && database.isDigestDifferent) {
+    // The tree lacks nodes. With its zxid, this member would seem up to date to a leader that has them.
+    const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0, seamZxid: null }
+    return { ...recovery, ...nothing, database: createFresh(false) }
+  }
+  return { ...recovery, replayedTimeMs, seamZxid: hadOrphans ? null : seamOf(recovery, Math.max(agreedZxid, snapshotZxid)) }
 }
 
 /**
@@ -100,13 +107,14 @@ export async function recoverDatabase(
 function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number): number | null {
   if (snapshot === null || !database.isDigestDifferent) return null
   const isAtSeam = agreedZxid < (snapshot.digest?.zxid ?? 0) || files.some(({ lastZxid }) => lastZxid === agreedZxid)
-  // A start deletes ephemeral nodes without a session, which changes all later digests, and no log shows it.
-  const { ephemerals, nodes } = database.tree
-  const hadOrphans = [...ephemerals].some(
-    ([owner, owned]) =>
-      !database.sessions.has(owner) && [...owned].some((node) => nodes.getNumber(node, NodeField.CZXID) <= agreedZxid),
+  return isAtSeam && !hasOrphans(database, agreedZxid) ? agreedZxid : null
+}
+
+/** A start deletes ephemeral nodes without a session. That changes all later digests, and no log shows it. */
+function hasOrphans({ tree: { ephemerals, nodes }, sessions }: Database, createdUpTo: number): boolean {
+  return [...ephemerals].some(
+    ([owner, owned]) => !sessions.has(owner) && [...owned].some((node) => nodes.getNumber(node, NodeField.CZXID) <= createdUpTo),
   )
-  return isAtSeam && !hadOrphans ? agreedZxid : null
 }
 
 /** The time up to which the data reach, or 0. A snapshot has none of its own, so its latest change of a node stands for it. */

@@ -18,6 +18,7 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
 import { recordPaths } from '@tskeeper/storage/directory/disk-record'
+import { isEmptyLineage } from '@tskeeper/storage/directory/empty-lineage'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -28,7 +29,7 @@ import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
 import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { directoryOf } from '@tskeeper/storage/disk/file-names'
+import { directoryOf, logName, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import type { LogWatcher, TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
@@ -130,8 +131,8 @@ export class DiskKeeper implements LogWatcher {
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
     // A member's logs may have the digests of Apache's leader, and its own leader compares its history.
-    if (member === null && recovery.seamZxid !== null && recordPaths(directories).some((path) => disk.exists(path)))
-      throw mixtureError(directories, recovery.seamZxid)
+    const hasSeam = member === null && recovery.seamZxid !== null
+    if (hasSeam && recordPaths(directories).some((path) => disk.exists(path))) throw mixtureError(directories, recovery)
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
@@ -160,7 +161,8 @@ export class DiskKeeper implements LogWatcher {
       this.report('A file is damaged, but no transaction is lost', damage.message)
       this.repair = { zxid: 0, paths: [], problem: damage.message, isStored: false }
     }
-    return recovery
+    // Otherwise the next start, which finds a record, could refuse the files that this one has accepted.
+    return hasSeam ? { ...recovery, isSnapshotNeeded: true } : recovery
   }
 
   /** Restores the files of the epochs and the history id, before a starting member reads them. */
@@ -235,7 +237,10 @@ export class DiskKeeper implements LogWatcher {
 
   begun(firstZxid: number, timeMs: number): void {
     // A log that cannot be created ends the server.
-    if (!this.store.disk.exists(this.store.directories.logDirectory)) this.attempt(() => this.makeDirectories())
+    const { disk, directories } = this.store
+    if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
+    // A server without transactions had better end, and start again with the operator's files.
+    if (this.writtenZxid > 0) this.attempt(() => this.setAsideIfForeign(`${directories.logDirectory}/${logName(firstZxid)}`))
     this.predecessors.set(firstZxid, this.record.loggedZxid)
     this.record.begun(firstZxid, timeMs)
   }
@@ -259,10 +264,23 @@ export class DiskKeeper implements LogWatcher {
 
   /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
   makeWayFor(path: string): void {
-    if (this.repair === null || this.parts.ownFiles.has(path)) return
-    const snapshots = storedLineage(this.store).snapshots.filter((file) => file.path === path)
-    const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and a repair needs its name' }
-    if (snapshots[0] !== undefined) setFilesAside(this.store, { reason, lastZxid: snapshots[0].zxid, snapshots, logs: [] })
+    if (this.repair !== null) this.setAsideIfForeign(path)
+  }
+
+  private setAsideIfForeign(path: string): void {
+    const { disk } = this.store
+    if (!disk.exists(path) || this.parts.ownFiles.has(path) || this.swap !== null) return
+    const { snapshots, logs } = this.storedAmong([path])
+    // A crash can leave a log without entries.
+    if (isEmptyLineage(disk, snapshots, logs)) return
+    const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and the server needs its name' }
+    setFilesAside(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
+  }
+
+  private storedAmong(paths: readonly string[]): ReturnType<typeof storedLineage> {
+    const { snapshots, logs } = storedLineage(this.store)
+    const isAmong = ({ path }: StoredFile): boolean => paths.includes(path)
+    return { snapshots: snapshots.filter(isAmong), logs: logs.filter(isAmong) }
   }
 
   snapshotStored(path: string, zxid: number): void {
@@ -298,9 +316,12 @@ export class DiskKeeper implements LogWatcher {
     })
   }
 
-  /** Notices deleted, replaced and shortened files. */
+  /** Notices deleted, replaced and shortened files, and an overwritten log. */
   checkFiles(): void {
-    if (this.replica?.isTreeOfDisk === true && this.checkDirectories() === null) this.check.checkSizes()
+    if (this.replica?.isTreeOfDisk !== true || this.checkDirectories() !== null) return
+    this.check.checkSizes()
+    const overwritten = this.replica.log.overwrittenPath()
+    if (overwritten !== null) this.check.reportOverwritten(overwritten)
   }
 
   /** Returns `swap`, unless this server can undo it. */
@@ -323,17 +344,21 @@ export class DiskKeeper implements LogWatcher {
   private keepOwnHistory(): void {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
-    const { ownFiles, metrics, logger } = this.parts
+    const { ownFiles, metrics } = this.parts
     const record = this.record.current
     if (member === null || record === null || !this.isMemberWithHistory) return
     const foreign = ownFiles.foreignDirectories()
-    if (!foreign.every((directory) => disk.isWritable(directory)))
-      return metrics.sideJobs.failed('repair', logger, `${UNSTORED}. Cause: ${swapText(foreign)}`)
-    this.report('The server sets the files of another directory aside, and writes its data again from memory', swapText(foreign))
+    if (!metrics.sideJobs.failures.has('repair'))
+      this.report(
+        'The server sets the files of another directory aside, and writes its data again from memory',
+        swapText(foreign),
+      )
     ownFiles.unguarded(() => {
       this.attempt(() => setForeignFilesAside(this.store, foreign))
       // Even if the files could not be moved: with this record, a start finds an older copy incomplete.
       this.attempt(() => {
+        // One failure is reported at a time, or two would take turns in the log.
+        if (!this.makeDirectories() || !disk.isWritable(snapshotDirectory)) return
         this.record.writeNow()
         repairEpochs(disk, snapshotDirectory, record, 0, () => {})
         repairLineageId(disk, snapshotDirectory, record.historyId)
@@ -404,9 +429,7 @@ export class DiskKeeper implements LogWatcher {
     const paths = [...repair.paths, ...this.check.logsAfter(keptZxid)].filter((path) => ownFiles.has(path))
     const lastZxid = Math.min(repair.zxid, this.record.loggedZxid)
     this.attempt(() => {
-      const stored = storedLineage(this.store)
-      const snapshots = stored.snapshots.filter(({ path }) => paths.includes(path))
-      const logs = stored.logs.filter(({ path }) => paths.includes(path))
+      const { snapshots, logs } = this.storedAmong(paths)
       this.repair = null
       for (const path of paths) ownFiles.forget(path)
       if (snapshots.length + logs.length > 0)

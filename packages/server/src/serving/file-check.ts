@@ -101,12 +101,19 @@ export class FileCheck {
     for (const file of this.files) {
       const size = this.sizeOf(file.path) ?? file.size
       // Before the first transaction there is nothing to lose, and an operator's first snapshot may have ACLs or nodes.
-      if (size > 0 && file.lastZxid === 0 && this.parts.writtenZxid() === 0) file.size = size
-      else if (size < 0) this.reportGone(file, 'has been deleted')
+      if (size > 0 && file.lastZxid === 0 && this.parts.writtenZxid() === 0) {
+        file.size = size
+        if (!this.parts.ownFiles.has(file.path)) this.parts.ownFiles.add(file.path)
+      } else if (size < 0) this.reportGone(file, 'has been deleted')
       else if (!this.parts.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
       else if (size < file.size) this.report(file, `${file.path} has shrunk from ${file.size} to ${size} bytes`)
       else file.size = size
     }
+  }
+
+  reportOverwritten(path: string): void {
+    const log = this.logs.find((each) => each.path === path)
+    if (log !== undefined) this.report(log, `${path} has been overwritten`)
   }
 
   private reportGone(file: NeededFile, problem: string): void {

@@ -8,7 +8,7 @@ import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { firstSnapshotWarning } from './database-loading.ts'
+import { firstSnapshotWarning, type LoadedDatabase } from './database-loading.ts'
 
 /** `isMisplaced` is true if the logs seem to be in another directory. */
 export function incompleteDataError(
@@ -41,12 +41,17 @@ export function swapError(swap: string): StartupError {
   return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, EXIT_DATA_DIRECTORY)
 }
 
-export function mixtureError({ snapshotDirectory, logDirectory }: DataDirectories, seamZxid: number): StartupError {
+export function mixtureError({ snapshotDirectory, logDirectory }: DataDirectories, loaded: LoadedDatabase): StartupError {
+  const { files, seamZxid } = loaded
+  const later = Math.max(
+    files.findIndex(({ lastZxid }) => lastZxid > (seamZxid ?? 0)),
+    1,
+  )
   const where = [...new Set([snapshotDirectory, logDirectory])].join(' and ')
   return new StartupError(
-    `the files in ${where} belong to two histories: the transactions after ${hexText(seamZxid)} do not fit the data before them. Nothing was changed. ` +
+    `the files in ${where} belong to two histories: the transactions after ${hexText(seamZxid ?? 0)} in ${files[later]?.path ?? logDirectory} do not fit ${files[later - 1]?.path}. Nothing was changed. ` +
       'This happens when a backup is copied into the directory of a running server, or only one of two volumes is mounted or restored. ' +
-      `Check the mounts. Otherwise move ${where} away, keep the files, and put one whole backup in their place`,
+      `Check the mounts. To keep the server's own data, move out the files that were copied in. Otherwise move ${where} away, keep the files, and put one whole backup in their place`,
     1,
   )
 }

@@ -1,9 +1,9 @@
 // An operator swaps, mounts and copies under a running standalone server, restarts it, and does what its messages say.
 
-import { SeededRandom } from '@tskeeper/core'
+import { DatabaseRestorer, SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { firstSnapshot } from '../../../cli/src/init/first-snapshot.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { configFromProperties } from '../../src/config/load-config.ts'
@@ -121,7 +121,7 @@ test.each(SEEDS.flatMap((seed) => [2 * seed, 2 * seed + 1]))(
   },
 )
 
-describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (_, operate) => {
+describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (name, operate) => {
   test.each(SEEDS)('nothing stops, no such file counts as damaged, and no start mixes histories (seed %i)', async (seed) => {
     const scene = await sceneOf(seed)
     const { random, site, source, directories } = scene
@@ -131,15 +131,16 @@ describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (_, oper
     }
 
     for (const directory of directories) operate(site.disk, directory, filesOf(source.disk, directory))
-    // A log of another history may have the name that the next log needs.
-    if (source.prefix === '') expect(await keepWriting(scene)).toBe(true)
+    // Without a transaction of its own, the server leaves the operator's first log its name, and exits at the next write.
+    if (source.prefix === '' || site.count > 0) expect(await keepWriting(scene)).toBe(true)
     else await site.pass(random.pick([0, 3000]))
     expect(site.server.ending).toBe('running')
     const killed = site.copy()
     await site.server.stop()
 
     const aside = ['/data', '/logs'].flatMap((base) => [...allContents(site.disk, `${base}/set-aside`).values()])
-    expect(aside.filter((path) => path.includes('-damaged'))).toEqual([])
+    // A file that is overwritten in place is the server's own, and the original still exists.
+    if (!name.endsWith('cp')) expect(aside.filter((path) => path.includes('-damaged'))).toEqual([])
     if (source.prefix === '') expect(await site.copy().outcome()).toBe(0)
     for (const stopped of [site, killed]) {
       const restarted = stopped.copy()
@@ -149,6 +150,14 @@ describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (_, oper
     }
   })
 })
+
+function entriesOf(log: Uint8Array): Uint8Array[] {
+  const view = new DataView(log.buffer, log.byteOffset)
+  const entries: Uint8Array[] = []
+  for (let at = 16; view.getInt32(at + 8) > 0; at += entries.at(-1)?.length ?? 0)
+    entries.push(log.subarray(at, at + view.getInt32(at + 8) + 13))
+  return entries
+}
 
 async function siteWith(count: number, settings: Settings = {}, disk = new MemoryDisk()): Promise<Site> {
   const site = await new Site(disk, { snapCount: 1000, ...settings }).start()
@@ -165,8 +174,75 @@ test('a backup that is copied into the emptied directory is refused, also after 
   await site.pass(4000)
   copyFiles(site.disk, DATA, filesOf(backup.disk, DATA))
 
-  expect(await site.copy().refusal()).toMatch(/belong to two histories: the transactions after 0x4 do not fit/)
+  expect(await site.copy().refusal()).toMatch(
+    /two histories: the transactions after 0x4 in \S+log\.1 do not fit \S+snapshot\.4\./,
+  )
   expect(await site.copy({ 'digest.enabled': 'false' }).refusal()).toBeNull()
+  const withoutCopies = site.copy()
+  for (const name of backup.disk.list(DATA)) withoutCopies.disk.damage(`${DATA}/${name}`, null)
+  expect(await withoutCopies.outcome()).toBe(0)
+
+  // Without a record, the files may be Apache's. They also start after a kill.
+  site.disk.damage(`${DATA}/diskRecord`, null)
+  const accepted = site.copy()
+  let killed: Site | null = null
+  accepted.disk.onChange = (operation, path) => {
+    if (operation === 'datasync' && path.endsWith('diskRecord')) killed ??= accepted.copy()
+  }
+  await accepted.start()
+  expect(await (killed as Site | null)?.refusal()).toBeNull()
+})
+
+test('digests that go wrong in the middle of a log refuse no start', async () => {
+  const [site, other] = [await siteWith(5), await siteWith(2)]
+  Object.assign(other, { prefix: 'later', count: 0 }).write(9)
+  for (const each of [site, other]) await each.server.stop()
+  const [own, others] = [site, other].map(({ disk }) => entriesOf(disk.readFile(`${DATA}/log.1`)))
+  const log = site.disk.readFile(`${DATA}/log.1`)
+  site.disk.damage(`${DATA}/log.1`, Buffer.concat([log.subarray(0, 16), ...(own ?? []), ...(others?.slice(own?.length) ?? [])]))
+
+  expect(await site.refusal()).toBeNull()
+  expect(site.server.logger.text('warn')).toContain('digest mismatch')
+})
+
+test.each(['/other', '/orphan'])(
+  'a start that has deleted an orphaned node is no second history, if a client creates %s',
+  async (path) => {
+    const site = await siteWith(1)
+    site.server.connect().send(createRequest(1, '/orphan', null, 1))
+    await site.pass(250)
+    await site.server.stop()
+    const sessions = vi.spyOn(DatabaseRestorer.prototype, 'restoreSession')
+    // The second start writes a snapshot. Later ones lack its sessions, as after a fault of Apache's server.
+    await (await site.start()).pass(1000)
+    await site.server.stop()
+    sessions.mockImplementation(() => {})
+    onTestFinished(() => sessions.mockRestore())
+    await site.start()
+    expect(site.server.logger.text('warn')).toContain('Removing 1 ephemeral nodes')
+    site.server.connect().send(createRequest(1, path, null, 1))
+    site.write(2)
+    await site.server.stop()
+
+    expect(await site.outcome()).toBe(0)
+  },
+)
+
+test('a file that has a name which the server needs is set aside, and stops nothing', async () => {
+  const [site, other] = [await siteWith(5), await siteWith(7)]
+  const foreign = new Map([
+    ['snapshot.6', Uint8Array.of(1, 2, 3)],
+    ['log.7', other.disk.readFile(`${DATA}/log.1`)],
+  ])
+  emptyDirectory(site.disk, DATA)
+  copyFiles(site.disk, DATA, foreign)
+
+  await site.pass(3000)
+  site.write(1)
+
+  const kept = allContents(site.disk, '/data/set-aside')
+  for (const [name, bytes] of foreign) expect(kept.get(bytes.join())).toMatch(new RegExp(`-swapped(-\\d)?/version-2/${name}`))
+  expect(await site.copy().outcome()).toBe(0)
 })
 
 test('a server without room for its tree acknowledges no write, deletes nothing, and saves the tree when there is room', async () => {
@@ -186,6 +262,11 @@ test('a server without room for its tree acknowledges no write, deletes nothing,
   const folder = /, in (\S+), where no start loads it/.exec(String(site.server.ending))?.[1] ?? ''
   expect(await site.copy({ dataDir: folder }).outcome()).toBe(0)
   expect(filesOf(site.disk, DATA)).toEqual(filesOf(other.disk, DATA))
+
+  site.disk.capacityBytes = site.disk.usedBytes()
+  await site.refusal()
+  site.tryToWrite(1000)
+  expect(site.disk.list('/data/set-aside').map((name) => `/data/set-aside/${name}`)).toEqual([folder])
 })
 
 test('after the logs were replaced by their copy, the refusal names the saved tree', async () => {
@@ -227,10 +308,12 @@ test('a server whose log fails after its files were deleted saves its tree', asy
 test('a server without transactions keeps the first snapshot that an operator has put in', async () => {
   const site = await new Site().start()
   copyFiles(site.disk, DATA, new Map([['snapshot.0', firstSnapshot()]]))
+  await site.pass(1250)
+  site.server.connect()
   await site.pass(3000)
   await site.server.stop()
 
-  expect(site.disk.readFile(`${DATA}/snapshot.0`)).toEqual(firstSnapshot())
+  expect([...filesOf(site.disk, DATA)].filter(([name]) => name.startsWith('snapshot'))).toEqual([['snapshot.0', firstSnapshot()]])
 })
 
 describe('with all logs but no snapshot', () => {

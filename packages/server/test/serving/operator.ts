@@ -40,9 +40,11 @@ export const copyFiles: Operation = (disk, directory, files) => {
 /** A mount or a rename. The server's open files stay usable. */
 export const swapDirectory: Operation = (disk, directory, files) => {
   emptyDirectory(disk, directory)
-  disk.asOtherProcess(() => disk.remove(directory))
-  disk.makeDirectory(directory)
-  disk.syncDirectory(directory.replace(/\/[^/]+$/, ''))
+  disk.asOtherProcess(() => {
+    disk.remove(directory)
+    disk.makeDirectory(directory)
+    disk.syncDirectory(directory.replace(/\/[^/]+$/, ''))
+  })
   copyFiles(disk, directory, files)
 }
 
@@ -52,6 +54,10 @@ export const FILE_CHANGES: Readonly<Record<string, Operation>> = {
   'it is emptied, and the files are copied in'(disk, directory, files) {
     emptyDirectory(disk, directory)
     copyFiles(disk, directory, files)
+  },
+  'the files are copied into its own, as by cp'(disk, directory, files) {
+    copyFiles(disk, directory, new Map([...files].filter(([name]) => !disk.exists(`${directory}/${name}`))))
+    for (const [name, bytes] of files) disk.damage(`${directory}/${name}`, bytes)
   },
   'missing snapshots and logs are copied in'(disk, directory, files) {
     const isMissing = (name: string): boolean => /^(log|snapshot)\./.test(name) && !disk.exists(`${directory}/${name}`)

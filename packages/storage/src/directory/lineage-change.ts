@@ -310,7 +310,7 @@ function readPlan(disk: Disk, path: string): Plan | null {
 }
 
 /** Removes folders without data. A crash before the plan was written leaves such a folder. */
-function removeUnusedFolders({ disk, directories }: HistoryStore): void {
+export function removeUnusedFolders({ disk, directories }: HistoryStore): void {
   for (const history of listSetAside(disk, directories)) {
     if (holdsLineage(disk, history)) continue
     const { files, directories: emptied } = contentsOf(disk, history)

@@ -1,11 +1,12 @@
 // Deletes set-aside folders: when their retention period ends (if purging is on), and earlier if the disk is full, because
-// accepting writes matters more than keeping them.
+// accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
 
 import { DiskError } from '../disk/disk.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
 import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
 import { contentsOf, holdsLineage, listSetAside, type SetAsideLineage } from './set-aside-folder.ts'
+import { SAVED, SWAPPED } from './set-aside-text.ts'
 
 /** The default retention period. */
 export const SET_ASIDE_RETAIN_DAYS = 30
@@ -57,7 +58,7 @@ export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
  */
 export function makeRoom(store: HistoryStore, base: string): boolean {
   const { disk, logger } = store
-  for (const history of removable(store)) {
+  for (const history of expendable(store)) {
     const { files, directories } = contentsOf(disk, history)
     const freedBytes = files.filter((path) => path.startsWith(`${base}/`)).reduce((sum, path) => sum + disk.size(path), 0)
     if (freedBytes === 0) continue
@@ -79,10 +80,14 @@ export function makeRoom(store: HistoryStore, base: string): boolean {
 /** The most bytes that `makeRoom` can free. */
 export function removableBytes(store: HistoryStore, base: string): number {
   const { disk } = store
-  return removable(store)
+  return expendable(store)
     .flatMap((history) => contentsOf(disk, history).files)
     .filter((path) => path.startsWith(`${base}/`))
     .reduce((sum, path) => sum + disk.size(path), 0)
+}
+
+function expendable(store: HistoryStore): SetAsideLineage[] {
+  return removable(store).filter(({ name }) => ![SAVED, SWAPPED].some((word) => name.includes(`-${word}`)))
 }
 
 /** The folders that may be removed, oldest first. Excludes the target of a change in progress. */

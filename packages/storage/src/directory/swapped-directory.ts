@@ -5,11 +5,11 @@ import { hexText } from '@tskeeper/protocol/basics'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import { DiskError } from '../disk/disk.ts'
-import { directoryOf, filesIn, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
+import { directoryOf, filesIn, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
 import { ANY_ENTRY_LENGTH } from '../log/log-cursor.ts'
 import { noRoomError, roomText } from '../snapshot/snapshot-room.ts'
 import { VERSION_DIRECTORY } from './data-directories.ts'
-import { type HistoryStore, setFilesAside, storedLineage } from './lineage-change.ts'
+import { type HistoryStore, removeUnusedFolders, setFilesAside } from './lineage-change.ts'
 import { isDamage } from './recovery.ts'
 import { listSetAside, logsIn, NOTE, newFolderName, SET_ASIDE, snapshotsIn } from './set-aside-folder.ts'
 import { noteOf, SAVED, SWAPPED } from './set-aside-text.ts'
@@ -20,11 +20,23 @@ export function swapText(foreign: readonly string[]): string {
 }
 
 /** Moves all files out of the foreign directories. Their epochs and record must go too, because they are as old as their data. */
-export function setForeignFilesAside(store: HistoryStore, foreign: readonly string[]): void {
-  const { disk, directories } = store
-  const stored = storedLineage(store)
-  const snapshots = foreign.includes(directories.snapshotDirectory) ? stored.snapshots : []
-  const logs = foreign.includes(directories.logDirectory) ? stored.logs : []
+export function setForeignFilesAside(store: HistoryStore, all: readonly string[]): void {
+  const { disk, directories, clock, logger } = store
+  const foreign = all.filter((directory) => disk.isWritable(directory))
+  // A copy that root has made can still be renamed.
+  for (const directory of all.filter((each) => !foreign.includes(each))) {
+    const path = `${directory}.${SWAPPED}`
+    const free = disk.exists(path) ? `${path}-${clock.nowMs()}` : path
+    disk.rename(directory, free)
+    logger.warn(`Renamed ${directory} to ${free}, because it is not writable. To restore it, run "bin/tskeeper restore ${free}"`)
+  }
+  if (foreign.length === 0) return
+  // An earlier attempt may have run out of room.
+  removeUnusedFolders(store)
+  const filesOf = (directory: string, prefix: string): StoredFile[] =>
+    foreign.includes(directory) ? listStoredFiles(disk, directory, prefix) : []
+  const snapshots = filesOf(directories.snapshotDirectory, SNAPSHOT_PREFIX)
+  const logs = filesOf(directories.logDirectory, LOG_PREFIX)
   const lastZxid = Math.max(snapshots.at(-1)?.zxid ?? 0, logs.length === 0 ? 0 : endOfLogs(store))
   const text = `${swapText(foreign)}, and a member must not vote with an operator's copy. The files are unchanged`
   const folder = setFilesAside(store, { reason: { word: SWAPPED, text }, lastZxid, snapshots, logs })

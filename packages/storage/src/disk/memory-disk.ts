@@ -76,12 +76,12 @@ export class MemoryDisk implements Disk {
     inode.makeDurable(this.sequence)
   }
 
-  /** Runs `change` as another process would, which no guard stops. */
+  /** Runs `change` as another process would, without the guards and `onChange`. */
   asOtherProcess(change: () => void): void {
-    const { guards } = this
-    this.guards = new DirectoryGuards()
+    const { guards, onChange } = this
+    Object.assign(this, { guards: new DirectoryGuards(), onChange: () => {} })
     change()
-    this.guards = guards
+    Object.assign(this, { guards, onChange })
   }
 
   /** Completes all pending asynchronous syncs in order, including those that their callbacks start. */

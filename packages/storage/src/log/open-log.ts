@@ -10,7 +10,7 @@
 
 import { assert } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
-import type { Disk, DiskFile } from '../disk/disk.ts'
+import { type Disk, DiskError, type DiskFile } from '../disk/disk.ts'
 import { LOG_HEADER_SIZE } from './log-cursor.ts'
 
 /**
@@ -24,6 +24,10 @@ const ZEROS_AHEAD_MIN_BYTES = 64 * 1024
 
 /** How close to the end of the file the entries may come before it is grown. */
 const GROWTH_MARGIN_BYTES = 4096
+
+/** The number of places that `isOverwritten` compares, and their length, which covers a digest and an entry's trailer. */
+const SAMPLES_MAX = 16
+const SAMPLE_BYTES = 16
 
 export class OpenLog {
   /**
@@ -45,6 +49,10 @@ export class OpenLog {
   private zeroedTo: number = LOG_HEADER_SIZE
   /** The size of the first chunk of zeros. */
   private readonly firstZeroBytes: number
+
+  /** The last bytes of the batch before the last call of `isOverwritten`, and of the first batches since. */
+  private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
+  private readonly sampleEnds: number[] = []
 
   /** Creates the file and writes its header. `draw` is a random number from 0 to 1 that shortens the first chunk of zeros. */
   constructor(disk: Disk, path: string, growthBytes: number, draw: number) {
@@ -83,6 +91,32 @@ export class OpenLog {
     this.file.write(bytes, 0, length, this.position)
     this.position += length
     this.writeZerosAhead(length)
+    // The last slot always has the latest batch.
+    const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
+    this.sampleEnds[slot] = this.position
+    for (let at = 0; at < SAMPLE_BYTES; at++) this.samples[slot * SAMPLE_BYTES + at] = bytes[length - SAMPLE_BYTES + at] ?? 0
+  }
+
+  /**
+   * Whether recent entries are gone from the file. `cp` puts an older copy into the same inode, and with preallocation it has the same
+   * length, so only the content shows that.
+   */
+  isOverwritten(): boolean {
+    const { samples, sampleEnds } = this
+    const found = new Uint8Array(SAMPLE_BYTES)
+    const differs = (end: number, slot: number): boolean =>
+      this.file.read(found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES) < SAMPLE_BYTES ||
+      found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])
+    try {
+      if (sampleEnds.some(differs)) return true
+    } catch (error) {
+      // The check of all content reports a disk that cannot read.
+      if (!(error instanceof DiskError)) throw error
+    }
+    const latest = Math.max(sampleEnds.length - 1, 0)
+    samples.copyWithin(0, latest * SAMPLE_BYTES)
+    sampleEnds.splice(0, latest)
+    return false
   }
 
   /**

@@ -149,6 +149,11 @@ export class TxnLog {
     return true
   }
 
+  /** The path of the open file if another program has overwritten its entries since the last call, and otherwise null. */
+  overwrittenPath(): string | null {
+    return this.file?.isOverwritten() === true ? this.file.path : null
+  }
+
   /** Whether a sync is in progress. Always false after a failure. */
   get isSyncing(): boolean {
     return this.syncs.length > 0 && this.failure === null
@@ -213,8 +218,8 @@ export class TxnLog {
     const { disk, directory, preallocationBytes, isSyncForced, random, watcher } = this.options
     const name = logName(zxid)
     const path = `${directory}/${name}`
-    if (disk.exists(path)) checkReplaceable(disk, path)
     watcher?.begun(zxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
+    if (disk.exists(path)) checkReplaceable(disk, path)
     const file = new OpenLog(disk, `${directory}/${unfinishedName(name)}`, preallocationBytes, random.next())
     file.nameDue = name
     if (!isSyncForced) this.giveName(file, name)
