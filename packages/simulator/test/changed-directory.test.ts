@@ -221,7 +221,7 @@ test.each([false, true])('members without a snapshot keep their logs, unless it 
     const { disk } = trio.node(id).disk
     trio.node(id).killProcess()
     for (const path of pathsOn(disk, /^snapshot/)) disk.damage(path, null)
-    trio.node(id).putFile('/data', '/data/initialize', '')
+    disk.asOtherProcess(() => disk.writeFile('/data/initialize', new Uint8Array(0)))
   }
 
   await start(trio, ...ids)
