@@ -167,7 +167,7 @@ async function siteWith(count: number, settings: Settings = {}, disk = new Memor
 }
 
 test('a backup that is copied into the emptied directory is refused, also after a kill', async () => {
-  const [site, backup] = [await siteWith(3), await Object.assign(await siteWith(0), { prefix: 'other' })]
+  const [site, backup] = [await siteWith(3), Object.assign(await siteWith(0), { prefix: 'other' })]
   backup.write(30)
   await backup.server.stop()
   emptyDirectory(site.disk, DATA)

@@ -257,8 +257,9 @@ class NodeDiskFile implements DiskFile {
   }
 
   prefetch(position: number, length: number, done: () => void): void {
+    const { descriptor } = this
     const pending = this.beginOperation('read')
-    read(this.descriptor, Buffer.allocUnsafe(length), 0, length, position, () => {
+    read(descriptor, Buffer.allocUnsafe(length), 0, length, position, () => {
       this.endOperation(pending)
       done()
     })
