@@ -8,6 +8,7 @@ export function summaryOf(outcome: Outcome): string {
     failure === null ? 'passed' : failure instanceof Violation ? `VIOLATION: ${failure.message}` : `FAILS: ${failure.stack}`
   return (
     `seed ${scenario.seed} ${verdict}\n` +
+    outcome.knownLimits.map((limit) => `  known limit: ${limit}\n`).join('') +
     (scenario.features === undefined ? '' : `  features: ${scenario.features.join(',')}\n`) +
     `  ${scenario.voterCount} voters, ${scenario.observerCount} observers, ${scenario.clients.length} clients, ${scenario.faults.length} faults; ` +
     `${virtualMs.toFixed(0)} virtual ms, ${eventCount} events, ${epochCount} epochs, ${committedCount} transactions, ` +

@@ -14,7 +14,7 @@ import { ServiceWatch } from '../invariants/service-watch.ts'
 import { ToolWatch } from '../invariants/tool-watch.ts'
 import { Violation } from '../invariants/violation.ts'
 import { databaseOf, listenTo, listenToAudits, stopListening } from '../probe/observer.ts'
-import { hasOperation, type Scenario } from '../scenario/scenario.ts'
+import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import { Administrator } from '../workload/administrator.ts'
 import { scheduleBurst } from '../workload/burst-work.ts'
@@ -30,7 +30,15 @@ import { ELECTION_PORT, Ensemble } from './ensemble.ts'
 import { Faults } from './faults.ts'
 import { type ForeignDisks, foreignDisks } from './foreign-disks.ts'
 import { proveLiveness } from './liveness.ts'
-import { inflateWrites, shortenEpochs, shrinkLimits, shrinkRecentPages, shrinkWindow, slowSnapshots } from './small-limits.ts'
+import {
+  inflateWrites,
+  keepWritesInProgress,
+  shortenEpochs,
+  shrinkLimits,
+  shrinkRecentPages,
+  shrinkWindow,
+  slowSnapshots,
+} from './small-limits.ts'
 import { Transcript } from './transcript.ts'
 import { comparePastTrees, compareTrees } from './tree-checks.ts'
 
@@ -47,6 +55,8 @@ export interface Outcome {
   readonly scenario: Scenario
   /** The failure of the run; null for none. */
   readonly failure: Error | null
+  /** The documented limits of the guarantees that the run has met. They are no failure. */
+  readonly knownLimits: readonly string[]
   readonly hash: string
   readonly transcript: readonly string[]
   readonly virtualMs: number
@@ -89,6 +99,7 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const { seed, traits, settings = {} } = scenario
   const { hasSmallLimits = seed % 3 === 0 } = settings
   const restoreLimits = hasSmallLimits ? shrinkLimits(simulation.world, sliceIntervalOf(scenario)) : null
+  if (scenario.faults.some(isLastingDelay)) keepWritesInProgress(simulation.world)
   if (traits.counterMax !== null) shortenEpochs(simulation.world, traits.counterMax)
   const restorePages = traits.recentPageCount === null ? null : shrinkRecentPages()
   if (settings.snapshotPauseMs !== undefined)
@@ -103,6 +114,10 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   restorePages?.()
   restoreLimits?.()
   return simulation.outcome(failure)
+}
+
+function isLastingDelay({ kind, isLasting }: Fault): boolean {
+  return isLasting === true && (kind === 'lag' || kind.startsWith('slow-'))
 }
 
 /**
@@ -293,6 +308,7 @@ class Simulation {
     return {
       scenario: this.scenario,
       failure,
+      knownLimits: [...this.service.knownLimits],
       hash: `${this.transcript.hash}-${this.world.eventCount}`,
       transcript: this.transcript.lines ?? [],
       virtualMs: this.world.nowMs,
@@ -464,9 +480,14 @@ class Simulation {
     const { world, clients, scenario } = this
     if (scenario.idleMs === 0) return
     const before = clients.map((client) => client.sessionsBegun)
+    const { history, nodes } = this.invariants
+    const { lastEpoch } = history
+    const local = clients.filter(({ zk }) => scenario.traits.areSessionsLocal && !nodes.isAlive(zk.sessionId))
     await world.runUntil(world.nowMs + scenario.idleMs)
+    // A tiny epoch can run out at any time, and a change of leader ends local sessions.
+    const hasEpochRunOut = scenario.traits.counterMax !== null && history.lastEpoch > lastEpoch
     for (const [index, client] of clients.entries()) {
-      if (client.sessionsBegun === before[index]) continue
+      if (client.sessionsBegun === before[index] || (hasEpochRunOut && local.includes(client))) continue
       throw new Violation('sessions live with their clients', `${client.name} lost its session although nothing was wrong`)
     }
     this.promises.checkEnded()

@@ -33,6 +33,15 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
   return insteadOf(Replica, 'hasRoomForTwo', () => () => false)
 }
 
+/**
+ * Undoes the limit of three writes in progress. With it, a leader whose commits stay slow cannot keep up with the clients, and each new
+ * session expires before its first write.
+ */
+export function keepWritesInProgress(world: World): void {
+  const { loadMax, auditedLoadMax } = DEFAULT_LIMITS
+  world.limits = { ...world.limits, loadMax, auditedLoadMax }
+}
+
 /** Whether the race with this seed uses `shrinkChunks`. */
 export function hasSmallChunks(seed: number): boolean {
   return seed % 3 === 1

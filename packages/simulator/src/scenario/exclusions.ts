@@ -112,7 +112,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
     'a restore undoes writes whose effects these checks remember',
   ],
 
-  // Known faults of the servers. One more depends on a value instead of a feature: see `portBlock`.
+  // Known faults of the servers. Two more do not depend on features: see `portBlock`, and `hasWaitingWinner` of the service's check.
   [FOREIGN, ['lasting'], 'a foreign disk keeps winning if it reaches too few voters to be outvoted'],
   [['standalone', 'growth'], ['longer-timeouts'], "a standalone server returns to a session's first timeout when it restarts"],
   [['hierarchy'], ['lasting'], 'a healthy quorum keeps electing a voter that cannot reach a quorum itself'],

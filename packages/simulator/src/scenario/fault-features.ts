@@ -173,9 +173,7 @@ export const ENDINGS: Features = {
     (d) => {
       const mayLast = ({ kind }: Fault): boolean =>
         // An oracle lets a server continue alone only while the other is missing. A server with an unusable port still votes.
-        !(kind.endsWith('-port') && d.settings.favouredServer !== undefined) &&
-        // With three writes at a time, a slow leader cannot keep up with the clients, and new sessions time out.
-        !(kind.startsWith('slow-') && d.settings.hasSmallLimits)
+        !(kind.endsWith('-port') && d.settings.favouredServer !== undefined)
       for (const [index, one] of d.faults.entries())
         if (LASTING.test(one.kind) && d.chance(0.7) && mayLast(one)) d.faults[index] = { ...one, isLasting: true }
       d.scenario.calmMs = d.endMs + d.duration()

@@ -3,6 +3,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { WINNER_WAITS } from '../../src/invariants/service-watch.ts'
 import { simulate } from '../../src/run/simulation.ts'
 import type { Scenario } from '../../src/scenario/scenario.ts'
 import { PLAIN_TRAITS } from '../../src/scenario/traits.ts'
@@ -11,12 +12,32 @@ const SCENARIOS = new URL('golden/', import.meta.url)
 /** This limit only ends tests that hang. */
 const RUN_LIMIT_MS = 300_000
 
-test.each(readdirSync(SCENARIOS))(
+/** The scenario that breaks "a healthy quorum serves" in a way that the manual states. */
+const LIMITED = '8615380-winner-waits-although-the-leader-is-back.json'
+
+function stored(name: string): Scenario {
+  const scenario = JSON.parse(readFileSync(new URL(name, SCENARIOS), 'utf8')) as Scenario
+  // A file lacks the traits that are newer than it.
+  return { ...scenario, traits: { ...PLAIN_TRAITS, ...scenario.traits } }
+}
+
+test.each(readdirSync(SCENARIOS).filter((name) => name !== LIMITED))(
   'all invariants hold in the scenario %s',
   async (name) => {
-    const scenario = JSON.parse(readFileSync(new URL(name, SCENARIOS), 'utf8')) as Scenario
-    // A file lacks the traits that are newer than it.
-    expect((await simulate({ ...scenario, traits: { ...PLAIN_TRAITS, ...scenario.traits } })).failure).toBeNull()
+    const { failure, knownLimits } = await simulate(stored(name))
+    expect(failure).toBeNull()
+    expect(knownLimits).toEqual([])
+  },
+  RUN_LIMIT_MS,
+)
+
+test(
+  'a winner with a new disk among its voters still waits for over 5 s, and one with an ordinary disk does not',
+  async () => {
+    const scenario = stored(LIMITED)
+    expect(await simulate(scenario)).toMatchObject({ failure: null, knownLimits: [WINNER_WAITS] })
+    const faults = scenario.faults.map((fault) => (fault.kind === 'copied-disk' ? { ...fault, kind: 'kill' as const } : fault))
+    expect(await simulate({ ...scenario, faults })).toMatchObject({ failure: null, knownLimits: [] })
   },
   RUN_LIMIT_MS,
 )
