@@ -20,9 +20,13 @@ export function isSameList(one: Membership, other: Membership): boolean {
   return formatMembership(one) === formatMembership(other)
 }
 
-/** False if an operator has edited the list. A write that failed halfway may have left the committed list in the files. */
+/**
+ * False if an operator has edited the list. A write that failed halfway may have left the committed list in the files, or one that was
+ * committed before it. An edit keeps the version or drops it.
+ */
 export function isInForce({ inFiles, committed }: MembershipRecord, listed: Membership): boolean {
-  return isSameList(listed, inFiles) || isSameList(listed, committed)
+  const isBetween = inFiles.version < listed.version && listed.version < committed.version
+  return isBetween || isSameList(listed, inFiles) || isSameList(listed, committed)
 }
 
 export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): void {

@@ -97,7 +97,8 @@ export class MembershipStore {
     const { record, committed, next } = this
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
     const listed = this.listInFiles()
-    // After a failed sync, the files may show the committed list and still lose it.
+    // After a failed sync, the files may show a committed list and still lose it.
+    if (record !== null && listed !== null && isInForce(record, listed)) return record.inFiles
     return listed === null || isSameList(listed, committed) ? this.inFiles : listed
   }
 

@@ -282,6 +282,23 @@ test.each([true, false])(
   },
 )
 
+test('a list that a failed sync has left in the files is not taken for an edit at the next change', () => {
+  const { disk } = machine(`${MAIN}${MEMBERS}\n`)
+  const { store, retry } = storeOn(disk)
+  disk.onChange = (operation, path) => {
+    if (operation === 'rename' && path === `${PATH}.tmp`) disk.failNext({ operation: 'sync', code: 'EIO', pathPart: '/srv/conf' })
+  }
+  store.activated(verifier(CHANGED))
+  store.activated(verifier(`${MEMBERS}\nversion=100000009`))
+  expect([disk, disk.lookAfterCrash()].map((left) => membersOf(left).version)).toEqual([0x100000009, 0x100000009])
+  store.proposed(verifier(`${MEMBERS}\nversion=10000000a`))
+  store.activated(verifier(`${MEMBERS}\nversion=10000000a`))
+  expect([disk, disk.lookAfterCrash()].map((left) => membersOf(left).version)).toEqual([0x10000000a, 0x10000000a])
+  disk.onChange = () => {}
+  retry()
+  expect(disk.list('/data')).toEqual(['myid'])
+})
+
 test('a change that the data directory cannot store either is thrown', () => {
   const { disk, store } = unwritable()
   disk.failNext({ operation: 'write', code: 'EIO' })
