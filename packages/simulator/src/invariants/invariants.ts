@@ -4,6 +4,7 @@ import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import type { AuditLine, Backup, Probe, TransactionBytes } from '../probe/probe.ts'
+import { ReplayWatch } from '../run/replay-watch.ts'
 import type { Scenario, ServerEvent } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import type { World } from '../world/world.ts'
@@ -51,6 +52,7 @@ export class Invariants implements Probe {
   readonly history: ReplicatedHistory = new ReplicatedHistory()
   readonly nodes: NodeHistory = new NodeHistory()
   readonly keeper: KeeperModel = new KeeperModel(this.nodes.model)
+  readonly replays: ReplayWatch = new ReplayWatch(this.history, this.nodes.model)
   readonly connections: ClientConnections
   readonly disks: DiskLedger
   readonly damage: DamageWatch
@@ -173,6 +175,7 @@ export class Invariants implements Probe {
       if (!this.damage.hasDamagedMarker(server)) this.epochs.look(server, this.parts.diskOf(server))
       this.history.established(server, epoch, lastZxid)
       this.kept.reasons.serving(server, epoch)
+      this.replays.checkServer(server)
       // The new leader's initial history is committed now.
       if (this.history.lastCommitted > 0) this.checkQuorum(server, this.history.lastCommitted)
     })
@@ -180,7 +183,10 @@ export class Invariants implements Probe {
 
   beganAlone(server: string, lastZxid: number): void {
     this.parts.note(server, `stands alone, from ${hexText(lastZxid)} on`)
-    this.check(() => this.history.beganAlone(server, lastZxid))
+    this.check(() => {
+      this.history.beganAlone(server, lastZxid)
+      this.replays.checkServer(server)
+    })
   }
 
   restored(server: string, before: number, backup: Backup): void {
@@ -284,6 +290,7 @@ export class Invariants implements Probe {
     this.onEvent('serving', server)
     this.disks.unproven.delete(server)
     this.readable.serving(server, epoch)
+    this.check(() => this.replays.checkServer(server))
     this.kept.reasons.serving(server, epoch)
   }
 
@@ -329,7 +336,8 @@ export class Invariants implements Probe {
     )
   }
 
-  private check(what: () => void): void {
+  /** Ends the run if `what` throws. */
+  check(what: () => void): void {
     try {
       what()
     } catch (error) {

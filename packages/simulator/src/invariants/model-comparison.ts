@@ -107,7 +107,7 @@ function dueContent(model: TreeModel, { sessionId, zxid }: AnsweredRead, op: num
   return op === Op.getChildren2 ? { names: names.sort(), stat } : { names: names.sort() }
 }
 
-function usageOf(model: TreeModel, path: string, zxid: number): string {
+export function usageOf(model: TreeModel, path: string, zxid: number): string {
   const nodes = [path, ...model.descendants(path, zxid)].flatMap((one) => model.at(one, zxid) ?? [])
   return `count=${nodes.length},bytes=${nodes.reduce((sum, { data }) => sum + data.length, 0)}`
 }
@@ -120,7 +120,7 @@ export function checkBackup(history: TreeModel, database: Database, zxid: number
     compare('backups are exact', () => `the backup of ${hexText(zxid)} has ${path} as`, nodeOf(database, path), model.at(path))
 }
 
-function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {
+export function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {
   const node = tree.findPath(path)
   if (node === 0) return null
   const stat = new ByteWriter()

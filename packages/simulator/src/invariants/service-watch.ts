@@ -39,6 +39,7 @@ const VISIBLE_FAULTS: ReadonlySet<Fault['kind']> = new Set([
   'blocked-port',
   'forgotten-links',
   'no-name-server',
+  'failing-config',
 ] as const)
 
 export class ServiceWatch {

@@ -3,7 +3,9 @@
 
 import { BROADCAST } from './broadcast.ts'
 import { CLIENTS } from './clients.ts'
+import { CONFIG_FILES } from './config-files.ts'
 import { DAMAGE } from './damage.ts'
+import { DELIVERY } from './delivery.ts'
 import { DISASTERS } from './disasters.ts'
 import { DISCOVERY } from './discovery.ts'
 import { ELECTIONS } from './elections.ts'
@@ -14,6 +16,7 @@ import { LEASES } from './leases.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
 import { RECIPES } from './recipes.ts'
+import { REPLAY } from './replay.ts'
 import { RETRIES } from './retries.ts'
 import { ROAMING } from './roaming.ts'
 import { SILENCE } from './silence.ts'
@@ -48,4 +51,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...ROAMING,
   ...TOOLS,
   ...LEASES,
+  ...REPLAY,
+  ...CONFIG_FILES,
+  ...DELIVERY,
 ]

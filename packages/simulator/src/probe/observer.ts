@@ -3,7 +3,7 @@
 
 import type { Database } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import { AuditLog, type ObservedReplica, type StateObserver } from '@tskeeper/server/internals'
+import { AuditLog, EnsembleMembership, type ObservedReplica, type StateObserver } from '@tskeeper/server/internals'
 import { Violation } from '../invariants/violation.ts'
 import type { World } from '../world/world.ts'
 import { insteadOf } from './instead-of.ts'
@@ -37,6 +37,32 @@ export function listenToAudits(): () => void {
         own.apply(this, args)
       },
   )
+}
+
+/**
+ * Calls `onTaken` whenever a member has changed its lists of members, and `onDropping` before it withdraws a proposal. Returns a function
+ * that undoes this.
+ */
+export function listenToMembers(
+  onTaken: (server: string, lists: EnsembleMembership) => void,
+  onDropping: (server: string) => void,
+): () => void {
+  const undos = ['keepProposed', 'dropProposed', 'change'].map((name) =>
+    insteadOf(
+      EnsembleMembership,
+      name,
+      (own) =>
+        function (this: EnsembleMembership, ...args: never[]): unknown {
+          if (name === 'dropProposed') report((_, server) => onDropping(server))
+          const result = own.apply(this, args)
+          report((_, server) => onTaken(server, this))
+          return result
+        },
+    ),
+  )
+  return () => {
+    for (const undo of undos) undo()
+  }
 }
 
 /** Discards all events until the next call of `listenTo`. */

@@ -2,10 +2,10 @@
 
 import type { ServiceWatch } from '../invariants/service-watch.ts'
 import { Violation } from '../invariants/violation.ts'
-import type { Fault, ServerEvent } from '../scenario/scenario.ts'
+import { CONFIG_STEPS, type Fault, type ServerEvent } from '../scenario/scenario.ts'
 import type { Administrator } from '../workload/administrator.ts'
 import type { Machine } from '../world/machine.ts'
-import type { ServerNode } from '../world/server-node.ts'
+import { CONFIG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
 import type { Backups } from './backups.ts'
@@ -123,8 +123,7 @@ export class Faults {
   /** Starts servers that have ended by themselves, for example because of a disk error. */
   restart(node: ServerNode): void {
     if (node.machine.isUp) return
-    // Only snapshots that may fail keep the reserve.
-    if (node.ending?.message.includes('the reserve for its log') === true)
+    if (node.ending !== null && SIDE_JOB_FAILURE.test(node.ending.message))
       this.parts.world.fail(new Violation('recovery', `${node.machine.name} exited for a side job: ${node.ending.message}`))
     this.parts.note(node.machine.name, node.ending === null ? 'starts' : `starts again; it ended with ${node.ending.message}`)
     this.parts.disks.beforeStart(node)
@@ -290,6 +289,8 @@ export class Faults {
           disk.clearFaults()
           this.restart(node)
         }
+      case 'failing-config':
+        return failConfig(node, fault)
       case 'unwritable': {
         const { incarnation } = node.machine
         // The operator corrects the rights before the next start.
@@ -410,6 +411,23 @@ export class Faults {
 /** The longest time of a sync on a healthy disk. */
 const SYNC_MAX_MS = 2
 const CONGESTION_STEP_MS = 5
+
+/** Only snapshots that may fail keep the reserve, and only `failing-config` gives this code. */
+const SIDE_JOB_FAILURE = /the reserve for its log|EROFS/
+
+function failConfig(node: ServerNode, { file, step }: Extract<Fault, { readonly kind: 'failing-config' }>): () => void {
+  let lastFile = ''
+  const listener = (operation: string, path: string): void => {
+    // An operator's writes succeed.
+    if (!path.startsWith(CONFIG_DIRECTORY) || node.machine.world.active === null) return
+    // The sync of the directory belongs to the file that has just changed.
+    if (path !== CONFIG_DIRECTORY) lastFile = path
+    if (operation !== step || !lastFile.includes(file)) return
+    node.disk.disk.failNext({ operation: CONFIG_STEPS[step], code: 'EROFS', pathPart: path, partialBytes: 20 })
+  }
+  node.changeListeners.add(listener)
+  return () => node.changeListeners.delete(listener)
+}
 
 function afflicts(fault: Fault, { id }: ServerNode): boolean {
   return 'server' in fault && fault.server === id

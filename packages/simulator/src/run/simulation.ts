@@ -9,11 +9,12 @@ import { limitMemory } from '../invariants/catch-up-memory.ts'
 import { ClientPromises } from '../invariants/client-promises.ts'
 import { Invariants } from '../invariants/invariants.ts'
 import { LockWatch } from '../invariants/lock-watch.ts'
+import { MemberLists } from '../invariants/member-lists.ts'
 import { QueueWatch } from '../invariants/queue-watch.ts'
 import { ServiceWatch } from '../invariants/service-watch.ts'
 import { ToolWatch } from '../invariants/tool-watch.ts'
 import { Violation } from '../invariants/violation.ts'
-import { databaseOf, listenTo, listenToAudits, stopListening } from '../probe/observer.ts'
+import { databaseOf, listenTo, listenToAudits, listenToMembers, stopListening } from '../probe/observer.ts'
 import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
 import { Administrator } from '../workload/administrator.ts'
@@ -50,6 +51,8 @@ const LOOK_INTERVAL_MS = 100
 const START_INTERVAL_MS = 20
 /** How long a foreign disk may keep its server out of the ensemble before the operator wipes it. */
 const FOREIGN_PATIENCE_MS = 3000
+/** A member tries every 10 s to write its configuration. */
+const REWRITE_LIMIT_MS = 11_000
 
 export interface Outcome {
   readonly scenario: Scenario
@@ -107,7 +110,9 @@ export async function simulate(scenario: Scenario, options: SimulationOptions = 
   const restoreWindow = settings.windowLength === undefined ? null : shrinkWindow(settings.windowLength)
   const restoreCost = settings.writeCost === undefined ? null : inflateWrites(settings.writeCost)
   const restoreAudits = settings.isAudited === true ? listenToAudits() : null
+  const restoreMembers = scenario.isReconfigEnabled ? simulation.watchMemberLists() : null
   const failure = await simulation.run(options)
+  restoreMembers?.()
   restoreAudits?.()
   restoreCost?.()
   restoreWindow?.()
@@ -145,6 +150,7 @@ class Simulation {
   private readonly disks: DiskSteps
   private readonly network: VirtualNetwork
   private readonly service: ServiceWatch
+  private readonly lists = new MemberLists()
   private calmSinceMs = 0
   private pastTreeCount = 0
 
@@ -261,10 +267,29 @@ class Simulation {
     if (scenario.settings?.areObserversUnlogged === true)
       invariants.isUnlogged = (server) => ensemble.named(server)?.isObserver === true
     for (const node of ensemble.nodes) {
-      node.onRemoving = (path) => invariants.removing(node.machine.name, path)
-      node.onStart = () => invariants.started(node.machine.name)
-      node.onSnapshot = () => this.faults.happened('snapshot', node.machine.name)
+      const { name } = node.machine
+      node.onStart = () => invariants.started(name)
+      node.changeListeners.add((operation, path) => {
+        if (operation === 'remove') invariants.removing(name, path)
+        else if (path.includes('/snapshot.')) this.faults.happened('snapshot', name)
+        if (operation === 'rename' && !invariants.disks.isForeign(name)) invariants.replays.publishing(name, node.disk.disk, path)
+      })
     }
+  }
+
+  /** Returns a function that ends this. */
+  watchMemberLists(): () => void {
+    const { ensemble, invariants, lists } = this
+    const check = (server: string, action: (node: ServerNode) => void): void => {
+      const node = ensemble.named(server)
+      if (node !== null) invariants.check(() => action(node))
+    }
+    for (const node of ensemble.nodes) node.changeListeners.add((_, path) => invariants.check(() => lists.changing(node, path)))
+    return listenToMembers(
+      (server, { committed, lastSeen }) =>
+        check(server, (node) => lists.took(node, { committed: committed.version, lastSeen: lastSeen.version })),
+      (server) => check(server, (node) => lists.dropping(node)),
+    )
   }
 
   private placeBurst(network: VirtualNetwork): void {
@@ -295,6 +320,7 @@ class Simulation {
   async run(options: SimulationOptions): Promise<Error | null> {
     try {
       await this.runPhases()
+      await this.invariants.replays.checkSnapshots(this.world.forkRandom(), hasOperation(this.scenario, 'churn') ? 80 : 3)
       if (options.isPastCompared === true) await this.comparePast()
       return null
     } catch (error) {
@@ -429,6 +455,17 @@ class Simulation {
     await this.settle(untilMs)
     this.checkNothingLost()
     await this.awaitWholeDisks()
+    await this.awaitConfigFiles()
+  }
+
+  private async awaitConfigFiles(): Promise<void> {
+    const { world, ensemble, lists } = this
+    const untilMs = world.nowMs + REWRITE_LIMIT_MS
+    for (const node of ensemble.nodes) {
+      if (lists.isBehind(node) && !(await world.runUntil(untilMs, () => !lists.isBehind(node))))
+        throw new Violation('recovery', `${node.machine.name} has not written its configuration within ${REWRITE_LIMIT_MS} ms`)
+      lists.checkNothingLost(node)
+    }
   }
 
   /** A server finds some damage only when it reads its files in the background. */
@@ -519,6 +556,7 @@ class Simulation {
       )
     }
     compareTrees(ensemble.nodes.map((node) => node.machine.name))
+    for (const { machine } of ensemble.nodes) invariants.replays.checkServer(machine.name)
   }
 
   private lastApplied(server: string): number {

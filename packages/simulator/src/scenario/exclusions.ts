@@ -8,10 +8,11 @@ import { SETTINGS } from './setting-features.ts'
 type Exclusion = readonly [kept: readonly string[], dropped: readonly string[], reason: string]
 
 const DISKS = Object.keys(DISK_CHANGES)
-const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'lasting']
+const FAULTS = [...Object.keys(SERVER_FAULTS), ...DISKS, 'roaming', 'torn-writes', 'churn', 'lasting']
 const STRICT = ['smooth-changes', 'stalls']
 const LOCKS = ['locks', 'leases', 'elections', 'queue']
 const READ_ONLY = ['read-only', 'read-only-reads', 'stranded']
+const RECONFIGURING = ['reconfigure', 'failing-config']
 const FOREIGN = ['foreign-disk', 'strayed-disk']
 
 function loadsBut(...names: string[]): string[] {
@@ -45,6 +46,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
       ...READ_ONLY,
       'mortals',
       'stale-member',
+      'pipelines',
       'cut-client',
       'failing-link',
       'local-sessions',
@@ -83,7 +85,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
       'hierarchy',
       'growth',
       'initialize',
-      'reconfigure',
+      ...RECONFIGURING,
       'local-sessions',
       'short-epochs',
       'idle-leader',
@@ -93,10 +95,10 @@ export const EXCLUSIONS: readonly Exclusion[] = [
     ],
     'these need an ensemble',
   ],
-  [['oracle'], ['five-voters', 'hierarchy', 'reconfigure', 'growth'], 'an oracle decides between exactly two voters'],
+  [['oracle'], ['five-voters', 'hierarchy', ...RECONFIGURING, 'growth'], 'an oracle decides between exactly two voters'],
   [['growth'], ['initialize', 'closed-roots'], 'the first server brings its data'],
   [['initialize'], ['closed-roots'], 'a server with a closed root has data already'],
-  [['reconfigure'], ['hierarchy'], 'a member that leaves and returns would belong to no group'],
+  [RECONFIGURING, ['hierarchy'], 'a member that leaves and returns would belong to no group'],
 
   // Documented limits of the guarantees.
   [['oracle'], DISKS, 'a server that has been alone has the only copy of its writes'],
@@ -108,7 +110,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   [['idle-leader'], ['lasting'], 'the leader may be the only member that can serve'],
   [
     ['restore'],
-    ['counting', 'queue', 'board', 'reaped', 'reaper', 'configuration'],
+    ['counting', 'queue', 'board', 'reaped', 'reaper', 'configuration', 'pipelines'],
     'a restore undoes writes whose effects these checks remember',
   ],
 
@@ -122,11 +124,12 @@ export const EXCLUSIONS: readonly Exclusion[] = [
   [['standalone'], ['restore'], 'only a leader reports its restores to the invariants'],
   [
     ['growth', 'forgotten-logs', 'outdated-logs'],
-    ['reconfigure'],
+    RECONFIGURING,
     'these steps cannot edit a configuration file that the server has rewritten',
   ],
   [FOREIGN, ['logs-apart', 'lost-logs', 'forgotten-logs', 'outdated-logs'], 'the other installations have no dataLogDir'],
-  [['acls'], ['reconfigure', 'closed-roots'], 'the runs have no super user, so these set skipACL'],
+  [['acls'], [...RECONFIGURING, 'closed-roots'], 'the runs have no super user, so these set skipACL'],
+  [['failing-config'], DISKS, 'the check of member lists cannot follow a list that moves or is lost with a data directory'],
   [['acls'], ['tree-watch'], 'the check of events expects that every node is readable'],
   [['keeper'], ['memory'], "the model of Keeper's writes cannot predict a refusal for lack of memory"],
   [

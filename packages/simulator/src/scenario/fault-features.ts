@@ -68,6 +68,7 @@ export const STRICT_FAULTS: Features = {
 
 export const SERVER_FAULTS: Features = {
   reconfigure: [0.16, reconfigurations],
+  'failing-config': [0.09, failingConfig],
   depose: fault(0.15, (d, when) => ({ ...when, kind: 'depose', way: d.pick(['kill', 'stop']) })),
   handovers: fault(0.08, (d, when) => d.some(1, 3, () => move(d, { ...when, atMs: when.atMs + d.below(d.pick([16, 200])) }))),
   blackout: fault(0.06, (_, when) => ({ ...when, kind: 'blackout' })),
@@ -219,6 +220,23 @@ function reconfigurations(d: Draft): void {
       else if (d.changeCount !== null || d.chance(0.3)) d.add(loss(d, where))
     }
     atMs += durationMs
+  }
+}
+
+/** Servers cannot write their configuration files at their first start, or around a step of a reconfiguration. Some restart soon after. */
+function failingConfig(d: Draft): void {
+  if (!d.scenario.isReconfigEnabled) reconfigurations(d)
+  const steps = d.faults.filter(({ kind }) => kind === 'reconfigure').flatMap(({ atMs, durationMs }) => [atMs, atMs + durationMs])
+  for (const server of d.servers) {
+    d.some(0, 2, () => {
+      const atMs = d.pick([0, d.pick(steps) - 1, d.pick(steps) + d.below(5)])
+      const endMs = d.pick(steps.filter((ms) => ms > atMs).concat(atMs + d.duration())) + d.pick([-1, d.below(6), 100])
+      const file = d.pick(['', 'zoo.cfg.tmp', 'zoo.cfg.tmp', '.dynamic.', '.next', '.bak'])
+      const step = d.pick(['create', 'write', 'datasync', 'rename', 'remove', 'syncDirectory', 'syncDirectory'])
+      d.add({ kind: 'failing-config', atMs, durationMs: endMs - atMs, server, file, step })
+      const when = { atMs: Math.max(d.firstMs, endMs - 50 + d.below(200)), durationMs: 20 }
+      if (d.chance(0.25)) d.add({ ...when, kind: d.pick(['kill', 'crash']), server })
+    })
   }
 }
 

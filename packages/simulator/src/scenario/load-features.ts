@@ -51,6 +51,8 @@ export const LOADS: Features = {
     isReaperQuick: true,
   }),
   idlers: [0.2, (d) => d.clients.push(...d.some(2, 4, (): Operation[] => [{ waitMs: 300, kind: 'create-ephemeral' }]))],
+  churn: [0.1, churn],
+  pipelines: [0.1, pipelines],
   board: [0.1, board],
   keeper: [0.04, keeper],
   roaming: [0.06, roaming],
@@ -109,6 +111,30 @@ function lease(d: Draft, waitMs: number): Operation {
   const [way, omitted] = [d.pick(LEASE_WAYS), d.below(LEASE_KEYS.length + 1)]
   const keys = way === 'multi' ? LEASE_KEYS.filter((one) => one !== omitted) : [d.below(2)]
   return { waitMs, kind: 'lease', way, keys, holdMs: holdTime(d) }
+}
+
+/** Snapshots follow each other, and each overlaps many changes of the same nodes. Some servers restart from one, or get their leader's. */
+function churn(d: Draft): void {
+  const { scenario, settings } = d
+  scenario.snapCount = Math.min(scenario.snapCount, d.pick([6, 20]))
+  settings.snapshotPauseMs ??= d.pick([3, 8, 20])
+  settings.keepsSlowSlices = true
+  const times = d.some(2, 2, () => d.moment())
+  const series = (waitMs: number): Operation => ({ waitMs, kind: 'churn', choice: d.below(2 ** 30), count: 20 + d.below(25) })
+  d.clients.push(...d.some(1, 2, () => times.map(series)))
+  for (const atMs of times.slice(d.below(3)))
+    d.add({ kind: d.pick(['kill', 'crash']), atMs: atMs + d.below(300), durationMs: 20 + d.below(100), server: d.server() })
+}
+
+/** A client makes many calls at once. Its connection often breaks under them, and now and then it stays away until they give up. */
+function pipelines(d: Draft): void {
+  const client = d.clients.length
+  const times = d.workTimes(15)
+  d.clients.push(times.map((waitMs) => ({ waitMs, kind: 'pipeline', choice: d.below(2 ** 30) })))
+  d.add(...d.some(1, 4, (): Fault => ({ kind: 'reset-client', client, atMs: d.pick(times) + d.below(6), durationMs: 0 })))
+  const { sessionTimeoutMs } = d.traits
+  if (d.chance(0.4) && sessionTimeoutMs <= 3000)
+    d.add({ kind: 'mute-client', client, atMs: d.pick(times), durationMs: 1.5 * sessionTimeoutMs })
 }
 
 /** One client posts protected nodes, and another one deletes them at once, perhaps with their parent. */

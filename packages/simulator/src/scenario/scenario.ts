@@ -9,7 +9,7 @@ export const SHARED_KEYS = 3
 
 /**
  * A server sends a vote, promises an epoch, acknowledges NEWLEADER, gets a quorum, begins to serve, is asked to resume a session,
- * writes a snapshot, or proposes a transaction.
+ * moves or changes a stored snapshot, or proposes a transaction.
  */
 export const SERVER_EVENTS = [
   'vote',
@@ -48,6 +48,16 @@ export function endOf({ atMs, durationMs, aim }: Fault): number {
 }
 
 export const HARM_WAYS = ['deleted', 'emptied', 'cut', 'flipped', 'zeroed'] as const
+
+/** The steps in which a server replaces or removes a file, each with the operation of the disk that can fail in it. */
+export const CONFIG_STEPS = {
+  create: 'open',
+  write: 'write',
+  datasync: 'sync',
+  rename: 'rename',
+  remove: 'remove',
+  syncDirectory: 'sync',
+} as const
 
 /** Damage to one file of a kind, or to all. `choice` is the seed for the file and the place. */
 export interface Harm {
@@ -111,6 +121,13 @@ export type Fault = Timing &
     | { readonly kind: 'clock-jump'; readonly server: number; readonly jumpMs: number }
     | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number }
     | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
+    /** This step fails each time, for the configuration files whose names contain `file`. */
+    | {
+        readonly kind: 'failing-config'
+        readonly server: number
+        readonly file: string
+        readonly step: keyof typeof CONFIG_STEPS
+      }
     | { readonly kind: 'full-disk'; readonly server: number; readonly spareBytes: number }
     /** The running server finds that it may not write to its directories, which delays a repair. */
     | { readonly kind: 'unwritable'; readonly server: number }
@@ -229,6 +246,9 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'tree-read'; readonly choice: number; readonly read: TreeRead; readonly isWatched: boolean }
   /** Requests with Keeper's extensions, or an ordinary write to the same nodes. `choice` is the seed for their details. */
   | { readonly kind: 'keeper-burst' | 'keeper-plain'; readonly choice: number }
+  /** `count` changes of a few shared paths, or many calls at once on a node of the client's own. `choice` is the seed for them. */
+  | { readonly kind: 'churn'; readonly choice: number; readonly count: number }
+  | { readonly kind: 'pipeline'; readonly choice: number }
   | RoamingStep
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
   | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }

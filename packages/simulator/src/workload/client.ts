@@ -8,12 +8,14 @@ import { Violation } from '../invariants/violation.ts'
 import { type Operation, type RoamingStep, SHARED_KEYS } from '../scenario/scenario.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'
 import { guard, tryGuarded } from './acl-work.ts'
+import { churn } from './churn-work.ts'
 import type { ClientParts } from './client-parts.ts'
 import { CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { KeeperWork } from './keeper-work.ts'
 import { holdLease } from './lease-work.ts'
+import { PipelineWork } from './pipeline-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
 import { RoamingWork } from './roaming-work.ts'
 import { TreeWork } from './tree-work.ts'
@@ -62,6 +64,7 @@ export class WorkloadClient {
   private readonly counting: CountingWork
   private readonly keeper: KeeperWork
   private readonly rawSessions: RoamingWork[] = []
+  private pipeline: PipelineWork | null = null
 
   constructor(parts: ClientParts, plan: readonly Operation[]) {
     this.parts = parts
@@ -120,6 +123,11 @@ export class WorkloadClient {
     } finally {
       this.pendingCount--
     }
+  }
+
+  /** Closes the session, and begins another. */
+  renew(): Promise<string> {
+    return this.close(this.session)
   }
 
   private next(index: number): void {
@@ -224,6 +232,12 @@ export class WorkloadClient {
         return this.close(session)
       case 'count':
         return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
+      case 'churn':
+        return churn(this, this.parts.nodes.model, operation.choice, operation.count)
+      case 'pipeline':
+        if (this.pipeline?.isClosed !== false)
+          this.pipeline = new PipelineWork(this.parts, this.newValue().slice(1), operation.choice % 2 === 0)
+        return this.pipeline.send(operation.choice)
       case 'keeper-burst':
         return this.keeper.burst(operation.choice)
       case 'keeper-plain':

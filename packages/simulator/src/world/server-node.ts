@@ -9,6 +9,7 @@ import {
   type RunningServer,
   type Runtime,
   type ServerConfig,
+  silentLogger,
   startServer,
 } from '@tskeeper/server'
 import type { ServerView } from '@tskeeper/server/internals'
@@ -22,7 +23,7 @@ import type { World } from './world.ts'
 /** The paths of the server's files on its disk. */
 export const DATA_DIRECTORY = '/data'
 export const LOG_DIRECTORY = '/logs'
-const CONFIG_DIRECTORY = '/conf'
+export const CONFIG_DIRECTORY = '/conf'
 const CONFIG_PATH = `${CONFIG_DIRECTORY}/zoo.cfg`
 export const CLIENT_PORT = 2181
 
@@ -60,10 +61,8 @@ export class ServerNode {
   /** The configuration names no other server yet. */
   isAlone = false
   onStart: () => void = () => {}
-  /** Called before the server removes a file. */
-  onRemoving: (path: string) => void = () => {}
-  /** Called before the server changes a snapshot's file. */
-  onSnapshot: () => void = () => {}
+  /** Called before each change of the disk. */
+  readonly changeListeners: Set<(operation: string, path: string) => void> = new Set()
   /** The `dataLogDir` of a server whose logs are apart; null if its configuration omits the setting. */
   logDirectory: string | null = LOG_DIRECTORY
   /** The number of changes of the disk until the power fails; -1 if it does not fail. */
@@ -131,7 +130,7 @@ export class ServerNode {
 
   /** Whether the server refused to start because it has left the ensemble and is missing from its own configuration. */
   get isOutsider(): boolean {
-    return this.options.hasConfigFile && /not in the peer list/.test(String(this.ending?.message))
+    return this.options.hasConfigFile && this.ending !== null && isOutsiderError(this.ending)
   }
 
   /**
@@ -202,6 +201,16 @@ export class ServerNode {
       )
   }
 
+  /** The configuration that a start would read from this disk. Throws if it would fail. */
+  readConfig(disk: MemoryDisk): ServerConfig {
+    return loadConfig(CONFIG_PATH, {
+      disk,
+      logger: silentLogger,
+      workingDirectory: '/',
+      properties: this.options.systemProperties,
+    })
+  }
+
   private async load(sources: Parameters<typeof loadConfig>[1]): Promise<ServerConfig> {
     return this.options.hasConfigFile ? loadConfig(CONFIG_PATH, sources) : configFromProperties(this.properties(), sources)
   }
@@ -250,8 +259,7 @@ export class ServerNode {
     const { active } = this.machine.world
     // The code of a process that died in this event may still run, but must not write.
     if (active !== null && !active.isAlive) throw new Error('the machine is off')
-    if (operation === 'remove') this.onRemoving(path)
-    else if (path.includes('/snapshot.')) this.onSnapshot()
+    for (const listener of this.changeListeners) listener(operation, path)
     if (this.changesToCrash < 0 || this.changesToCrash-- > 0) return
     this.onCrashInWrite()
     this.crash()
@@ -276,6 +284,10 @@ export class ServerNode {
     this.network.crashed(this.machine)
     this.server = null
   }
+}
+
+export function isOutsiderError({ message }: Error): boolean {
+  return message.includes('not in the peer list')
 }
 
 export function serverAddress(id: number): string {

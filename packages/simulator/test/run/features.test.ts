@@ -25,6 +25,8 @@ test.each([
   ['acls,logins', /guarded-set is admitted[\s\S]*guarded-get is refused/],
   ['outdated-logs', /looks for them in \/copied-logs/],
   ['damage', /has a damaged file[\s\S]*finds its disk incomplete[\s\S]*has healed/],
+  ['failing-config', /keeps them in \/data\/membership.json/],
+  ['pipelines', /pipeline of \d+ calls, of which [1-9]/],
   ['mortals', /Expiring session/],
 ])(
   'runs with the features %s pass, and reach %s',

@@ -1,0 +1,165 @@
+// Checks the order in which one of our clients hands results, rejections, watch events and changes of state to its program, and the
+// order in which its calls take effect. All calls concern one node, which only this client writes.
+
+import { isZooKeeperError, type Stat, type StateChange, type WatchEvent } from '@tskeeper/client'
+import { hexText } from '@tskeeper/protocol/basics'
+import { Violation } from './violation.ts'
+
+export interface Call {
+  /** The place in the order of the calls. A `set` writes this number. */
+  readonly number: number
+  readonly kind: 'get' | 'set' | 'setAcl'
+  /** It depends on a fence or a guard, whose failure rejects it ahead of its turn. */
+  readonly isChecked: boolean
+  /** The number of changes of state before the call; -1 without a connection. */
+  readonly period: number
+  /** A later `addAuth` waits for guards, but not for a connection, its question for outcomes, or the probe before its first fence. */
+  readonly mayGetLaterUsers: boolean
+}
+
+interface Result {
+  readonly stat: Stat
+  /** The `set` whose data a `get` shows. */
+  readonly writer?: number
+  /** The ACL that a `setAcl` has stored. */
+  readonly acl?: string
+}
+
+export class DeliveryOrder {
+  private readonly who: string
+  private readonly areWritesRetried: boolean
+  private readonly onViolation: (error: unknown) => void
+  private callCount = 0
+  private readonly unsettled = new Set<Call>()
+  /** The writes whose errors have said that they were not applied. */
+  private readonly unapplied = new Set<number>()
+  /** For each one-shot watch that has not fired, the mzxid that its read has shown; null before that. */
+  private readonly watches = new Map<Call, bigint | null>()
+  /** The place of each `addAuth` in the order of the calls, and that of the last `removeWatches`. */
+  private readonly users = new Map<string, number>()
+  private lastRemoval = 0
+  private state = 'connecting'
+  private period = 0
+  /** From the first linearizable read of a connection to the first result of one. */
+  private fence: 'unused' | 'probing' | 'known' = 'unused'
+  /** The mzxid of the last result, and the zxid of the last event on this connection. */
+  private resultZxid = 0n
+  private eventZxid = 0n
+
+  constructor(who: string, areWritesRetried: boolean, onViolation: (error: unknown) => void) {
+    this.who = who
+    this.areWritesRetried = areWritesRetried
+    this.onViolation = onViolation
+  }
+
+  begin(kind: Call['kind'], isChecked: boolean): Call {
+    const period = this.state === 'connected' ? this.period : -1
+    const mayGetLaterUsers = this.areWritesRetried || this.fence === 'probing'
+    const call = { number: ++this.callCount, kind, isChecked, period, mayGetLaterUsers }
+    this.unsettled.add(call)
+    if (isLinearizable(call) && this.fence === 'unused') this.fence = 'probing'
+    return call
+  }
+
+  removingWatches(): void {
+    this.lastRemoval = ++this.callCount
+  }
+
+  addingUser(user: string): void {
+    this.users.set(user, ++this.callCount)
+  }
+
+  /** Returns the callback for the one-shot watch of a read. */
+  watchOf(call: Call): (event: WatchEvent) => void {
+    this.watches.set(call, null)
+    return (event) => {
+      if (this.unsettled.has(call)) this.fail(`gets an event of the watch of ${nameOf(call)} before its result`)
+      if (!this.watches.delete(call)) this.fail(`gets a second event of the watch of ${nameOf(call)}`)
+      if (event.type === 'data-watch-removed' && this.lastRemoval < call.number)
+        this.fail(`loses the watch of ${nameOf(call)} to an earlier removeWatches`)
+      this.notified(event)
+    }
+  }
+
+  notified({ type, zxid }: WatchEvent): void {
+    if (type === 'changed' && zxid !== null && zxid > this.eventZxid) this.eventZxid = zxid
+  }
+
+  stateChanged({ state, previous }: StateChange): void {
+    if (previous !== this.state) this.fail(`learns that ${state} follows ${previous}, but its last state was ${this.state}`)
+    this.state = state
+    this.period++
+    // A read that has waited for the connection begins a probe, even if it is given up later.
+    if (state === 'connected') this.fence = [...this.unsettled].some(isLinearizable) ? 'probing' : 'unused'
+    // The next server may not have the change of an event yet.
+    this.eventZxid = 0n
+  }
+
+  succeeded(call: Call, { stat: { mzxid }, writer = 0, acl }: Result): void {
+    const name = nameOf(call)
+    this.settle(call, (earlier) => (earlier.kind === 'get') === (call.kind === 'get'))
+    if (this.state !== 'connected') this.fail(`gets the result of ${name} while it is ${this.state}`)
+    if (mzxid < this.resultZxid) this.fail(`gets ${hexText(mzxid)} from ${name} after a result with ${hexText(this.resultZxid)}`)
+    this.resultZxid = mzxid
+    if (isLinearizable(call)) this.fence = 'known'
+    if (writer > call.number && !this.mayBeRepeated(call)) this.fail(`reads the data of the later set ${writer} with ${name}`)
+    if (this.unapplied.has(writer)) this.fail(`reads the data of set ${writer}, whose error said that it was not applied`)
+    for (const [read, seen] of this.watches)
+      if (seen !== null && mzxid > seen) this.fail(`gets ${hexText(mzxid)} from ${name} before the event for ${nameOf(read)}`)
+    if (this.watches.has(call)) this.watches.set(call, mzxid)
+    if (acl !== undefined) this.checkUsers(call, acl)
+  }
+
+  /** The result has passed through the program's async functions. A cache would store it now, and keep it until the next event. */
+  used(call: Call, { mzxid }: Stat): void {
+    if (mzxid < this.eventZxid && (call.kind === 'get' || !this.mayBeRepeated(call)))
+      this.fail(`gets ${hexText(mzxid)} from ${nameOf(call)} after the event of ${hexText(this.eventZxid)}`)
+  }
+
+  failed(call: Call, error: unknown): void {
+    if (!isZooKeeperError(error)) return this.onViolation(error)
+    if (call.kind === 'set' && !error.mayHaveBeenApplied) this.unapplied.add(call.number)
+    if (error.code === 'CONNECTION_LOSS' && this.state === 'connected' && !this.areWritesRetried)
+      this.fail(`learns from ${nameOf(call)} that the connection is lost, before the change of state`)
+    if (call.isChecked || error.code === 'TIMEOUT' || error.code === 'ABORTED') this.unsettled.delete(call)
+    else this.settle(call, () => false)
+  }
+
+  closed(): void {
+    for (const call of this.unsettled) this.fail(`is closed before ${nameOf(call)} has settled`)
+  }
+
+  /** Calls settle in their order. If `retryWrites` has carried one to another connection, only the `isOrdered` ones precede it. */
+  private settle(call: Call, isOrdered: (earlier: Call) => boolean): void {
+    this.unsettled.delete(call)
+    for (const other of this.unsettled) {
+      if (other.number < call.number && (!this.mayBeRepeated(call) || isOrdered(other)))
+        this.fail(`gets the outcome of ${nameOf(call)} before that of ${nameOf(other)}`)
+    }
+  }
+
+  /** A write has the users that were added before it. A new connection begins with all of them. */
+  private checkUsers(call: Call, acl: string): void {
+    for (const [user, number] of this.users) {
+      const isIncluded = acl.includes(`digest:${user}:`)
+      if (number < call.number ? !isIncluded : isIncluded && call.period === this.period && !call.mayGetLaterUsers)
+        this.fail(`has made ${nameOf(call)} ${isIncluded ? 'with' : 'without'} the user of addAuth ${number}`)
+    }
+  }
+
+  private mayBeRepeated(call: Call): boolean {
+    return this.areWritesRetried && call.period !== this.period
+  }
+
+  private fail(what: string): void {
+    this.onViolation(new Violation('clients keep the order', `${this.who} ${what}`))
+  }
+}
+
+function isLinearizable({ kind, isChecked }: Call): boolean {
+  return kind === 'get' && isChecked
+}
+
+function nameOf({ kind, number }: Call): string {
+  return `${kind} ${number}`
+}

@@ -1,0 +1,95 @@
+// Checks the files in which a member keeps its committed and its proposed list of members. Before each change of those files, and after
+// each change of the lists, it reads them as a start would, both after a kill and after a power failure.
+
+import { counterOf, hexText } from '@tskeeper/protocol/basics'
+import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { CONFIG_DIRECTORY, DATA_DIRECTORY, isOutsiderError, type ServerNode } from '../world/server-node.ts'
+import { Violation } from './violation.ts'
+
+const INVARIANT = 'member lists are durable'
+/** A member keeps its lists here while it cannot write its configuration. */
+const RECORD_PATH = `${DATA_DIRECTORY}/membership.json`
+
+/** The versions of a member's two lists. Without a proposal they are equal. */
+export interface ListVersions {
+  readonly committed: number
+  readonly lastSeen: number
+}
+
+export class MemberLists {
+  /** The lists that the member of each disk has stored, and may have acted on. */
+  private readonly stored = new WeakMap<MemoryDisk, ListVersions>()
+  /** What a start reads, by the content of the files. Null for a server that has left, which refuses to start. */
+  private readonly readings = new Map<string, ListVersions | null>()
+
+  /** The member has taken these lists, so its files must have them. */
+  took(node: ServerNode, versions: ListVersions): void {
+    this.stored.set(node.disk.disk, withoutFirst(versions))
+    this.check(node, (read, due) => read === due)
+  }
+
+  /** The member is about to withdraw a proposal. */
+  dropping({ disk }: ServerNode): void {
+    const committed = this.stored.get(disk.disk)?.committed
+    if (committed !== undefined) this.stored.set(disk.disk, { committed, lastSeen: committed })
+  }
+
+  changing(node: ServerNode, path: string): void {
+    if (!path.startsWith(CONFIG_DIRECTORY) && !path.startsWith(RECORD_PATH)) return
+    // An operator's edit overrules the member.
+    if (node.machine.world.active === null) this.stored.delete(node.disk.disk)
+    else this.checkNothingLost(node)
+  }
+
+  checkNothingLost(node: ServerNode): void {
+    this.check(node, (read, due) => read >= due)
+  }
+
+  /** Whether the member has yet to move its lists from the data directory to its configuration. */
+  isBehind({ disk }: ServerNode): boolean {
+    return disk.disk.exists(RECORD_PATH)
+  }
+
+  private check(node: ServerNode, fits: (read: number, due: number) => boolean): void {
+    const { disk } = node.disk
+    const due = this.stored.get(disk)
+    if (due === undefined) return
+    for (const [mishap, left] of Object.entries({ 'a kill': disk, 'a power failure': disk.lookAfterCrash() })) {
+      const subject = `after ${mishap} now, ${node.machine.name}`
+      const read = this.read(subject, node, left)
+      if (read === null || (fits(read.committed, due.committed) && fits(read.lastSeen, due.lastSeen))) continue
+      throw new Violation(INVARIANT, `${subject} would start with ${shown(read)} instead of ${shown(due)}`)
+    }
+  }
+
+  private read(subject: string, node: ServerNode, disk: MemoryDisk): ListVersions | null {
+    const paths = [...disk.list(CONFIG_DIRECTORY).map((name) => `${CONFIG_DIRECTORY}/${name}`), RECORD_PATH]
+    const files = paths.filter((path) => disk.exists(path) && !path.endsWith('.tmp')).sort()
+    const key = [node.id, ...files.flatMap((path) => [path, Buffer.from(disk.readFile(path)).toString()])].join('\0')
+    if (!this.readings.has(key)) this.readings.set(key, readLists(subject, node, disk))
+    return this.readings.get(key) ?? null
+  }
+}
+
+function readLists(subject: string, node: ServerNode, disk: MemoryDisk): ListVersions | null {
+  try {
+    const { membership, lastSeenMembership } = node.readConfig(disk)
+    const committed = membership?.version ?? 0
+    return withoutFirst({ committed, lastSeen: lastSeenMembership?.version ?? committed })
+  } catch (error) {
+    if (!(error instanceof Error)) throw error
+    const reason = error.cause instanceof Error ? error.cause : error
+    if (isOutsiderError(reason)) return null
+    throw new Violation(INVARIANT, `${subject} could not start: ${reason.message}`)
+  }
+}
+
+/** The first leader only gives the configured list a version, the start of its epoch. A member may lose that one. */
+function withoutFirst({ committed, lastSeen }: ListVersions): ListVersions {
+  const changed = (version: number): number => (counterOf(version) === 0 ? 0 : version)
+  return { committed: changed(committed), lastSeen: changed(lastSeen) }
+}
+
+function shown({ committed, lastSeen }: ListVersions): string {
+  return `the list ${hexText(committed)} and ${lastSeen > committed ? `the proposal ${hexText(lastSeen)}` : 'no proposal'}`
+}

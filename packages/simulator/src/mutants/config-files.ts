@@ -1,0 +1,61 @@
+// Bugs in the files that hold the lists of members.
+
+import type { Membership, QuorumVerifier } from '@tskeeper/core'
+import { DynamicConfigFiles, MembershipStore } from '@tskeeper/server/internals'
+import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { type Mutant, mutant } from './mutant.ts'
+
+interface Store {
+  next: Membership | null
+  readonly files: DynamicConfigFiles
+  store(write: () => void): void
+}
+
+export const CONFIG_FILES: readonly Mutant[] = [
+  mutant(
+    'proposal-beside-old-main',
+    'after a failed first rewrite of zoo.cfg, a proposed list goes to a file that a start ignores',
+    MembershipStore,
+    'proposed',
+    () =>
+      function (this: Store, config: QuorumVerifier): void {
+        this.next = config.membership
+        this.store(() => this.files.proposed(config))
+      },
+  ),
+  mutant(
+    'failed-config-ends',
+    'a member exits if it cannot write its configuration',
+    MembershipStore,
+    'store',
+    () => (write: () => void) => write(),
+  ),
+  mutant('config-never-retried', 'a failed write of the configuration is not repeated', MembershipStore, 'retry', () => () => {}),
+  mutant(
+    'catch-up-drops-proposal',
+    'the repeated write of the configuration leaves out the proposed list',
+    MembershipStore,
+    'catchUp',
+    (own) =>
+      function (this: Store): void {
+        const { next } = this
+        this.next = null
+        try {
+          own.call(this)
+        } finally {
+          this.next = next
+        }
+      },
+  ),
+  mutant(
+    'config-written-in-place',
+    'a configuration file is emptied before it is written',
+    DynamicConfigFiles,
+    'write',
+    (own) =>
+      function (this: { readonly options: { readonly disk: MemoryDisk } }, ...call: [path: string]): void {
+        this.options.disk.writeFile(call[0], new Uint8Array(0))
+        own.apply(this, call)
+      },
+  ),
+]

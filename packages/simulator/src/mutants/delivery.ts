@@ -1,0 +1,56 @@
+// Bugs in the order of our client's calls, results and events. Its classes are private, so each bug delays something at its surface by
+// some microtasks.
+
+import { type WatchOptions, ZooKeeper } from '@tskeeper/client'
+import { type Mutant, mutant } from './mutant.ts'
+
+/** More than the client lets an event wait for the results before it. */
+const LONG_DELAY = 40
+
+export const DELIVERY: readonly Mutant[] = [
+  mutant(
+    'event-overtakes-result',
+    'a watch event reaches the program before the result of an earlier reply',
+    ZooKeeper,
+    'get',
+    (own) =>
+      function (this: object, ...call: never[]): unknown {
+        return (own.apply(this, call) as Promise<unknown>).then((result) => microtasks(LONG_DELAY).then(() => result))
+      },
+  ),
+  mutant(
+    'state-after-results',
+    'a change of state reaches the program after the results and rejections that follow from it',
+    ZooKeeper,
+    'on',
+    (own) =>
+      function (this: object, name: string, listener: (value: unknown) => void): unknown {
+        return own.call(this, name, (value: unknown) => void microtasks(1).then(() => listener(value)))
+      },
+  ),
+  overtaken(
+    'read-behind-fence-overtaken',
+    'later calls overtake a linearizable read',
+    'get',
+    (options) => options?.linearizable === true,
+  ),
+  overtaken('auth-overtaken', 'later calls overtake an addAuth', 'addAuth'),
+  overtaken('removal-takes-later-watch', 'removeWatches removes a watch that a later call sets', 'removeWatches'),
+]
+
+function overtaken(name: string, description: string, method: string, isMeant = (_?: WatchOptions): boolean => true): Mutant {
+  return mutant(
+    name,
+    description,
+    ZooKeeper,
+    method,
+    (own) =>
+      function (this: object, ...call: [path: string, options?: WatchOptions]): unknown {
+        return isMeant(call[1]) ? microtasks(1).then(() => own.apply(this, call)) : own.apply(this, call)
+      },
+  )
+}
+
+async function microtasks(count: number): Promise<void> {
+  for (let left = count; left > 0; left--) await Promise.resolve()
+}

@@ -1,0 +1,67 @@
+// Bugs in the replay of a log over a fuzzy snapshot.
+
+import { DataTree, NodeField } from '@tskeeper/core'
+import { ErrorCode } from '@tskeeper/protocol/server'
+import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
+import { type Mutant, mutant } from './mutant.ts'
+
+/** Core does not export these classes. */
+const { changes, tree } = emptyDatabase()
+const TreeChanges = changes.constructor
+const QuotaTable = tree.quotas.constructor
+
+interface Changes {
+  readonly tree: DataTree
+}
+
+export const REPLAY: readonly Mutant[] = [
+  mutant(
+    'successor-keeps-changes',
+    'the replayed changes of an ephemeral node stay on the node that has taken its path',
+    TreeChanges,
+    'undoEarlierChanges',
+    () => () => {},
+  ),
+  mutant(
+    'replay-keeps-acl',
+    'a replayed create leaves the ACL of a node that the snapshot has',
+    TreeChanges,
+    'create',
+    (own) =>
+      function (this: object, ...call: never[]): unknown {
+        return own.apply(Object.create(this, { replaceAcl: { value: () => {} }, changed: forwarded(this, 'changed') }), call)
+      },
+  ),
+  mutant(
+    'replay-keeps-order',
+    'a replayed create does not make its node the newest child',
+    DataTree,
+    'makeNewest',
+    () => () => {},
+  ),
+  mutant(
+    'replay-skips-pzxid',
+    "a replayed delete of a missing node leaves the parent's pzxid",
+    TreeChanges,
+    'delete',
+    (own) =>
+      function (this: Changes, ...call: [source: { readonly view: DataView }, start: number, length: number]): unknown {
+        return this.tree.find(call[0].view, call[1], call[2]) === 0 ? ErrorCode.NO_NODE : own.apply(this, call)
+      },
+  ),
+  mutant(
+    'replay-refuses-parents',
+    'a replayed delete fails on a node that has its later children in the snapshot',
+    TreeChanges,
+    'removeDescendants',
+    () =>
+      function (this: Changes, node: number): void {
+        if (this.tree.nodes.getInt(node, NodeField.CHILD_COUNT) > 0) throw new Error('a deleted node has children')
+      },
+  ),
+  mutant('quotas-not-rebuilt', 'the quotas of a loaded snapshot are not counted again', QuotaTable, 'rebuild', () => () => {}),
+]
+
+function forwarded(owner: object, name: string): PropertyDescriptor {
+  return { get: () => Reflect.get(owner, name), set: (value) => Reflect.set(owner, name, value) }
+}

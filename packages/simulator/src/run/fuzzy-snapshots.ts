@@ -1,0 +1,79 @@
+// Writes more fuzzy snapshots of a run's history than its servers have. Theirs are few, and mostly reach a changing node at once, because
+// a snapshot begins with the newest nodes. Here a database applies the history again, and the dice decide how many transactions come
+// between two nodes of a snapshot.
+
+import { beginSnapshot, Database, type SeededRandom } from '@tskeeper/core'
+import { silentLogger } from '@tskeeper/protocol/basics'
+import type { ByteWriter } from '@tskeeper/protocol/server'
+import { writeSnapshotNow } from '@tskeeper/server/internals'
+import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { Transaction } from '../invariants/transaction.ts'
+
+/** The numbers of transactions that a snapshot overlaps. */
+const OVERLAPS = [3, 6, 6, 12, 24]
+/** About this many snapshots fit into a history, one after the other. */
+const COUNT_PER_PASS = 8
+
+export interface StoredSnapshot {
+  readonly server: string
+  readonly zxid: number
+  readonly bytes: Uint8Array
+}
+
+export function emptyDatabase(): Database {
+  return new Database({ hashSeed: 0, isDigestEnabled: true, areExtendedTypesEnabled: true, hasOldTtlNodes: false })
+}
+
+export function applyTo(database: Database, bytes: Uint8Array): void {
+  database.apply(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.length), 0, bytes.length)
+}
+
+/** Up to `count` snapshots from before the first restore. Each begins just before a change of the tree. */
+export function fuzzySnapshots(committed: readonly Transaction[], random: SeededRandom, count: number): StoredSnapshot[] {
+  const restoreIndex = committed.findIndex(({ restored }) => restored !== null)
+  const history = restoreIndex < 0 ? committed : committed.slice(0, restoreIndex)
+  const changeCount = history.filter(({ changes }) => changes.length > 0).length
+  const snapshots: StoredSnapshot[] = []
+  for (let pass = 0; pass < count / COUNT_PER_PASS && snapshots.length < count; pass++) {
+    const database = emptyDatabase()
+    database.createReservedNodes()
+    const due = [...history]
+    for (let next = due.shift(); next !== undefined && snapshots.length < count; next = due.shift()) {
+      applyTo(database, next.bytes)
+      // The ensemble has begun with another root.
+      if (database.digestMismatchCount > 0) return []
+      if (due[0]?.changes.length && random.below(changeCount) < count)
+        snapshots.push(snapshotDuring(database, due.splice(0, random.pick(OVERLAPS)), random))
+    }
+  }
+  return snapshots
+}
+
+function snapshotDuring(database: Database, overlapped: Transaction[], random: SeededRandom): StoredSnapshot {
+  const source = beginSnapshot(database)
+  // The number of nodes that are written before each transaction.
+  const span = random.pick([1, 4, database.tree.nodeCount, database.tree.nodeCount])
+  const places = overlapped.map(() => random.below(span)).sort((a, b) => a - b)
+  let place = 0
+  const writeNodes = (out: ByteWriter): boolean => {
+    const due = places.filter((one) => one === place).length
+    place++
+    for (const transaction of overlapped.splice(0, due)) applyTo(database, transaction.bytes)
+    if (!source.writeNodes(out, 1)) return false
+    for (const transaction of overlapped.splice(0)) applyTo(database, transaction.bytes)
+    return true
+  }
+  const disk = new MemoryDisk()
+  disk.makeDirectory('/data')
+  const path = writeSnapshotNow({
+    disk,
+    directory: '/data',
+    source: { ...source, writeNodes },
+    format: 'plain',
+    isDigestWritten: true,
+    isLastZxidWritten: true,
+    clock: { nowMs: () => 0, monotonicMs: () => 0 },
+    logger: silentLogger,
+  })
+  return { server: 'the simulator', zxid: source.zxid, bytes: disk.readFile(path) }
+}

@@ -1,0 +1,126 @@
+// Compares whole trees with the model. Digests leave out ACLs, the order of children and the tables beside the tree, and few of a run's
+// snapshots are ever loaded. So each fuzzy snapshot is loaded at the end, as a start would, and the transactions that it overlaps are
+// replayed over it.
+
+import { type Database, DatabaseRestorer, NodeField, type SeededRandom } from '@tskeeper/core'
+import { asError, hexText } from '@tskeeper/protocol/basics'
+import { Op } from '@tskeeper/protocol/server'
+import { loadSnapshot } from '@tskeeper/server/internals'
+import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { compare, nodeOf, usageOf } from '../invariants/model-comparison.ts'
+import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
+import { text } from '../invariants/transaction.ts'
+import type { TreeModel } from '../invariants/tree-model.ts'
+import { Violation } from '../invariants/violation.ts'
+import { databaseOf } from '../probe/observer.ts'
+import { applyTo, emptyDatabase, fuzzySnapshots, type StoredSnapshot } from './fuzzy-snapshots.ts'
+
+const UNFINISHED_NAME = /unfinished-snapshot\.([0-9a-f]+)$/
+/** Session, xid, zxid, time and type. */
+const HEADER_BYTES = 32
+
+export class ReplayWatch {
+  private readonly history: ReplicatedHistory
+  private readonly model: TreeModel
+  private readonly snapshots: StoredSnapshot[] = []
+
+  constructor(history: ReplicatedHistory, model: TreeModel) {
+    this.history = history
+    this.model = model
+  }
+
+  /** Keeps a copy of the file if it is a new snapshot, and the server has applied transactions while it wrote it. */
+  publishing(server: string, disk: MemoryDisk, path: string): void {
+    const zxid = Number.parseInt(UNFINISHED_NAME.exec(path)?.[1] ?? '', 16)
+    if (zxid < (databaseOf(server)?.lastZxid ?? 0)) this.snapshots.push({ server, zxid, bytes: disk.readFile(path) })
+  }
+
+  /** Checks a running server's tree, unless it is between two committed states. */
+  checkServer(server: string): void {
+    const database = databaseOf(server)
+    if (database === null || database.unfinished !== null) return
+    const { lastZxid, exactAfter } = database
+    if (lastZxid >= exactAfter && this.history.isCommitted(lastZxid))
+      this.checkTree('trees equal the model', server, database, this.history.transactionAt(lastZxid))
+  }
+
+  /** Checks the servers' snapshots, and about `count` more. */
+  async checkSnapshots(random: SeededRandom, count: number): Promise<void> {
+    const committed = this.history.committed.flatMap((zxid) => this.history.transactions.get(zxid) ?? [])
+    for (const snapshot of [...this.snapshots, ...fuzzySnapshots(committed, random, count)]) {
+      const subject = `the snapshot ${hexText(snapshot.zxid)} of ${snapshot.server}`
+      await this.replay(subject, snapshot).catch((error: unknown) => {
+        if (error instanceof Violation) throw error
+        throw new Violation('replay is exact', `${subject} cannot be replayed: ${asError(error).message}`)
+      })
+    }
+  }
+
+  /** With `areClosesBare`, the ends of sessions lack their lists of paths, as in logs of `closeSessionTxn.enabled=false`. */
+  private async replay(subject: string, snapshot: StoredSnapshot, areClosesBare = false): Promise<void> {
+    const { history } = this
+    const { zxid, bytes } = snapshot
+    const database = emptyDatabase()
+    const disk = new MemoryDisk()
+    disk.writeFile('/snapshot', bytes)
+    const { digest } = await loadSnapshot(disk, { path: '/snapshot', name: 'snapshot', zxid }, new DatabaseRestorer(database))
+    // The digest names the last transaction that the snapshot may show.
+    const end = digest?.zxid ?? 0
+    if (end <= zxid || !history.isCommitted(end)) return
+    const overlapped = history.committed.flatMap((one) => (one > zxid && one <= end ? (history.transactions.get(one) ?? []) : []))
+    // No log leads across a restore.
+    if (overlapped.some(({ restored }) => restored !== null)) return
+    for (const { type, bytes: entry } of overlapped)
+      applyTo(database, areClosesBare && type === Op.closeSession ? entry.subarray(0, HEADER_BYTES) : entry)
+    database.tree.quotas.finishCounts()
+    this.checkTree('replay is exact', `${subject}, with its log,`, database, end, areClosesBare)
+    if (areClosesBare) return
+    if (database.digestMismatchCount > 0)
+      throw new Violation('replay is exact', `${subject} gives a wrong digest at ${hexText(end)}`)
+    if (overlapped.some(({ type }) => type === Op.closeSession))
+      await this.replay(`${subject}, without the paths of closed sessions`, snapshot, true)
+  }
+
+  /** Without its list, the end of a session cannot raise the pzxid for a node that the snapshot has missed: so `mayPzxidLag`. */
+  private checkTree(invariant: string, subject: string, database: Database, zxid: number, mayPzxidLag = false): void {
+    const { model, history } = this
+    const { tree } = database
+    const check = (what: string, shown: unknown, due: unknown): void =>
+      compare(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, shown, due)
+    const due = { ephemerals: [] as string[], containers: [] as string[], ttlNodes: [] as string[] }
+    for (const path of model.paths()) {
+      const node = model.at(path, zxid)
+      const shown = nodeOf(database, path)
+      const isLagging = mayPzxidLag && node !== null && shown !== null && shown.stat.pzxid < node.stat.pzxid
+      check(path, isLagging ? { ...shown, stat: { ...shown.stat, pzxid: node.stat.pzxid } } : shown, node)
+      const usage = tree.findPath(`/zookeeper/quota${path}/zookeeper_stats`)
+      if (usage !== 0 && !tree.quotas.isCounting)
+        check(`the usage of ${path}`, text(tree.data(usage)), usageOf(model, path, zxid))
+      if (node === null) continue
+      const czxids = czxidsOfChildren(database, path)
+      const newestFirst = czxids.toSorted((a, b) => b - a)
+      check(`the czxids of the children of ${path}`, czxids, newestFirst)
+      const { czxid, ephemeralOwner } = node.stat
+      const creation = history.transactions.get(czxid)?.changes.findLast((one) => one.kind === 'create' && one.path === path)
+      if (ephemeralOwner !== 0n) due.ephemerals.push(`${path}@${hexText(ephemeralOwner)}`)
+      else if (typeof creation?.ttlMs === 'number') due[creation.ttlMs === 0 ? 'containers' : 'ttlNodes'].push(path)
+    }
+    const owned = [...tree.ephemerals].flatMap(([owner, nodes]) =>
+      [...tree.paths(nodes)].map((path) => `${path}@${hexText(owner)}`),
+    )
+    check('its table of ephemeral nodes', owned.sort(), due.ephemerals.sort())
+    for (const name of ['containers', 'ttlNodes'] as const)
+      check(`its table of ${name}`, [...tree.paths(tree[name])].sort(), due[name].sort())
+  }
+}
+
+/** In the order in which the server lists them. */
+function czxidsOfChildren({ tree }: Database, path: string): number[] {
+  const { nodes } = tree
+  const czxids: number[] = []
+  for (let child = nodes.getInt(tree.findPath(path), NodeField.FIRST_CHILD); child !== 0; ) {
+    czxids.push(nodes.getNumber(child, NodeField.CZXID))
+    child = nodes.getInt(child, NodeField.NEXT_SIBLING)
+  }
+  return czxids
+}
