@@ -106,7 +106,9 @@ export async function recoverDatabase(
  */
 function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number): number | null {
   if (snapshot === null || !database.isDigestDifferent) return null
-  const isAtSeam = agreedZxid < (snapshot.digest?.zxid ?? 0) || files.some(({ lastZxid }) => lastZxid === agreedZxid)
+  // A replay over a fuzzy snapshot can go wrong by itself, as with closeSessionTxn.enabled=false.
+  if (agreedZxid < (snapshot.digest?.zxid ?? 0)) return null
+  const isAtSeam = files.some(({ lastZxid }) => lastZxid === agreedZxid)
   return isAtSeam && !hasOrphans(database, agreedZxid) ? agreedZxid : null
 }
 

@@ -193,6 +193,32 @@ test('a backup that is copied into the emptied directory is refused, also after 
   expect(await (killed as Site | null)?.refusal()).toBeNull()
 })
 
+test('digests that go wrong in the replay over a fuzzy snapshot refuse no start', async () => {
+  const site = await siteWith(0, { snapCount: 3000 })
+  // The writes go on while the snapshot is written, in several slices.
+  const client = site.server.connect()
+  for (let index = 0; !site.disk.list(DATA).some((name) => /^snapshot\.[^0]/.test(name)); index++) {
+    client.send(createRequest(index, `/busy${index}`, new Uint8Array(100)))
+    site.server.time.advance(1)
+    site.server.turn()
+  }
+  site.write(3)
+  await site.server.stop()
+  const { restoreNode } = DatabaseRestorer.prototype
+  const spy = vi.spyOn(DatabaseRestorer.prototype, 'restoreNode')
+  onTestFinished(() => spy.mockRestore())
+  spy.mockImplementation(function (this: DatabaseRestorer, reader) {
+    // The tree gets another first byte of data than the file has.
+    const [at, isBusy] = [reader.position + 4, reader.view.getInt32(reader.position) === 100]
+    if (isBusy) reader.bytes[at] = 9
+    restoreNode.call(this, reader)
+    if (isBusy) reader.bytes[at] = 0
+  })
+
+  expect(await site.refusal()).toBeNull()
+  expect(site.server.logger.text('warn')).toContain('digest mismatch')
+})
+
 test('digests that go wrong in the middle of a log refuse no start', async () => {
   const [site, other] = [await siteWith(5), await siteWith(2)]
   Object.assign(other, { prefix: 'later', count: 0 }).write(9)
