@@ -290,7 +290,8 @@ class StandaloneServer implements RunningServer {
         }
       } catch (failure) {
         if (!(failure instanceof DiskError)) throw failure
-        const problem = `The server has stopped serving, because ${reason}. It cannot save its tree: ${failure.message}`
+        // The error's path has the time in it, so each attempt would get a line in the log.
+        const problem = `The server has stopped serving, because ${reason}. It cannot save its tree in ${replica.directories.dataDir} (${failure.code})`
         if (this.isStopRequested) return this.settleClosed(new StartupError(problem, EXIT_DATA_DIRECTORY))
         const advice = 'Its memory may have the only copy, so do not stop it: give it room and a dataDir that it can write to'
         this.metrics.sideJobs.failed('repair', logger, `${problem}. ${advice}`)

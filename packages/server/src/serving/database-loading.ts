@@ -12,9 +12,10 @@ import {
   TreeWalk,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { txnTimeMs } from '@tskeeper/protocol/server'
+import { DIGEST_VERSION, Op, TXN_DIGEST_SIZE, txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { type Recovery, salvage } from '@tskeeper/storage/directory/recovery'
+import { LOG_PREFIX, parseFileZxid } from '@tskeeper/storage/disk/file-names'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -53,6 +54,9 @@ export async function recoverDatabase(
   let replayedTimeMs = 0
   /** The last replayed transaction whose digest did not contradict the tree. */
   let agreedZxid = -1
+  /** The last ones with and without a digest. Apache's server gives a failed request none. */
+  let digestedZxid = -1
+  let lastPlainZxid = -1
   let hadOrphans: boolean | null = null
   const createFresh = (lacksFirstSnapshot: boolean): Database => {
     window.clear()
@@ -79,6 +83,8 @@ export async function recoverDatabase(
         database.apply(bytes, area.view, start, end)
         replayedTimeMs = txnTimeMs(area.view, start)
         if (!database.isDigestDifferent) agreedZxid = database.appliedZxid
+        if (area.view.getInt32(end - TXN_DIGEST_SIZE) === DIGEST_VERSION) digestedZxid = database.appliedZxid
+        else if (database.type !== Op.error) lastPlainZxid = database.appliedZxid
         if (!config.isDistributed) return
         window.append(database.appliedZxid, bytes, start, end)
         window.commit(database.appliedZxid)
@@ -97,7 +103,22 @@ export async function recoverDatabase(
     const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0, seamZxid: null }
     return { ...recovery, ...nothing, database: createFresh(false) }
   }
-  return { ...recovery, replayedTimeMs, seamZxid: hadOrphans ? null : seamOf(recovery, Math.max(agreedZxid, snapshotZxid)) }
+  // A former member's logs lack digests if its leader has sent none.
+  const endsWithoutDigests = config.isDigestEnabled && lastPlainZxid > digestedZxid && (record?.currentEpoch ?? 0) === 0
+  const seamZxid = endsWithoutDigests
+    ? seamBeforePlainLog(recovery, Math.max(digestedZxid, snapshotZxid))
+    : seamOf(recovery, Math.max(agreedZxid, snapshotZxid))
+  return { ...recovery, replayedTimeMs, seamZxid: hadOrphans ? null : seamZxid }
+}
+
+/**
+ * Apache's releases before 3.6 log no digests. After a rollback to one of them, its log begins where the files with digests end. A log
+ * that begins earlier, and only takes over there, is from another history.
+ */
+function seamBeforePlainLog({ snapshot, files }: Recovery<Database>, digestedZxid: number): number | null {
+  const next = files.find(({ lastZxid }) => lastZxid > digestedZxid)
+  if (!snapshot?.digest?.digest || next === undefined || !files.some(({ lastZxid }) => lastZxid === digestedZxid)) return null
+  return parseFileZxid(next.path.slice(next.path.lastIndexOf('/') + 1), LOG_PREFIX) <= digestedZxid ? digestedZxid : null
 }
 
 /**

@@ -398,6 +398,7 @@ export class DiskKeeper implements LogWatcher {
       const hasParent = disk.exists(parent)
       if (disk.exists(directory) || !(hasParent || this.parts.config.dataDirAutocreate)) continue
       disk.makeDirectory(directory)
+      this.parts.logger.warn(`Created ${directory} again. To put other files in its place, stop the server first`)
       disk.syncDirectory(parent)
       if (!hasParent) disk.syncDirectory(directoryOf(parent))
     }

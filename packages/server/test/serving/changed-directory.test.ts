@@ -193,6 +193,22 @@ test('a backup that is copied into the emptied directory is refused, also after 
   expect(await (killed as Site | null)?.refusal()).toBeNull()
 })
 
+test('a log without digests is refused if it overlaps the own files, but not if it continues them', async () => {
+  const plain = { 'digest.enabled': 'false' }
+  const [site, backup] = [await siteWith(3), await siteWith(30, plain)]
+  await backup.server.stop()
+  emptyDirectory(site.disk, DATA)
+  await site.pass(4000)
+  await site.server.stop()
+  const continued = await site.copy(plain).start()
+  continued.write(2)
+  await continued.server.stop()
+  copyFiles(site.disk, DATA, filesOf(backup.disk, DATA))
+
+  expect(await site.refusal()).toMatch(/two histories: the transactions after 0x4 in \S+log\.1 /)
+  expect(await continued.copy({}).outcome()).toBe(0)
+})
+
 test('digests that go wrong in the replay over a fuzzy snapshot refuse no start', async () => {
   const site = await siteWith(0, { snapCount: 3000 })
   // The writes go on while the snapshot is written, in several slices.

@@ -10,6 +10,7 @@ import type { DataDirectories } from './data-directories.ts'
 
 /** Each pin costs a descriptor. A server needs more files than this only while its snapshots fail. */
 const PINNED_FILES_MAX = 32
+const FORMER_DIRECTORIES_MAX = 4
 
 const UNPINNED: Pin = { isReplaced: () => false, release: () => {} }
 
@@ -20,6 +21,8 @@ export class OwnFiles {
   onAdopted: () => void = () => {}
   private readonly disk: Disk
   private readonly directories = new Map<string, Pin>()
+  /** Directories that were the server's own before. A volume may be unmounted and come back. */
+  private readonly former: { readonly directory: string; readonly pin: Pin }[] = []
   private readonly files = new Map<string, Pin>()
   private readonly guardEnds: (() => void)[] = []
   private isUnguarded = false
@@ -28,20 +31,19 @@ export class OwnFiles {
   constructor(disk: Disk, { snapshotDirectory, logDirectory }: DataDirectories) {
     this.disk = disk
     for (const directory of new Set([snapshotDirectory, logDirectory])) {
-      this.pin(this.directories, directory)
+      this.directories.set(directory, this.pin(directory))
       if (disk.guard !== undefined) this.guardEnds.push(disk.guard(directory, () => this.mayChange(directory)))
     }
   }
 
-  private pin(pins: Map<string, Pin>, path: string): void {
-    pins.get(path)?.release()
-    pins.set(path, this.disk.pin?.(path) ?? UNPINNED)
+  private pin(path: string): Pin {
+    return this.disk.pin?.(path) ?? UNPINNED
   }
 
   /** The file that is at the path now is one that the server has loaded or written. */
   add(path: string): void {
     this.forget(path)
-    this.pin(this.files, path)
+    this.files.set(path, this.pin(path))
     // A released pin never reports a replacement.
     ;[...this.files.values()].at(-PINNED_FILES_MAX - 1)?.release()
   }
@@ -65,13 +67,16 @@ export class OwnFiles {
     return [...this.directories.keys()].filter((directory) => this.isForeign(directory))
   }
 
-  /** Adopts another directory if it has no data, or has the server's own files, as after a remount. */
+  /** Adopts another directory if it has no data, has been the server's own before, or has its own files, as after a remount. */
   private isForeign(directory: string): boolean {
-    if (this.isUnguarded || this.directories.get(directory)?.isReplaced() !== true) return false
+    const pin = this.directories.get(directory)
+    if (this.isUnguarded || pin?.isReplaced() !== true) return false
     const own = [...this.files.keys()].filter((path) => directoryOf(path) === directory)
     const hasOwnFiles = own.length > 0 && own.every((path) => this.disk.exists(path) && this.has(path))
-    if (!hasOwnFiles && this.hasData(directory)) return true
-    this.pin(this.directories, directory)
+    const wasOwn = this.former.some((each) => each.directory === directory && !each.pin.isReplaced())
+    if (!hasOwnFiles && !wasOwn && this.hasData(directory)) return true
+    if (this.former.push({ directory, pin }) > FORMER_DIRECTORIES_MAX) this.former.shift()?.pin.release()
+    this.directories.set(directory, this.pin(directory))
     this.onAdopted()
     return false
   }
@@ -104,7 +109,7 @@ export class OwnFiles {
   /** Call when the server has closed. */
   release(): void {
     this.forgetAll()
-    for (const pin of this.directories.values()) pin.release()
+    for (const pin of [...this.directories.values(), ...this.former.map((each) => each.pin)]) pin.release()
     for (const end of this.guardEnds.splice(0)) end()
   }
 }

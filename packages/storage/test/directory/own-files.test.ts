@@ -106,6 +106,18 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
     expect([own.foreignDirectories(), own.has(log)]).toEqual([[], false])
   })
 
+  test('a directory that returns is still its own, although the server has used another one meanwhile', () => {
+    const { root, directory, log, own, swap } = stage()
+    swap(() => {})
+    expect(own.foreignDirectories()).toEqual([])
+    fs.writeFileSync(log, 'written again')
+    own.add(log)
+    fs.renameSync(directory, `${root}/meanwhile`)
+    fs.renameSync(`${root}/old`, directory)
+
+    expect([own.foreignDirectories(), own.has(log)]).toEqual([[], false])
+  })
+
   const twoSyncs = (file: DiskFile): Promise<(Error | null)[]> =>
     Promise.all([1, 2].map(() => new Promise<Error | null>((resolve) => file.datasync(resolve))))
 

@@ -187,7 +187,7 @@ export class JoinState {
     const silent = this.parts.election().machine.silentVoters
     return (
       `a leader with all data${silent.length === 0 ? '' : `, and has not heard from ${serverNames(silent)}`}: its own disk is incomplete, and ${lossText(loss)}. ` +
-      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.parts.permission.path}, or restart with ${acceptanceOf(loss)}. Begin with the member that lacks the fewest`
+      `First check that its disks are mounted, and start absent members. If no member has the data, as after restoring copies of all, continue with what is there: create the file ${this.parts.permission.path}, or restart with ${acceptanceOf(loss)}. Begin with the member that lacks the fewest. A backup, or a folder in set-aside, can be restored afterwards`
     )
   }
 
