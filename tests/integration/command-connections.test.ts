@@ -288,6 +288,18 @@ test('no command shows a key or a password that is malformed or misplaced', asyn
   expect(shown).toEqual([])
 })
 
+test('names that only resemble a secret are shown, and the options of a child command are its own', async () => {
+  await using server = await ServerFixture.start()
+  const variables = { TSKEEPER_SERVER: `127.0.0.1:${server.port}` }
+  const unmounted = { options: ['--cert', CERT, '--key', '/run/no-secrets/tls_key'], variables }
+
+  expect((await run('get', ['/daily digest 08:00/x'], { variables })).error).toContain('/daily digest 08:00/x')
+  expect((await run('get', ['/'], unmounted)).error).toContain('/run/no-secrets/tls_key')
+  // The invalid path ends the command, which is checked after the options.
+  const { error } = await run('watch', ['/a//b', '--', 'tool', '--auth', 'digest', 'a:b'], { variables })
+  expect(error).toContain('/a//b')
+})
+
 test("every command reports the keys of Kafka's TLS file", async () => {
   await using server = await ServerFixture.start()
   const file = write('kafka.properties', 'zookeeper.ssl.client.enable=true', `zookeeper.ssl.truststore.location=${CA}`)

@@ -341,7 +341,14 @@ test('an unknown variable that asks for logins stops the start, unless a line ha
   expect(config()).toContain('enforce.auth.enabled=true')
 })
 
+/** Without data of its own, Confluent's style looks into /var/lib/zookeeper, which an installed ZooKeeper may have or hide. */
+function giveOwnData(): void {
+  mkdirSync(join(directory, 'data', 'version-2'), { recursive: true })
+  writeFileSync(join(directory, 'data', 'version-2', 'snapshot.0'), '')
+}
+
 test('incomplete variables stop a server, and a wrapper script runs without a zoo.cfg', () => {
+  giveOwnData()
   const servers = { ZOOKEEPER_SERVERS: 'a:1:2;b:1:2' }
   enter({ ZOOKEEPER_CLIENT_PORT: '2181' })
   expect(enter(servers, ['echo', 'wrapper'])).toBe('wrapper\n')
@@ -353,8 +360,7 @@ test('incomplete variables stop a server, and a wrapper script runs without a zo
 
 test("a former standalone server's data cannot join under another id, even with a custom zoo.cfg", () => {
   const files = join(directory, 'data', 'version-2')
-  mkdirSync(files, { recursive: true })
-  writeFileSync(join(files, 'snapshot.0'), '')
+  giveOwnData()
   writeFileSync(join(directory, 'data', 'myid'), '1\n')
   const member = { ZOOKEEPER_SERVER_ID: '2', ZOOKEEPER_SERVERS: 'a:1:2;b:1:2' }
   for (const variables of [member, { ZOO_SERVER_ID: '2', ZOO_SERVERS: 'a:1:2,b:1:2' }])
@@ -367,6 +373,7 @@ test("a former standalone server's data cannot join under another id, even with 
 })
 
 test("Confluent's flags reach the command as they are", () => {
+  giveOwnData()
   const flags = `-Da='b c' -Dd=$(id)`
   expect(enter({ ZOOKEEPER_CLIENT_PORT: '2181', KAFKA_OPTS: flags }, ['printenv', 'SERVER_JVMFLAGS'])).toBe(`${flags}\n`)
 })

@@ -154,6 +154,9 @@ test.each([
   [{ ZOO_CFG_log_format: 'json', ZOO_SERVER_ID: 'one' }, 'ERROR', 'ZOO_SERVER_ID'],
 ])("the container's messages are JSON with %j", async (variables, level, message) => {
   await using stage = await LauncherStage.open(INSTALLATION)
+  // Without data of its own, Confluent's style looks into /var/lib/zookeeper, which an installed ZooKeeper may have or hide.
+  mkdirSync(join(stage.dataDir, 'version-2'), { recursive: true })
+  writeFileSync(join(stage.dataDir, 'version-2', 'snapshot.0'), '')
   const places = { ZOO_CONF_DIR: join(stage.directory, 'conf'), ZOO_DATA_DIR: stage.dataDir, ZOO_DATA_LOG_DIR: stage.dataDir }
   const { stderr } = await stage.run('tskeeper', ['container'], { ...places, ...variables })
   expect(objectsIn(stderr)).toContainEqual(lineWith(level, message))

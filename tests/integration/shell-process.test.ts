@@ -1,7 +1,7 @@
 // Tests bin/zkCli.sh as a real process: its output, its error output and its exit code.
 
 import { execFile, spawn } from 'node:child_process'
-import { rmSync } from 'node:fs'
+import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { startServer, type TestServer } from '@tskeeper/testing'
@@ -58,6 +58,21 @@ test('one command alone prints the banner, the event and the result, and ends wi
     code: 0,
   })
 })
+
+test.runIf(existsSync('/dev/full'))(
+  'a script with a full stdout makes its changes, but deletes nothing after a lost export',
+  async () => {
+    await using server = await startServer()
+    const script = `printf 'create /kept data\\nls /\\nexport /kept kept.jsonl\\ncreate /kept/too\\nexport /kept\\ndeleteall /kept\\n' | "$@" > /dev/full`
+    const args = ['-c', script, 'sh', join(INSTALLATION, 'bin', 'zkCli.sh'), '-server', serversOf(server)]
+
+    await expect(promisify(execFile)('sh', args, { cwd: INSTALLATION })).rejects.toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('The result of export is lost, so no further line is run'),
+    })
+    expect((await zkCli(['-server', serversOf(server), 'ls', '/kept'])).out).toContain('[too]')
+  },
+)
 
 test('TSKEEPER_SERVER names the servers, and is named if it is invalid', { timeout: PATIENCE_MS }, async () => {
   await using server = await startServer()

@@ -235,4 +235,25 @@ export const MUTANTS: readonly Mutant[] = [
     replacement: 'exit 0',
     finder: { file: 'tests/integration/launchers.test.ts', tests: /ZOO_NOEXEC/ },
   },
+  {
+    name: 'cleanup-hides-exit-code',
+    file: 'bin/zkCleanup.sh',
+    text: 'exec node "$TSKEEPER_MAIN" zkCleanup "$@"',
+    replacement: 'node "$TSKEEPER_MAIN" zkCleanup "$@" || true',
+    finder: { file: 'tests/integration/launcher-exit-codes.test.ts', tests: /^zkCleanup/ },
+  },
+  {
+    name: 'entrypoint-hides-exit-code',
+    file: 'docker/entrypoint.sh',
+    text: 'exit "$code"',
+    replacement: 'exit 0',
+    finder: { file: 'tests/integration/launcher-exit-codes.test.ts', tests: /as process 1/ },
+  },
+  {
+    name: 'expired-certificate-accepted',
+    file: 'packages/server/src/runtime/node/tls-acceptor.ts',
+    text: 'this.role, Date.now())',
+    replacement: 'this.role, Date.parse(certificate.validTo) - 1000)',
+    finder: { file: 'packages/server/test/runtime/node/node-tls.test.ts', tests: /outside its validity/ },
+  },
 ]

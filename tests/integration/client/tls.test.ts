@@ -2,7 +2,7 @@
 
 import { connect as connectSocket } from 'node:net'
 import { createServer, type Server } from 'node:tls'
-import { connect, decodeText } from '@tskeeper/client'
+import { connect, decodeText, type TlsOptions } from '@tskeeper/client'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ClientTarget } from './client-target.ts'
 import { CERTIFICATE, KEY } from './tls-certificate.ts'
@@ -43,8 +43,18 @@ test('requests work over TLS, including those larger than a TLS record', async (
   expect(values.every(({ data }) => decodeText(data) === text)).toBe(true)
 })
 
+/** Rejects with the reason of a failed attempt. On a busy machine, a short deadline can pass before the first attempt has ended. */
+async function connectInVain(tls: TlsOptions, deadlineMs = 500): Promise<unknown> {
+  try {
+    return await connect(`127.0.0.1:${port}`, { tls, deadlineMs })
+  } catch (error) {
+    if (String(error).includes('the last attempt')) throw error
+    return connectInVain(tls, 2 * deadlineMs)
+  }
+}
+
 test('an untrusted certificate is refused with the reason', async () => {
-  await expect(connect(`127.0.0.1:${port}`, { tls: {}, deadlineMs: 500 })).rejects.toMatchObject({
+  await expect(connectInVain({})).rejects.toMatchObject({
     code: 'TIMEOUT',
     message: expect.stringMatching(/self-signed certificate/),
   })
@@ -52,7 +62,7 @@ test('an untrusted certificate is refused with the reason', async () => {
 
 test('a certificate for another name is refused unless verifyHostName is false', async () => {
   const tls = { ca: CERTIFICATE, serverName: 'elsewhere' }
-  await expect(connect(`127.0.0.1:${port}`, { tls, deadlineMs: 500 })).rejects.toMatchObject({
+  await expect(connectInVain(tls)).rejects.toMatchObject({
     message: expect.stringMatching(/does not match certificate/),
   })
   await using zk = await connect(`127.0.0.1:${port}`, { tls: { ...tls, verifyHostName: false }, deadlineMs: 20_000 })
@@ -65,7 +75,7 @@ test('a client without TLS gets no answer from a server with it', async () => {
 
 test('an invalid key is reported as a connection error and does not crash the client', async () => {
   const tls = { ca: CERTIFICATE, certificate: CERTIFICATE, key: 'not a key' }
-  await expect(connect(`127.0.0.1:${port}`, { tls, deadlineMs: 500 })).rejects.toMatchObject({
+  await expect(connectInVain(tls)).rejects.toMatchObject({
     code: 'TIMEOUT',
     message: expect.stringMatching(/the last attempt: .*(?:PEM|key|DECODER)/i),
   })

@@ -72,7 +72,7 @@ function parse(syntax: Syntax, args: readonly string[]): { values: Record<string
   // Without quotes the password would be an operand, which messages show.
   const isSplitLogin = (word: string, at: number): boolean =>
     /(^| )--auth[ =](digest|sasl)$/.test(`${args[at - 2]} ${args[at - 1]}`) && /^[^-/].*:/s.test(word)
-  if ('auth' in options && args.some(isSplitLogin))
+  if ('auth' in options && args.slice(0, endOfOptions(args)).some(isSplitLogin))
     throw new CommandError("--auth takes one word, so it needs quotes: --auth 'digest user:password'")
   const spelled = 'server' in options ? withLongServer(args) : [...args]
   const words = syntax.hasLongOptionsOnly ? longOptionsFirst(syntax, spelled) : spelled
@@ -83,9 +83,13 @@ function parse(syntax: Syntax, args: readonly string[]): { values: Record<string
   }
 }
 
+function endOfOptions(args: readonly string[]): number {
+  return args.includes('--') ? args.indexOf('--') : args.length
+}
+
 /** Accepts the shell's spelling of `--server`, with one dash. */
 function withLongServer(args: readonly string[]): string[] {
-  const end = args.includes('--') ? args.indexOf('--') : args.length
+  const end = endOfOptions(args)
   return args.map((word, index) => (word === '-server' && index < end ? '--server' : word))
 }
 

@@ -13,6 +13,8 @@ export interface Environment {
   out(text: string): void
   /** Whether `out` has failed. A command that only prints can then stop. */
   isOutClosed?(): boolean
+  /** Why stdout lacks a part of the result. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
+  outFailure?(): Error | null
   /** Like `out`, for stderr. */
   error(text: string): void
   /** If stderr is a terminal, shows a line there until the next output replaces it. The empty text removes it. */
@@ -21,10 +23,7 @@ export interface Environment {
 }
 
 /** An environment whose output never throws. */
-export interface GuardedEnvironment extends Environment {
-  /** Why stdout lacks a part of the result. A closed pipe, as in `tskeeper --help | head -1`, does not count. */
-  outFailure(): Error | null
-}
+export type GuardedEnvironment = Environment & Required<Pick<Environment, 'outFailure'>>
 
 /** Every command runs with this, because a lost terminal or a full disk must not stop it between two changes. */
 export function withGuardedOutput(environment: Environment): GuardedEnvironment {

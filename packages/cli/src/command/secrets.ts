@@ -4,8 +4,8 @@
 const PRIVATE_KEY = /-*BEGIN [A-Z\d ]*PRIVATE KEY-*(?:[\s\S]*?END [A-Z\d ]*PRIVATE KEY-*|[\s\S]*)/g
 /** `-----BEGIN` in base64. */
 const ENCODED_PEM = /LS0tLS1CRUdJTi[\w+/=]*(?:\r?\n[\w+/=]+$)*/gm
-/** Our own advice has the placeholder `password`. */
-const LOGIN = /(?<![\w/-])((?:digest|sasl) [^\s:]+:)(?!(?:password|PASSWORD)(?:['`]|, |$))\S.*/g
+/** Our own advice has the placeholder `password`. A name such as `daily digest 08:00` has a time instead of a user. */
+const LOGIN = /(?<![\w/-])((?:digest|sasl) (?!\d+:)[^\s:]+:)(?!(?:password|PASSWORD)(?:['`]|, |$))\S.*/g
 const URL_LOGIN = /(:\/\/[^\s/:]+:)[^\s/]+(?=@)/g
 
 /** Replaces private keys and the passwords of logins. A password may have spaces, so it takes the rest of its line with it. */

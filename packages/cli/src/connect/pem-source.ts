@@ -35,6 +35,8 @@ export function pemTextOf(value: string): string | null {
 /** Whether a message may show the value. Any other may be a key in an unknown encoding, or its password. */
 export function isFileName({ value, source }: PemSource, workingDirectory: string): boolean {
   if (FILE_NAME.test(value) || existsSync(resolve(workingDirectory, value))) return true
-  if (!/key$/i.test(source) && /^[\w./-]{1,20}$/.test(value)) return true
+  // A secret that is not mounted has neither a file nor a directory.
+  if (/^\.{0,2}(\/[\w.-]{1,30}){2,8}$/.test(value) && value.length <= 100) return true
+  if (!/key$/i.test(source) && /^[\w./-]{1,60}$/.test(value)) return true
   return dirname(value).length > 3 && existsSync(resolve(workingDirectory, dirname(value)))
 }

@@ -201,6 +201,11 @@ export class Shell implements ShellControl {
       await this.options.session.ready(path ?? '/', running.signal)
       const answer = await command.run(call, context)
       this.printAnswer(answer, isJson)
+      // The next line may delete what this one was to save.
+      if (!this.options.isAlone && printsData(command, call) && this.options.environment.outFailure?.()) {
+        this.options.output.error(`The result of ${command.name} is lost, so no further line is run\n`)
+        this.hasEnded = true
+      }
       return answer.exitCode ?? 0
     } catch (error) {
       throw describeFailure(error, path)
@@ -281,4 +286,9 @@ function takeJson(words: readonly string[]): { readonly isJson: boolean; readonl
   const at = words.indexOf(JSON_WORD)
   if (at < 0 || (end >= 0 && at > end)) return { isJson: false, words }
   return { isJson: true, words: words.filter((_word, index) => index !== at) }
+}
+
+/** Whether the command's purpose is to write the data of nodes to stdout. */
+function printsData({ name }: ShellCommand, call: CommandCall): boolean {
+  return name === 'get' || name === 'watch' || (name === 'export' && (call.words[1] ?? '-') === '-')
 }

@@ -31,8 +31,9 @@ async function watch(call: CommandCall, context: NodeContext): Promise<Answer> {
       if (gap) view.showGap()
       for (const path of [...changed].sort()) view.show(path, nodes.get(path) ?? null)
       view.endStep()
-      // The later lines of a script must still wait for the changes.
-      if (view.isOver || (context.isAlone && context.environment.isOutClosed?.())) break
+      // After a closed pipe, the later lines of a script must still wait for the changes.
+      const { environment, isAlone } = context
+      if (view.isOver || (isAlone ? environment.isOutClosed?.() : environment.outFailure?.())) break
     }
   } catch (error) {
     // Ctrl-C is the normal way to end this command.

@@ -3,7 +3,7 @@ import { connect as connectPlain } from 'node:net'
 import { connect as connectTls, type TLSSocket } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { ConnectionHandler, Listener, Network, NetworkConnection } from '../../../src/runtime/network.ts'
 import { NodeSecureNetwork } from '../../../src/runtime/node/node-tls.ts'
 import type { HandshakeGate, TlsOptions } from '../../../src/runtime/tls.ts'
@@ -479,7 +479,7 @@ test.each([
   await expect(dial(network, peer.port, new Receiver())).rejects.toThrow('the server is refused')
 })
 
-test('a chain that OpenSSL rejects is not accepted by the trust store from before a renewal', async () => {
+test('a chain that OpenSSL rejects is not accepted outside its validity, or by the trust store from before a renewal', async () => {
   const { certificates, keys } = trustCases
   const gate = new Gate()
   const lax = { ...options('server'), isServerNameChecked: false }
@@ -493,6 +493,15 @@ test('a chain that OpenSSL rejects is not accepted by the trust store from befor
   await dial(peer, own.port, new Receiver())
   expect(await gate.next()).toBeNull()
   await dial(network, far.port, new Receiver())
+  const clock = vi.spyOn(Date, 'now')
+  onTestFinished(() => clock.mockRestore())
+  for (const year of [1990, 2900]) {
+    clock.mockReturnValue(Date.UTC(year, 0))
+    await dial(peer, own.port, new Receiver())
+    expect(await gate.next()).toMatch('the client is refused')
+    await expect(dial(network, far.port, new Receiver())).rejects.toThrow('the server is refused')
+  }
+  clock.mockRestore()
   network.renew(lax)
   await dial(peer, own.port, new Receiver())
   expect(await gate.next()).toMatch('the client is refused')
