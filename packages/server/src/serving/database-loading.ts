@@ -107,7 +107,7 @@ export async function recoverDatabase(
   const endsWithoutDigests = config.isDigestEnabled && lastPlainZxid > digestedZxid && (record?.currentEpoch ?? 0) === 0
   const seamZxid = endsWithoutDigests
     ? seamBeforePlainLog(recovery, Math.max(digestedZxid, snapshotZxid))
-    : seamOf(recovery, Math.max(agreedZxid, snapshotZxid))
+    : seamOf(recovery, Math.max(agreedZxid, snapshotZxid), config.isCloseSessionTxnEnabled)
   return { ...recovery, replayedTimeMs, seamZxid: hadOrphans ? null : seamZxid }
 }
 
@@ -125,11 +125,11 @@ function seamBeforePlainLog({ snapshot, files }: Recovery<Database>, digestedZxi
  * A wrong digest alone proves little, because Apache's servers log some. Files of two histories show as digests that are all wrong from
  * the point at which one file takes over from another.
  */
-function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number): number | null {
+function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number, isReplayExact: boolean): number | null {
   if (snapshot === null || !database.isDigestDifferent) return null
-  // A replay over a fuzzy snapshot can go wrong by itself, as with closeSessionTxn.enabled=false.
-  if (agreedZxid < (snapshot.digest?.zxid ?? 0)) return null
-  const isAtSeam = files.some(({ lastZxid }) => lastZxid === agreedZxid)
+  // With closeSessionTxn.enabled=false, a replay over a fuzzy snapshot can go wrong by itself.
+  const isAtSeam =
+    agreedZxid < (snapshot.digest?.zxid ?? 0) ? isReplayExact : files.some(({ lastZxid }) => lastZxid === agreedZxid)
   return isAtSeam && !hasOrphans(database, agreedZxid) ? agreedZxid : null
 }
 

@@ -18,7 +18,6 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
 import { recordPaths } from '@tskeeper/storage/directory/disk-record'
-import { isEmptyLineage } from '@tskeeper/storage/directory/empty-lineage'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -30,7 +29,7 @@ import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { directoryOf, logName, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import type { LogWatcher, TxnLog } from '@tskeeper/storage/log/txn-log'
+import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
@@ -271,8 +270,7 @@ export class DiskKeeper implements LogWatcher {
     const { disk } = this.store
     if (!disk.exists(path) || this.parts.ownFiles.has(path) || this.swap !== null) return
     const { snapshots, logs } = this.storedAmong([path])
-    // A crash can leave a log without entries.
-    if (isEmptyLineage(disk, snapshots, logs)) return
+    if (snapshots.length === 0 && (logs.length === 0 || firstZxidIn(disk, path) === null)) return
     const reason = { word: SWAPPED, text: 'the file was put there while the server was running, and the server needs its name' }
     setFilesAside(this.store, { reason, lastZxid: (snapshots[0] ?? logs[0])?.zxid ?? 0, snapshots, logs })
   }
@@ -357,7 +355,6 @@ export class DiskKeeper implements LogWatcher {
       this.attempt(() => setForeignFilesAside(this.store, foreign))
       // Even if the files could not be moved: with this record, a start finds an older copy incomplete.
       this.attempt(() => {
-        // One failure is reported at a time, or two would take turns in the log.
         if (!this.makeDirectories() || !disk.isWritable(snapshotDirectory)) return
         this.record.writeNow()
         repairEpochs(disk, snapshotDirectory, record, 0, () => {})

@@ -209,7 +209,7 @@ test('a log without digests is refused if it overlaps the own files, but not if 
   expect(await continued.copy({}).outcome()).toBe(0)
 })
 
-test('digests that go wrong in the replay over a fuzzy snapshot refuse no start', async () => {
+test('a fuzzy snapshot that does not fit its logs is refused, unless replay alone can cause that', async () => {
   const site = await siteWith(0, { snapCount: 3000 })
   // The writes go on while the snapshot is written, in several slices.
   const client = site.server.connect()
@@ -231,8 +231,9 @@ test('digests that go wrong in the replay over a fuzzy snapshot refuse no start'
     if (isBusy) reader.bytes[at] = 0
   })
 
-  expect(await site.refusal()).toBeNull()
-  expect(site.server.logger.text('warn')).toContain('digest mismatch')
+  expect(await site.copy().refusal()).toContain('two histories')
+  const lenient = await site.copy({ 'closeSessionTxn.enabled': 'false' }).start()
+  expect(lenient.server.logger.text('warn')).toContain('digest mismatch')
 })
 
 test('digests that go wrong in the middle of a log refuse no start', async () => {
@@ -285,6 +286,17 @@ test('a file that has a name which the server needs is set aside, and stops noth
   const kept = allContents(site.disk, '/data/set-aside')
   for (const [name, bytes] of foreign) expect(kept.get(bytes.join())).toMatch(new RegExp(`-swapped(-\\d)?/version-2/${name}`))
   expect(await site.copy().outcome()).toBe(0)
+})
+
+test("a log whose first entry a crash has torn is the server's own, and the next one takes its name", async () => {
+  const site = await siteWith(5)
+  await site.server.stop()
+  copyFiles(site.disk, DATA, new Map([['log.7', site.disk.readFile(`${DATA}/log.1`).fill(0, 40)]]))
+
+  await site.start()
+  site.write(1)
+
+  expect([site.disk.exists('/data/set-aside'), await site.copy().outcome()]).toEqual([false, 0])
 })
 
 test('a server without room for its tree acknowledges no write, deletes nothing, and saves the tree when there is room', async () => {

@@ -362,19 +362,24 @@ interface SyncInFlight {
   readonly done: (error: Error | null) => void
 }
 
-/** Throws if the existing file has entries. A log without entries is left over from a crash and may be replaced. */
-function checkReplaceable(disk: Disk, path: string): void {
-  if (disk.size(path) <= LOG_HEADER_SIZE) return
+/** Null for a log without a whole entry, which is left over from a crash and may be replaced. */
+export function firstZxidIn(disk: Disk, path: string): number | null {
+  if (disk.size(path) <= LOG_HEADER_SIZE) return null
   const reader = new LogCursor(disk, path, Number.MAX_SAFE_INTEGER)
   try {
-    if (!reader.next()) return
+    return reader.next() ? reader.zxid : null
   } finally {
     reader.close()
   }
+}
+
+function checkReplaceable(disk: Disk, path: string): void {
+  const zxid = firstZxidIn(disk, path)
+  if (zxid === null) return
   throw new CorruptLogError(
     path,
     LOG_HEADER_SIZE,
-    `a new log needs this name, but the file holds the transaction ${hexText(reader.zxid)}`,
+    `a new log needs this name, but the file holds the transaction ${hexText(zxid)}`,
     'The log was changed while the server ran: stop whatever else uses this directory and start again',
   )
 }
