@@ -62,7 +62,7 @@ const WITH_SERVERS: Settings = { ...COMMON, ...timeouts(2), maxWorkers: availabl
 
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
 const SIMULATIONS = [
-  'packages/{simulator,playground}/test/**/*.test.ts',
+  'packages/simulator/test/**/*.test.ts',
   'packages/client/test/**/{delete-tree,hostile-server,types}.test.ts',
   'packages/core/test/**/{backup,compaction,fuzzy-snapshot,long-transaction,session-end}.test.ts',
   'packages/server/test/**/{changed-directory,container-reaper,damaged-files,long-*,own-lineage,request-memory,write-budget}.test.ts',
@@ -70,6 +70,8 @@ const SIMULATIONS = [
   'tests/integration/parser-fuzz.test.ts',
   'tests/unit/public-surface.test.ts',
 ]
+/** The playground is not installed with the product, so its tests do not lengthen `npm test`. */
+const LESSONS = ['packages/playground/test/**/*.test.ts']
 /** These use real servers, sockets, threads or processes. */
 const INTEGRATION = [
   '{examples,tests/integration}/**/*.test.ts',
@@ -85,7 +87,7 @@ export const GROUPS: Readonly<Record<string, Settings>> = {
   unit: {
     ...COMMON,
     include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts'],
-    exclude: [...EXCLUDED, ...SIMULATIONS, ...INTEGRATION],
+    exclude: [...EXCLUDED, ...SIMULATIONS, ...INTEGRATION, ...LESSONS],
   },
   simulation: { ...COMMON, include: SIMULATIONS },
   integration: { ...WITH_SERVERS, include: INTEGRATION, exclude: [...EXCLUDED, ...SIMULATIONS] },
@@ -116,6 +118,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   kerberos: { fileParallelism: false, ...timeouts(5) },
   // `run.sh` in that folder provides the tools and the namespaces.
   kubernetes: timeouts(30, 5),
+  lessons: { ...COMMON, include: LESSONS },
   'old-servers-3.4': recipesAgainst('3.4'),
   'old-servers-3.5': recipesAgainst('3.5'),
   operations: { globalSetup: [COMPILE, PACK], ...timeouts(2) },

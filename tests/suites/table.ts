@@ -54,6 +54,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
     node: 'threads',
     command: `npx vitest run ${THREAD_TESTS}`,
   },
+  { stage: 1, lane: 1, name: 'lessons', command: 'npm run --silent test:lessons' },
   { stage: 1, lane: 1, name: 'runtimes', command: 'npm run --silent test:runtimes' },
 
   // `release` and `operations` both write the directory `release`, so they share a lane.

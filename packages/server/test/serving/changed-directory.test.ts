@@ -220,7 +220,7 @@ test('a fuzzy snapshot that does not fit its logs is refused, unless replay alon
   }
   site.write(3)
   await site.server.stop()
-  const { restoreNode } = DatabaseRestorer.prototype
+  const restoreNode = Reflect.get(DatabaseRestorer.prototype, 'restoreNode')
   const spy = vi.spyOn(DatabaseRestorer.prototype, 'restoreNode')
   onTestFinished(() => spy.mockRestore())
   spy.mockImplementation(function (this: DatabaseRestorer, reader) {
