@@ -25,6 +25,8 @@ export interface Change {
   readonly isEphemeral: boolean
   /** The time to live of a TTL node, in milliseconds; 0 for a container; null for other nodes. */
   readonly ttlMs: number | null
+  /** The parent's sequence counter after a `create` that may make it jump, as those of `revert` do. */
+  readonly parentCounter?: number
 }
 
 /** A proposed transaction. */
@@ -95,7 +97,9 @@ function readChange(reader: ByteReader, type: number, changes: Change[]): void {
   if (type === Op.create || type === Op.create2 || type === Op.createContainer || type === Op.createTTL) {
     const path = reader.readString() ?? ''
     const data = text(reader.readBuffer())
-    changes.push({ ...deletion(path), kind: 'create', data, acl: readAclText(reader), ...natureOf(reader, type) })
+    const change: Change = { ...deletion(path), kind: 'create', data, acl: readAclText(reader), ...natureOf(reader, type) }
+    const setsCounter = change.ttlMs === null && path.includes('/_tskeeper_counter-')
+    changes.push(setsCounter ? { ...change, parentCounter: reader.readInt() } : change)
   } else if (type === Op.setData || type === Op.reconfig) {
     const path = reader.readString() ?? ''
     const data = text(reader.readBuffer())

@@ -87,7 +87,9 @@ export class TreeModel {
     if (parent === null || (kind !== 'create' && kind !== 'delete')) return
     const { stat } = parent
     const numChildren = stat.numChildren + (kind === 'create' ? 1 : -1)
-    this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion: stat.cversion + 1, pzxid: zxid } })
+    // The counter counts creations, and the cversion also deletions.
+    const cversion = change.parentCounter === undefined ? stat.cversion + 1 : 2 * change.parentCounter - numChildren
+    this.put(parentOf(path), zxid, { ...parent, stat: { ...stat, numChildren, cversion, pzxid: zxid } })
   }
 
   /** From `zxid` on, the tree is again as it was at `backupZxid`, without the ephemeral nodes of other than these sessions. */

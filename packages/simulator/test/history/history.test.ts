@@ -18,8 +18,15 @@ const QUIET_MS = 3000
 const RARE_SEED = 39636242
 /** In this one, `revert` reads the directory of a member that stopped before a restore. */
 const MISSED_RESTORE_SEED = 26
+/** In this one, a member begins to serve after `revert` has raised a sequence counter. */
+const RAISED_COUNTER_SEED = 167937914
 
-const seeds = [...Array.from({ length: HISTORY_COUNT }, (_, index) => FIRST_SEED + index), RARE_SEED, MISSED_RESTORE_SEED]
+const seeds = [
+  ...Array.from({ length: HISTORY_COUNT }, (_, index) => FIRST_SEED + index),
+  RARE_SEED,
+  MISSED_RESTORE_SEED,
+  RAISED_COUNTER_SEED,
+]
 let dueCount = 0
 
 afterAll(() => expect(dueCount, 'at least one query must have required an exact answer').toBeGreaterThan(0))
