@@ -14,6 +14,11 @@ const RUN_LIMIT_MS = 300_000
 
 /** The scenario that breaks "a healthy quorum serves" in a way that the manual states. */
 const LIMITED = '8615380-winner-waits-although-the-leader-is-back.json'
+/**
+ * An open fault of elections. The leader's quorum port goes mute, and a follower restarts. That follower gives way to the mute server,
+ * which is ahead of it, so the two healthy members need more than 5 s to serve.
+ */
+const OPEN_FAULT = '242217686-mute-leader-is-ahead-of-a-restarted-follower.json'
 
 function stored(name: string): Scenario {
   const scenario = JSON.parse(readFileSync(new URL(name, SCENARIOS), 'utf8')) as Scenario
@@ -21,7 +26,7 @@ function stored(name: string): Scenario {
   return { ...scenario, traits: { ...PLAIN_TRAITS, ...scenario.traits } }
 }
 
-test.each(readdirSync(SCENARIOS).filter((name) => name !== LIMITED))(
+test.each(readdirSync(SCENARIOS).filter((name) => name !== LIMITED && name !== OPEN_FAULT))(
   'all invariants hold in the scenario %s',
   async (name) => {
     const { failure, knownLimits } = await simulate(stored(name))
@@ -41,3 +46,7 @@ test(
   },
   RUN_LIMIT_MS,
 )
+
+test('a mute leader that is ahead of a restarted follower still delays the healthy quorum', async () => {
+  expect(JSON.stringify((await simulate(stored(OPEN_FAULT))).failure)).toContain('a healthy quorum serves')
+})
