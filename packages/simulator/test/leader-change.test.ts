@@ -2,7 +2,7 @@
 
 import { Handover } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { Endpoints, ForwardedRequests, SessionService, WriteBudget } from '@tskeeper/server/internals'
+import { Endpoints, ForwardedRequests, Handshake, WriteBudget } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -82,7 +82,7 @@ async function answersAfterReusedXid(): Promise<string[]> {
 
 test("an abandoned connection neither writes nor gets the reply to its successor's write", async () => {
   expect(await answersAfterReusedXid()).toEqual([])
-  plant(SessionService, 'resumptionApplied', () => () => null)
+  plant(Handshake, 'resumptionApplied', () => () => null)
   plant(ForwardedRequests, 'forgetWritesOf', () => () => {})
   expect(await answersAfterReusedXid()).toEqual(['1 /new'])
 })

@@ -12,6 +12,7 @@ import type { AuditTrail } from '../writes/audit/audit-trail.ts'
 import type { SyncPath, WritePath } from '../writes/write-path.ts'
 import { ClientAuthentication } from './client-authentication.ts'
 import { makesEphemeral } from './ephemeral-requests.ts'
+import type { Handshake } from './handshake.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import { OP_THROTTLED, type ReadAnswers } from './read-answers.ts'
 import type { ReadReplies } from './read-replies.ts'
@@ -34,6 +35,7 @@ export interface RequestRouterParts {
   readonly resumption: WatchResumption
   readonly writes: WritePath
   readonly sessions: SessionService
+  readonly handshake: Handshake
   /** Null if local sessions are disabled. */
   readonly local: LocalSessions | null
   /** Null on a standalone server, which answers a sync like a read. */
@@ -93,7 +95,7 @@ export class RequestRouter {
 
   private connect(connection: ClientConnection, request: RequestCursor): void {
     try {
-      this.parts.sessions.connect(connection, request.record)
+      this.parts.handshake.connect(connection, request.record)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       connection.refuse(`a malformed connect request: ${error.message}`)

@@ -1,98 +1,47 @@
-// Creates, resumes, expires and closes sessions. A standalone server or a leader tracks all sessions. A learner tracks only those
-// of its own clients, asks the leader about sessions that move to it, and expires none. A member without a leader keeps the sessions
-// that it has, and accepts no others.
+// The life of sessions: their creation, expiry and close. A standalone server or a leader tracks all sessions. A learner tracks only
+// those of its own clients, and expires none. A member without a leader keeps the sessions that it has.
 
-import {
-  hasMoved,
-  localOwner,
-  negotiateTimeout,
-  passwordMatches,
-  type Revalidation,
-  SESSION_PASSWORD_LENGTH,
-  Session,
-  SessionIdSource,
-  type SessionIdsInUse,
-  type SilentSessions,
-  sessionPassword,
-} from '@tskeeper/core'
+import { localOwner, type Session, type SilentSessions } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
-import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
-import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
+import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
-import { RefusedZxids } from '../telemetry/refused-zxids.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import type { ConnectionThrottle } from './connection-throttle.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
 import { SessionWaits, type SessionWaitsParts } from './session-waits.ts'
 
 /** The leader's interface for a learner's questions about sessions. */
 export interface SessionAuthority {
-  /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `SessionService.revalidated`. */
+  /** Asks whether the session is alive. If so, it moves to this server. The answer arrives in `Handshake.revalidated`. */
   revalidate(sessionId: bigint, timeoutMs: number): void
   /** The session's client has disconnected. Its recent activity must still be reported to the leader. */
   leftBehind(sessionId: bigint, timeoutMs: number): void
 }
 
-/** A connection that waits for the leader's answer about its session. */
-interface Question {
-  readonly connection: ClientConnection
-  /** See `SessionWaits.addStandIn`. Its lease holds only if the leader finds the session valid. */
-  readonly standIn: Session<ClientConnection>
-}
-
 export interface SessionServiceParts extends SessionWaitsParts {
   /** Null unless this server is a member of an ensemble. */
   readonly silent: SilentSessions | null
-  /** The longest timeout that each session has had. */
-  readonly loggedTimeouts: ReadonlyMap<bigint, number>
-  /** The server's number, the top byte of its session ids. */
-  readonly serverId: number
   readonly logger: Logger
   readonly metrics: ServerMetrics
   readonly writes: WritePath
   /** Null if the server keeps no journal. */
   readonly journal: SessionJournal | null
-  /** Null when connections are not throttled. */
-  readonly throttle: ConnectionThrottle | null
   /** True for a member of an ensemble, which has no leader until `attach`. */
   readonly needsLeader: boolean
-  /** The server accepts only clients that allow read-only mode. */
-  readonly isReadOnly: boolean
-  /** The ids of all existing sessions, on any server. They are not assigned again. */
-  readonly idsInUse: SessionIdsInUse
-  /** The last applied zxid. */
-  readonly lastZxid: () => number
-  /** See the function of this name in `core`. */
-  readonly isFromLostRange: (zxid: number) => boolean
 }
-
-/** ClickHouse reconnects many times a second, so the warning about its settings is logged at most this often. */
-const EXTENSION_WARNING_INTERVAL_MS = 60_000
-/** The position of the password's length in a connect request. */
-const PASSWORD_LENGTH_AT = 24
 
 export class SessionService {
   readonly waits: SessionWaits
-  readonly refusedZxids: RefusedZxids = new RefusedZxids()
   private readonly parts: SessionServiceParts
   /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
-  private authority: SessionAuthority | null = null
-  private isLeaderless: boolean
-  private readonly ids: SessionIdSource
-  private readonly expiry: SessionExpiry
-  /** The connections that wait for the leader's answer, by session and in the order of their questions. */
-  private readonly questions = new Map<bigint, Question[]>()
-  /** The connections whose clients have seen writes that a restore has lost. Their sessions end when they are resumed. */
-  private readonly outdated = new WeakSet<ClientConnection>()
-  /** A monotonic time. */
-  private nextExtensionWarningMs = Number.NEGATIVE_INFINITY
+  authority: SessionAuthority | null = null
+  isLeaderless: boolean
+  readonly expiry: SessionExpiry
 
   constructor(parts: SessionServiceParts) {
     this.parts = parts
     this.isLeaderless = parts.needsLeader
-    this.ids = new SessionIdSource(parts.serverId, parts.clock.nowMs())
     this.waits = new SessionWaits(parts)
     this.expiry = new SessionExpiry(
       parts.tracker,
@@ -140,8 +89,6 @@ export class SessionService {
     this.authority = null
     this.isLeaderless = true
     this.expiry.stop()
-    for (const sessionId of this.questions.keys()) this.waits.dropStandIn(sessionId)
-    this.questions.clear()
     this.parts.local?.clear()
     this.forgetUnconnected()
   }
@@ -174,108 +121,9 @@ export class SessionService {
     this.parts.journal?.gone(connection, session, 'server')
   }
 
-  /**
-   * Called when the log shows that the session was resumed, here or elsewhere. Returns the open connection that the session has left. It
-   * must close now (the rule `close-at-resumption`), or the transactions of the new connection could pass for its answers.
-   */
-  resumptionApplied(sessionId: bigint, zxid: number): ClientConnection | null {
-    this.parts.silent?.forget(sessionId)
-    for (const { connection } of this.questions.get(sessionId) ?? []) connection.lastResumptionZxid = zxid
-    const connection = this.parts.tracker.get(sessionId)?.attachment ?? null
-    if (connection === null) return null
-    connection.lastResumptionZxid = zxid
-    return connection.state === ConnectionState.OPEN ? connection : null
-  }
+  // --- creating and closing --------------------------------------------------------------------
 
-  // --- connecting ------------------------------------------------------------------------------
-
-  // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
-  /** Handles a connect request. Throws `DecodeError` if it is malformed. */
-  connect(connection: ClientConnection, request: ByteReader): void {
-    const { parts } = this
-    if (this.isLeaderless) {
-      parts.metrics.connections.closedWhileNotServing++
-      connection.destroy()
-      return
-    }
-    const extension = keeperExtensionIn(request)
-    if (extension !== null) {
-      this.refuseExtension(connection, extension)
-      return
-    }
-    request.readInt()
-    const lastZxidSeen = request.readNumber()
-    const wantedTimeoutMs = request.readInt()
-    const sessionId = request.readLong()
-    const password = request.readBuffer()
-    connection.hasReadOnlyByte = request.remaining() > 0
-    const isReadOnlyWelcome = connection.hasReadOnlyByte && request.readBoolean()
-    parts.metrics.connections.connectRequests++
-    if (parts.throttle !== null && !this.isAdmitted(connection, parts.throttle, sessionId === 0n)) return
-    if (lastZxidSeen > parts.lastZxid()) {
-      this.refusedZxids.record(lastZxidSeen, parts.clock.monotonicMs())
-      parts.logger.info(
-        `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${parts.lastZxid().toString(16)} client must try another server`,
-      )
-      connection.destroy()
-      return
-    }
-    if (parts.isReadOnly && !isReadOnlyWelcome) {
-      parts.logger.info(`Refusing session request from not-read-only client ${connection.name}`)
-      connection.destroy()
-      return
-    }
-    const timeoutMs = negotiateTimeout(wantedTimeoutMs, parts.limits)
-    this.waits.watch()
-    if (sessionId !== 0n && parts.isFromLostRange(lastZxidSeen)) this.outdated.add(connection)
-    if (sessionId === 0n) this.begin(connection, timeoutMs)
-    else this.resume(connection, sessionId, password, timeoutMs)
-  }
-
-  private refuseExtension(connection: ClientConnection, extension: string): void {
-    const { clock, logger } = this.parts
-    const nowMs = clock.monotonicMs()
-    if (nowMs >= this.nextExtensionWarningMs) {
-      this.nextExtensionWarningMs = nowMs + EXTENSION_WARNING_INTERVAL_MS
-      logger.warn(
-        `Closing ${connection.name}: this ClickHouse asks for a protocol that only ClickHouse Keeper supports. Remove ${extension} from the <zookeeper> section of its configuration`,
-      )
-    }
-    connection.destroy()
-  }
-
-  /** Asks the connection throttle. A refused connection is closed without a response. */
-  private isAdmitted(connection: ClientConnection, throttle: ConnectionThrottle, isNew: boolean): boolean {
-    const { clock, logger, metrics } = this.parts
-    const isAdmitted = throttle.admit(this.weightClassOf(isNew), clock.monotonicMs())
-    metrics.connections.tokenDeficit.record(throttle.missingTokens)
-    metrics.connections.dropProbability = throttle.dropProbability
-    if (isAdmitted) return true
-    metrics.connections.rejected++
-    logger.info(`Closing ${connection.name}: refused by the connection throttle`)
-    connection.destroy()
-    return false
-  }
-
-  private weightClassOf(isNew: boolean): 'global' | 'local' | 'renewed' {
-    if (!isNew) return 'renewed'
-    return this.parts.local === null ? 'global' : 'local'
-  }
-
-  private begin(connection: ClientConnection, timeoutMs: number): void {
-    const { local, idsInUse } = this.parts
-    const sessionId = this.ids.next(idsInUse)
-    if (local === null) {
-      connection.state = ConnectionState.CONNECTING
-      this.createGlobal(connection, sessionId, timeoutMs, true)
-      return
-    }
-    connection.session = local.begin(sessionId, timeoutMs, connection)
-    this.accept(connection, connection.session, true)
-    connection.statistics.sent++
-  }
-
-  private createGlobal(connection: ClientConnection, sessionId: bigint, timeoutMs: number, isAnswered: boolean): void {
+  createGlobal(connection: ClientConnection, sessionId: bigint, timeoutMs: number, isAnswered: boolean): void {
     const { tracker, clock, writes } = this.parts
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
@@ -287,149 +135,6 @@ export class SessionService {
     this.parts.silent?.created(sessionId, nowMs)
     writes.submitCreateSession(isAnswered ? connection : null, session, clock.nowMs(), nowMs)
     this.expiry.watch(session)
-  }
-
-  private resume(connection: ClientConnection, sessionId: bigint, password: Uint8Array | null, timeoutMs: number): void {
-    const { authority } = this
-    const { tracker, clock, metrics } = this.parts
-    metrics.sessions.revalidated++
-    // The password is checked first, so that a client without it cannot disconnect the session's owner.
-    if (!passwordMatches(sessionId, password)) {
-      this.refuse(connection)
-      return
-    }
-    this.parts.silent?.heard(sessionId, clock.monotonicMs())
-    const localSession = this.parts.local?.resume(sessionId, timeoutMs) ?? null
-    if (localSession !== null) {
-      this.takeUp(connection, localSession)
-      return
-    }
-    if (this.parts.isReadOnly) {
-      // A read-only server cannot reach the ensemble, where the session may still be alive. Close without a response, because
-      // "expired" would make the client abandon the session.
-      connection.destroy()
-      return
-    }
-    if (authority !== null) {
-      this.ask(authority, connection, sessionId, timeoutMs)
-      return
-    }
-    const session = tracker.get(sessionId)
-    if (session === null) this.refuse(connection)
-    else if (tracker.resume(session, timeoutMs, localOwner, clock.monotonicMs())) this.takeUp(connection, session)
-    else this.refuseWhenOver(connection)
-  }
-
-  private ask(authority: SessionAuthority, connection: ClientConnection, sessionId: bigint, timeoutMs: number): void {
-    connection.state = ConnectionState.CONNECTING
-    // The question makes the leader accept the session's writes from this server again. An old connection must not add any by then:
-    // its client may have sent them again through another server.
-    const session = this.parts.tracker.get(sessionId)
-    if (session !== null) this.closeOldConnection(session, connection)
-    const standIn = new Session<ClientConnection>(sessionId, timeoutMs)
-    standIn.attachment = connection
-    standIn.confirmedMs = this.parts.clock.monotonicMs()
-    this.waits.addStandIn(standIn)
-    const question = { connection, standIn }
-    const asking = this.questions.get(sessionId)
-    if (asking === undefined) this.questions.set(sessionId, [question])
-    else asking.push(question)
-    authority.revalidate(sessionId, timeoutMs)
-  }
-
-  /** The leader's answer about a session. */
-  revalidated(sessionId: bigint, { isValid, resumptionZxid }: Revalidation): void {
-    const asking = this.questions.get(sessionId)
-    const question = asking?.shift()
-    if (asking?.length === 0) {
-      this.questions.delete(sessionId)
-      this.waits.dropStandIn(sessionId)
-    }
-    if (question === undefined) return
-    const { connection, standIn } = question
-    const { timeoutMs, confirmedMs } = standIn
-    if (!isValid || !connection.isOpen) this.detachIfUnused(sessionId)
-    if (!connection.isOpen) return
-    if (!isValid) {
-      this.refuse(connection)
-      return
-    }
-    connection.ownResumptionZxid = resumptionZxid
-    const { tracker, clock } = this.parts
-    const nowMs = clock.monotonicMs()
-    const session = tracker.add(sessionId, timeoutMs, nowMs)
-    // `resume` fails if a closeSession from an older connection of this client is in progress.
-    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.takeUp(connection, session, confirmedMs)
-    else this.refuseWhenOver(connection)
-    connection.continueInput()
-  }
-
-  /**
-   * Attaches the session to the connection. Its lease starts at `confirmedMs`. On a learner, a sync with the leader confirms the
-   * lease before the connection opens.
-   */
-  private takeUp(connection: ClientConnection, session: Session<ClientConnection>, confirmedMs = Number.NEGATIVE_INFINITY): void {
-    this.closeOldConnection(session, connection)
-    session.attachment = connection
-    connection.session = session
-    this.parts.leases.begin(session, confirmedMs)
-    // The new timeout may be shorter than the old one.
-    if (!session.isLocal) this.expiry.watch(session)
-    const { writes } = this.parts
-    const isRecorded = session.isLocal || writes.sessionResumed?.(session) !== false
-    if (isRecorded && writes.inProcess === 0) {
-      this.open(connection, session)
-      return
-    }
-    // The session may have unfinished writes from older connections. Its new requests have to come after those.
-    connection.state = ConnectionState.CONNECTING
-    writes.whenApplied(() => this.caughtUp(connection, session))
-  }
-
-  private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
-    const previous = session.attachment
-    if (previous === null || previous === connection) return
-    this.parts.logger.info(`Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`)
-    session.attachment = null
-    previous.session = null
-    previous.destroy()
-  }
-
-  private detachIfUnused(sessionId: bigint): void {
-    const session = this.parts.tracker.get(sessionId)
-    if (session?.attachment === null) this.detached(session)
-  }
-
-  /** Called once the writes that were in progress when the connection resumed the session have all been applied. */
-  private caughtUp(connection: ClientConnection, session: Session<ClientConnection>): void {
-    // The connection may have closed meanwhile, or lost its session to a newer connection.
-    if (!connection.isOpen || connection.session !== session) return
-    if (session.isClosing) {
-      session.attachment = null
-      connection.session = null
-      this.refuseWhenOver(connection)
-      return
-    }
-    this.open(connection, session)
-    connection.continueInput()
-  }
-
-  private open(connection: ClientConnection, session: Session<ClientConnection>): void {
-    // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
-    if (connection.ownResumptionZxid > 0 && hasMoved(connection)) {
-      this.parts.logger.info(`Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`)
-      connection.destroy()
-      return
-    }
-    if (!session.isLocal && this.outdated.has(connection)) {
-      connection.state = ConnectionState.CONNECTING
-      this.expireNow(session, 'whose client has seen writes that a restore has lost')
-      return
-    }
-    const { clock, loggedTimeouts, silent } = this.parts
-    if (!session.isLocal) silent?.resumed(session.id, loggedTimeouts.get(session.id) ?? session.timeoutMs, clock.monotonicMs())
-    this.accept(connection, session, false)
-    connection.statistics.sent++
   }
 
   /** Turns a local session into a global one with the same id. The client's next write follows the createSession. */
@@ -457,42 +162,6 @@ export class SessionService {
     if (!session.isClosing) this.parts.tracker.remove(session.id)
   }
 
-  /**
-   * Refuses a closing session, but only after its closeSession has been applied. Until then a crash or a new leader could undo
-   * the close. The session would then still exist, although its client was told that it had expired.
-   */
-  private refuseWhenOver(connection: ClientConnection): void {
-    connection.state = ConnectionState.CONNECTING
-    this.parts.writes.whenApplied(() => {
-      if (connection.isOpen) this.refuse(connection)
-    })
-  }
-
-  private refuse(connection: ClientConnection): void {
-    writeResponse(connection, null, false)
-    connection.end()
-  }
-
-  /** Called when this connection's createSession, requested at `arrivedMs`, has been applied. */
-  created(connection: ClientConnection, arrivedMs: number): void {
-    if (!connection.isOpen || connection.session === null) return
-    this.accept(connection, connection.session, true)
-    const nowMs = this.parts.clock.monotonicMs()
-    connection.statistics.replied(Op.createSession, 0, this.parts.lastZxid(), nowMs - arrivedMs, nowMs)
-    connection.continueInput()
-  }
-
-  /** Completes the handshake. */
-  private accept(connection: ClientConnection, session: Session<ClientConnection>, isNew: boolean): void {
-    connection.state = ConnectionState.OPEN
-    // Without a lease, the response waits in the output.
-    this.parts.leases.holds(connection, this.parts.clock.monotonicMs())
-    connection.socket.serveReads?.()
-    writeResponse(connection, session, this.parts.isReadOnly)
-    this.parts.metrics.connections.packetsSent++
-    this.parts.journal?.connected(connection, session, isNew)
-  }
-
   /** Handles a client's closeSession request. */
   close(connection: ClientConnection, session: Session<ClientConnection>, { xid, arrivedMs }: RequestCursor): void {
     this.parts.tracker.markClosing(session)
@@ -502,10 +171,10 @@ export class SessionService {
   }
 
   /**
-   * Called when a closeSession has been applied. Closes the session's connection, after the reply if its client requested the
-   * close.
+   * Called when a closeSession has been applied. If its client requested the close, its connection ends after the reply. Otherwise
+   * the session is returned, for `Handshake.dismiss`.
    */
-  closed(sessionId: bigint, requester: ClientConnection | null, reply: (() => void) | null): void {
+  closed(sessionId: bigint, requester: ClientConnection | null, reply: (() => void) | null): Session<ClientConnection> | null {
     this.parts.silent?.forget(sessionId)
     const session = this.parts.tracker.remove(sessionId)
     if (requester !== null && reply !== null) {
@@ -515,14 +184,9 @@ export class SessionService {
       if (session?.attachment === requester) session.attachment = null
       requester.isClosedByClient = true
       requester.endAfterQueue()
-      return
+      return null
     }
-    const connection = session?.attachment ?? null
-    if (connection === null) return
-    if (!this.outdated.has(connection)) return this.disconnect(connection)
-    connection.session = null
-    if (session !== null) session.attachment = null
-    this.refuse(connection)
+    return session
   }
 
   // --- expiry ----------------------------------------------------------------------------------
@@ -547,7 +211,7 @@ export class SessionService {
     return true
   }
 
-  private expireNow(session: Session<ClientConnection>, why: string): void {
+  expireNow(session: Session<ClientConnection>, why: string): void {
     const { tracker, clock, logger, metrics, writes, journal } = this.parts
     metrics.sessions.expired++
     journal?.expired(session, 'operator')
@@ -555,31 +219,4 @@ export class SessionService {
     tracker.markClosing(session)
     writes.submitCloseSession(null, session.id, 0, clock.nowMs(), clock.monotonicMs())
   }
-}
-
-/** Writes the response to a connect request. Without a session, it tells the client that its session has expired. */
-function writeResponse(connection: ClientConnection, session: Session<ClientConnection> | null, isReadOnly: boolean): void {
-  const out = connection.replies()
-  const password = new Uint8Array(SESSION_PASSWORD_LENGTH)
-  if (session !== null) sessionPassword(session.id, password)
-  const readOnly = connection.hasReadOnlyByte ? isReadOnly : null
-  const timeoutMs = session?.timeoutMs ?? 0
-  out.writeInt(readOnly === null ? 36 : 37)
-  writeConnectResponse(out, { protocolVersion: 0, timeoutMs, sessionId: session?.id ?? 0n, password, readOnly })
-}
-
-/**
- * The ClickHouse setting that caused this connect request, or null for a normal request. Protocol version 11 inserts one byte
- * after the version, and 12 inserts two, of which the first selects 64-bit xids. Other clients may send any version, so the
- * later fields must be shifted, too.
- */
-function keeperExtensionIn(request: ByteReader): string | null {
-  const { view, position } = request
-  if (request.remaining() < PASSWORD_LENGTH_AT + SESSION_PASSWORD_LENGTH) return null
-  const version = view.getInt32(position)
-  if (version !== 11 && version !== 12) return null
-  const insertedBytes = version - 10
-  if (view.getInt32(position + PASSWORD_LENGTH_AT + insertedBytes) !== SESSION_PASSWORD_LENGTH) return null
-  if (version === 11) return 'use_xid_64'
-  return `${view.getUint8(position + 4) === 0 ? '' : 'use_xid_64 and '}the setting that passes trace contexts`
 }

@@ -265,7 +265,7 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   refusedZxid(): RefusedZxid | null {
-    return this.stack?.sessions.refusedZxids.current(this.monotonicMs()) ?? null
+    return this.stack?.handshake.refusedZxids.current(this.monotonicMs()) ?? null
   }
 
   oversizedLists(): OversizedList[] {

@@ -21,6 +21,7 @@ import { LongReplies } from '../connections/long-replies.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import { ClientService } from '../requests/client-service.ts'
 import { ConnectionThrottle } from '../requests/connection-throttle.ts'
+import { Handshake, type HandshakeParts } from '../requests/handshake.ts'
 import { KeeperAnswers } from '../requests/keeper/keeper-answers.ts'
 import type { LocalSessions } from '../requests/local-sessions.ts'
 import { ReadAnswers } from '../requests/read-answers.ts'
@@ -92,6 +93,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
   readonly commits: CommitStage
   readonly writes: Writes
   readonly sessions: SessionService
+  readonly handshake: Handshake
   readonly leases: SessionLeases
   readonly service: ClientService
   readonly local: LocalSessions | null
@@ -119,14 +121,15 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       scheduler,
       frame: changing,
       onCleanupDue: () => this.cleanup.wake(),
-      onSessionCreated: (connection, arrivedMs) => this.sessions.created(connection, arrivedMs),
+      onSessionCreated: (connection, arrivedMs) => this.handshake.created(connection, arrivedMs),
       onSessionResumed: (id, zxid) => {
-        const left = this.sessions.resumptionApplied(id, zxid)
+        const left = this.handshake.resumptionApplied(id, zxid)
         if (left !== null) parts.onMoved?.(left)
         this.writes.forgetWritesOf?.(id)
       },
       onSessionClosed: (id, connection, reply) => {
-        this.sessions.closed(id, connection, reply)
+        const ended = this.sessions.closed(id, connection, reply)
+        if (ended !== null) this.handshake.dismiss(ended)
         this.cleanup.wake()
       },
     })
@@ -150,7 +153,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       timers,
     })
     this.leases = leases
-    this.sessions = new SessionService({
+    const sessionParts: HandshakeParts = {
       leases,
       tracker: this.tracker,
       silent: needsLeader ? this.silent : null,
@@ -170,7 +173,9 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       isReadOnly: parts.isReadOnly,
       lastZxid: () => database.lastZxid,
       isFromLostRange: (zxid) => isFromLostRange(database, zxid),
-    })
+    }
+    this.sessions = new SessionService(sessionParts)
+    this.handshake = new Handshake(sessionParts, this.sessions)
     const { threads } = parts
     if (threads !== null) this.sessions.afterReports = (done) => threads.afterReports(done)
     const { maxGetChildrenResponseCacheSize, skipAcl } = config
@@ -203,6 +208,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       reads: config.hasKeeperExtensions ? new KeeperAnswers(isKeeperOffered, ...readParts) : new ReadAnswers(...readParts),
       writes: this.writes,
       sessions: this.sessions,
+      handshake: this.handshake,
       resumption: new WatchResumption(database, authentication.schemes, skipAcl, () => parts.isBehindObserverMaster?.() !== true),
       local: parts.local,
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),

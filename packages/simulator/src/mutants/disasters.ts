@@ -1,7 +1,7 @@
 // Bugs that show when a backup is restored after the loss of an ensemble.
 
 import { Database, epochToSkip, Leader, restoreMarkOf } from '@tskeeper/core'
-import { EpochSkip, type Replica, SessionService } from '@tskeeper/server/internals'
+import { EpochSkip, Handshake, type Replica } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface SkipFields {
@@ -30,10 +30,10 @@ export const DISASTERS: readonly Mutant[] = [
   mutant(
     'lost-range-resumes',
     'a session continues although its client has seen writes that the restore has lost',
-    SessionService,
+    Handshake,
     'connect',
     (own) =>
-      function (this: { readonly parts: object }, ...args: Parameters<SessionService['connect']>): void {
+      function (this: { readonly parts: object }, ...args: Parameters<Handshake['connect']>): void {
         Object.assign(this.parts, { isFromLostRange: () => false })
         own.apply(this, args)
       },

@@ -5,10 +5,10 @@ import {
   ClientConnection,
   ClientSide,
   ForwardedRequests,
+  Handshake,
   LeaderRole,
   Replica,
   SessionLeases,
-  SessionService,
 } from '@tskeeper/server/internals'
 import { insteadOf, type Original } from '../probe/instead-of.ts'
 import { type Mutant, mutant } from './mutant.ts'
@@ -127,7 +127,7 @@ export const LEADER_CHANGES: readonly Mutant[] = [
   mutant(
     'abandoned-connection-writes',
     'a member keeps a connection that its session has left',
-    SessionService,
+    Handshake,
     'resumptionApplied',
     () => () => null,
   ),

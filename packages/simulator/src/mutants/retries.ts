@@ -3,7 +3,7 @@
 import type { TransportConnection, TransportHandler, TransportTarget } from '@tskeeper/client'
 import { WriteOutcomes } from '@tskeeper/core'
 import { ByteWriter, Op } from '@tskeeper/protocol/server'
-import { SessionService } from '@tskeeper/server/internals'
+import { Handshake } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
 import type { Machine } from '../world/machine.ts'
 import { VirtualTransport } from '../world/machine-client-runtime.ts'
@@ -47,7 +47,7 @@ export const RETRIES: readonly Mutant[] = [
   mutant(
     'old-connection-stays',
     "a learner keeps a session's old connection open while it asks the leader about the session",
-    SessionService,
+    Handshake,
     'ask',
     (own) =>
       function (this: object, ...call: never[]): void {
@@ -71,7 +71,7 @@ function whileReplaced(owner: object, name: string, method: (...call: never[]) =
 /** Our servers wait for a session's old writes before they resume it, which hides a missing fence. */
 function resumeAtOnce(): () => void {
   return insteadOf(
-    SessionService,
+    Handshake,
     'takeUp',
     (own) =>
       function (this: { readonly parts: { readonly writes: object } }, ...call: never[]): void {

@@ -4,6 +4,7 @@ import { Database, makeQuorumVerifier, NodeField } from '@tskeeper/core'
 import { type ByteWriter, ErrorCode } from '@tskeeper/protocol/server'
 import {
   ContainerReaper,
+  Handshake,
   ObserverService,
   ProposingPipeline,
   ReadAnswers,
@@ -135,7 +136,7 @@ export const UNUSUAL: readonly Mutant[] = [
 function makeUpReads(): () => void {
   const connections = new WeakSet<object>()
   const undoConnect = insteadOf(
-    SessionService,
+    Handshake,
     'connect',
     (own) =>
       function (this: { readonly parts: { readonly isReadOnly: boolean } }, ...call: readonly [object, ...unknown[]]): void {

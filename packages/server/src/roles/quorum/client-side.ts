@@ -122,6 +122,7 @@ export class ClientSide {
         connection.isOpen && (isConnecting || connection.session !== null) ? reasonOf(connection, isConnecting) : null
       if (reason !== null) this.close(connection, reason)
     }
+    this.current?.handshake.dropQuestions()
     this.current?.sessions.detach()
   }
 

@@ -173,7 +173,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
       return
     }
     const { serving, observers } = this.learner
-    serving?.stack.sessions.revalidated(sessionId, answer)
+    serving?.stack.handshake.revalidated(sessionId, answer)
     // The session may have moved to an observer in the meantime.
     if (observers?.holds(sessionId) === true) this.movedAway(sessionId)
   }
