@@ -1,6 +1,7 @@
 // Derives the line and the settings of a new archive: see docs/operating/archive.md.
 
 import { hoursOf } from '@tskeeper/server/config'
+import { readDuration } from '@tskeeper/server/time-text'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
 import { CommandError } from '../command/command-error.ts'
 import { type Newcomer, planMember, type Wish } from './new-member.ts'
@@ -13,8 +14,9 @@ const DISK_SHARE = 0.7
 export function checkRetain(retain: string | undefined, isArchive: boolean): void {
   if (retain === undefined) return
   if (!isArchive) throw new CommandError('--retain is the time for which an archive keeps its history, so it needs --archive')
-  if (!/^[1-9]\d{0,5}[smhd](\d{1,6}[smhd]){0,3}$/.test(retain))
-    throw new CommandError(`--retain must be whole numbers with the units s, m, h or d, as in --retain 30d, not ${retain}`)
+  const retainMs = readDuration(retain) ?? 0
+  if (retainMs < 1000 || retainMs > Number.MAX_SAFE_INTEGER)
+    throw new CommandError(`--retain must be at least 1s, with the units s, m, h, d or w, as in --retain 30d, not ${retain}`)
 }
 
 export function planArchive(wish: Wish, retain: string, membership: Membership, source: Settings): Newcomer {
