@@ -64,6 +64,26 @@ test('restores a backup on all members through any one of them, and compares the
   expect(again.stdout).toMatch(/^Restored\. 3 members of 3 have 6 nodes and the same digest on the 3 that report one\.$/m)
 })
 
+test('repeated restores use each named member once, and then say how long to wait', async () => {
+  const properties = { ...ADMIN, 'admin.rateLimiterIntervalInMS': 300_000 }
+  await using ensemble = await EnsembleFixture.start(3, { ...OPTIONS, properties })
+  await saveBackup(ensemble, await ensemble.whenServing(), 'repeated')
+  const all = ensemble.ids.map((id) => ensemble.adminUrl(id))
+  for (const _ of all) expect(await restore('repeated', all)).toMatchObject({ exitCode: 0 })
+  expect((await restore('repeated', all)).stderr).toMatch(/wait \d+ s\n$/)
+  expect((await restore('repeated', all.slice(1))).stderr).toMatch(/wait \d+ s, or ask another member\n$/)
+})
+
+test('a data directory leads to its dataLogDir, but a copy of it does not', async () => {
+  const [dataLogDir, copy] = [join(FOLDER, 'apart-logs'), join(FOLDER, 'apart-copy')]
+  await using server = await ServerFixture.start({ dataLogDir })
+  const dataDir = join(server.directory, 'data')
+  cpSync(dataDir, copy, { recursive: true })
+  await (await server.connect()).create('/logged')
+  expect(await openBackup(dataDir, null, FOLDER)).toMatchObject({ nodeCount: 6, isWithoutLogs: false })
+  expect(await openBackup(copy, null, FOLDER)).toMatchObject({ nodeCount: 5, isWithoutLogs: true })
+})
+
 test('replays a directory to its last transaction without modifying it', async () => {
   await using ensemble = await EnsembleFixture.start(3, OPTIONS)
   const leader = await ensemble.whenServing()

@@ -1,6 +1,7 @@
 // Reads a backup for `restore`: either a snapshot file, or a data directory whose snapshots and logs are replayed. The backup is
 // never modified, and a server may be writing to the directory meanwhile.
 
+import { realpathSync } from 'node:fs'
 import {
   beginBackup,
   EphemeralMarks,
@@ -15,6 +16,7 @@ import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { numberAt, silentLogger } from '@tskeeper/protocol/basics'
 import { type ByteReader, Perm, ReservedPath, utf8Read } from '@tskeeper/protocol/server'
 import { VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { notedDirectories } from '@tskeeper/storage/directory/log-place'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
@@ -110,7 +112,11 @@ export async function openBackup(
     return save(await continueFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
   }
   const directory = versionDirectory(disk, path)
-  const logDirectory = logPath === null ? directory : versionDirectory(disk, logPath)
+  const noted = notedDirectories(disk, directory)
+  // A copy of the directory stands for its own moment, so it must not follow the logs of the original.
+  const isOriginal = noted !== null && disk.exists(noted.snapshots) && realpathSync(noted.snapshots) === realpathSync(directory)
+  const ownLogs = isOriginal ? noted.logs : directory
+  const logDirectory = logPath === null ? ownLogs : versionDirectory(disk, logPath)
   if (listStoredFiles(disk, directory, SNAPSHOT_PREFIX).length === 0) {
     const hasLogs = listStoredFiles(disk, directory, LOG_PREFIX).length > 0
     throw new UnusableSnapshotError(

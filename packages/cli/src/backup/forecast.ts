@@ -25,6 +25,8 @@ export interface Forecast {
   readonly restored_at: number
   /** Missing in earlier releases. */
   readonly skips_epochs?: true
+  /** The milliseconds until this member's rate limit allows a restore. Missing in earlier releases. */
+  readonly wait_time?: number
   readonly node_count: number
   /** Everybody has all permissions on `/`. Missing in earlier releases. */
   readonly is_root_open?: boolean

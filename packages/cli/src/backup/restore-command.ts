@@ -127,7 +127,7 @@ async function restore(
   return isEqual ? 'restored' : 'members differ'
 }
 
-/** Prefers the leader among the named servers, because another member would have to forward the backup to it. */
+/** Chooses the server whose rate limit ends first. Among equals it prefers the leader, to which another would forward the backup. */
 async function chooseServer(
   { servers, connector, isDefault }: RestoreArguments,
   environment: Environment,
@@ -143,7 +143,9 @@ async function chooseServer(
       failures.push(error)
     }
   }
-  const chosen = found.find(({ forecast }) => forecast.server_id === forecast.leader_id) ?? found[0]
+  const waitMs = Math.min(...found.map(({ forecast }) => forecast.wait_time ?? 0))
+  const soonest = found.filter(({ forecast }) => (forecast.wait_time ?? 0) === waitMs)
+  const chosen = soonest.find(({ forecast }) => forecast.server_id === forecast.leader_id) ?? soonest[0]
   if (chosen === undefined) throw new CommandError(failures.map(({ message }) => message).join('\n'))
   for (const { message } of failures) environment.error(`${message}\n`)
   return chosen

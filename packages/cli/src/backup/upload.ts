@@ -41,8 +41,11 @@ export async function upload(
     return { status: STATUS_UNCLEAR_MIN, error: `the connection to ${server.host} broke ${when}`, fields: {} }
   })
   if (error === null) return
+  // `chooseServer` has compared the rate limits of the named members.
+  const areAllAsked =
+    before.wait_time !== undefined && given.servers.length >= before.members.filter(({ state }) => state === 'up').length
   if (!isSent() || status < STATUS_UNCLEAR_MIN || CLEAR_REFUSAL.test(error))
-    throw new CommandError(`The backup was not restored: ${error}`)
+    throw new CommandError(`The backup was not restored: ${areAllAsked ? error.replace(', or ask another member', '') : error}`)
   environment.error(`The restore was not confirmed: ${error}\n`)
   environment.progress?.('Asking for the outcome')
   if (!(await isRestoredSince(before, server, given, environment))) throw new CommandError(unknownText(before))

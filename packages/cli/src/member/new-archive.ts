@@ -27,9 +27,11 @@ export function planArchive(wish: Wish, retain: string, membership: Membership, 
   const addresses = own.addresses.map((address) => ({ ...address, quorumPort: 0 }))
   const member: Member = { id, role: 'observer', addresses, client: null, secureClient: null }
   const settings = new Map(observer.settings)
+  // A line may name the TLS port in the place of the plain one.
+  const isLineForTls = own.client?.port === (own.secureClient?.port ?? Number(settings.get('secureClientPort')))
   // The client ports still answer four-letter words, by which the commands find the admin port.
   for (const [key, address] of [
-    ['clientPort', own.client],
+    ['clientPort', isLineForTls ? null : own.client],
     ['secureClientPort', own.secureClient],
   ] as const) {
     if (address !== null) settings.set(key, `${address.port}`)

@@ -59,7 +59,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   // The ports in the file belong to its own member, so that member is the model.
   const model = [membership.members.get(idOf(source)), ...others, old].find((each) => each !== undefined && !isArchive(each))
   const portOf = (member: Member | undefined): number =>
-    (member?.client ?? member?.secureClient)?.port ?? Number(source.get('clientPort') ?? source.get('secureClientPort'))
+    (member?.client ?? member?.secureClient)?.port ?? (Number(source.get('clientPort')) || Number(source.get('secureClientPort')))
   const base = old ?? model
   const [clientPort = portOf(base), quorumPort, electionPort, chosenAdminPort] = given?.ports ?? []
   const movesPorts = sharesHost || isOnLoopback

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseMembershipText } from '@tskeeper/server/tools'
 import { expect, onTestFinished, test } from 'vitest'
+import { planArchive } from '../../src/member/new-archive.ts'
 import { lineOf, planMember } from '../../src/member/new-member.ts'
 import { accessDifferences, filesToCopy } from '../../src/member/settings.ts'
 import { runCommand } from '../../src/run-command.ts'
@@ -38,6 +39,19 @@ test.each([
   ],
 ])('a member at %s follows lines that end in "%s"', (address, ending, keys, line, settings) => {
   expect(plan(address, ending, keys)).toMatchObject({ line: `server.4=${line}`, ...settings })
+})
+
+test.each([
+  ['', { secureClientPort: '2281' }, undefined],
+  ['', { clientPort: '0', secureClientPort: '2281' }, undefined],
+  [';2281', { secureClientPort: '2281' }, undefined],
+  [';;2281', {}, undefined],
+  [';2181;2281', {}, '2181'],
+  [';2181', { secureClientPort: '2281' }, '2181'],
+])('an archive has the client ports of members with lines that end in "%s", and %j', (ending, keys, plain) => {
+  const wish = { id: 4, address: 'zk4', role: 'observer', folder: '/new', dataDir: undefined } as const
+  const { settings } = planArchive(wish, '7d', parseMembershipText(`server.1=zk1:2888:3888${ending}`, true), map(keys))
+  expect([settings.get('clientPort'), settings.get('secureClientPort')]).toEqual([plain, '2281'])
 })
 
 test('a replacement keeps its line, and the port that only the file has', () => {

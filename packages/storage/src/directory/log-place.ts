@@ -79,6 +79,13 @@ function warnOfMissingLogs({ disk, directories, logger }: LogPlaceOptions): void
   )
 }
 
+/** The directories that the two notes name, if both exist and agree. A copy of `snapshotDirectory` yields those of its original. */
+export function notedDirectories(disk: Disk, snapshotDirectory: string): { snapshots: string; logs: string } | null {
+  const logs = readNote(disk, `${snapshotDirectory}/${LOGS_NOTE}`)
+  const data = logs && readNote(disk, `${logs.directory}/${DATA_NOTE}`)
+  return logs !== null && data?.id === logs.id ? { snapshots: data.directory, logs: logs.directory } : null
+}
+
 /** Whether the directory in the note still exists, and belongs to the same snapshots. */
 function isLogDirectoryOf(disk: Disk, { directory, id }: Note): boolean {
   return readNote(disk, `${directory}/${DATA_NOTE}`)?.id === id

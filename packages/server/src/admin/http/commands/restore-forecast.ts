@@ -8,7 +8,7 @@ import { type CommandContext, commandResponse } from '../command.ts'
 
 /** `hasMarks` adds the `EphemeralMarks` of the sessions, which take a walk over all ephemeral nodes. */
 export async function restoreForecast(
-  { view, runtime, data, scheduler }: CommandContext,
+  { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,
 ): Promise<HttpResponse> {
   const { members, quorum } = await surveyEnsemble(view, runtime)
@@ -23,6 +23,7 @@ export async function restoreForecast(
     last_zxid: view.lastZxid,
     restored_at: restoredAt,
     skips_epochs: true,
+    wait_time: Math.ceil(restoreLimit.waitMs(view.monotonicMs())),
     node_count: readings.znodeCount,
     is_root_open: view.openSystemNodes().isRootAdministered,
     session_ids: sessionIds.map(hexText),
