@@ -38,7 +38,7 @@ export type {
   SnapshotSource,
   SnapshotTarget,
 } from './database/snapshot-io.ts'
-export { markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
+export { isPristine, markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
 export { WriteOutcomes } from './database/write-outcomes.ts'
 export {
   changedRecord,

@@ -1,6 +1,7 @@
 // `tskeeper status`: one table of all members, and whether a quorum serves.
 
 import { epochOf, hexText, shownText } from '@tskeeper/protocol/basics'
+import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
@@ -105,6 +106,7 @@ function areOthersUnknown({ voters, members }: Standing): boolean {
 function statusJson({ members, archives, leader, hasQuorum, voters, difference }: Standing): object {
   return {
     hasQuorum,
+    awaitsRestore: members.some(awaitsRestore),
     leaderId: leader?.facts.id ?? null,
     voters,
     difference: difference && { zxid: hexText(difference.zxid), minority: difference.minority.map(({ id }) => id) },
@@ -127,6 +129,10 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
     }),
     archives,
   }
+}
+
+function awaitsRestore({ facts }: MemberStanding): boolean {
+  return facts.diagnosis?.awaits_restore === true
 }
 
 function problemOf({ facts, isUp, isMember, whyDetached }: MemberStanding): string | null {
@@ -157,7 +163,9 @@ function statusText(standing: Standing): string {
   for (const { id, problem, gaps } of archives)
     for (const text of [problem ?? [], gaps.map(gapText)].flat()) problems.push(shownText(`Archive ${id}: ${text}`))
   for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
-  return [...table, '', ...problems, verdictOf(standing), ''].join('\n')
+  return [...table, '', ...problems, verdictOf(standing), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
+    '\n',
+  )
 }
 
 function rowOf({ facts, isUp, isMember, role, lag, connections, latencyMs }: MemberStanding): string[] {

@@ -57,6 +57,8 @@ export interface Diagnosis {
   readonly serving_state: 'serving' | 'read-only' | 'not serving'
   readonly server_state: string
   readonly reason: string | null
+  /** Missing in earlier releases. */
+  readonly awaits_restore?: boolean
   readonly leader_id: number | null
   /** This field and the next seven are missing in earlier releases. */
   readonly instance?: string

@@ -4,7 +4,7 @@
 // therefore preserves it, even one that Apache's server writes.
 
 import { epochOf } from '@tskeeper/protocol/basics'
-import { CHILD_COUNT, CTIME, PERSISTED_CVERSION } from '../nodes/node-fields.ts'
+import { CHILD_COUNT, CTIME, MZXID, PERSISTED_CVERSION, PZXID } from '../nodes/node-fields.ts'
 import { CONFIG_PATH } from '../tree/reserved-paths.ts'
 import type { Database } from './database.ts'
 
@@ -36,6 +36,14 @@ export function markRestored(database: Database, { zxid, backupZxid, endsSession
     flags === 0 && backupZxid === 0 ? 0 : epochOf(zxid) * FLAGS_END + flags,
     nodes.getInt(node, CHILD_COUNT),
   )
+}
+
+/**
+ * Whether the tree has never been restored, and has never held clients' data. The last zxid cannot tell, because servers commit
+ * transactions of their own. The root's pzxid outlasts the deletion of its children.
+ */
+export function isPristine({ restoredAt, tree: { nodes, root } }: Database): boolean {
+  return restoredAt === 0 && nodes.getNumber(root, PZXID) === 0 && nodes.getNumber(root, MZXID) === 0
 }
 
 export function restoreMarkOf(database: Database): RestoreMark {

@@ -2,12 +2,16 @@ import { participants, serverNames } from '@tskeeper/core'
 import type { EnsembleView, ServerView } from '../telemetry/server-view.ts'
 import { NOT_SERVING_TEXT } from './word.ts'
 
+export const AWAITS_RESTORE_TEXT =
+  'No client is admitted until the data is restored: run tskeeper restore. To start without a restore, remove awaitRestore from each zoo.cfg, and restart the members.'
+
 /**
  * The reason why this server would serve no new client, even in read-only mode; null if it would serve one. All readiness checks
  * of the admin port use this function.
  */
-export function whyNoClients(view: Pick<ServerView, 'servingState' | 'ensemble' | 'areClientPortsOpen'>): string | null {
+export function whyNoClients(view: ServerView): string | null {
   if (view.servingState === 'not serving') return whyNotServing(view) ?? NOT_SERVING_TEXT
+  if (view.awaitsRestore) return AWAITS_RESTORE_TEXT
   return view.areClientPortsOpen ? null : 'A client port is not open. If that lasts, the log has the reason.'
 }
 

@@ -167,6 +167,7 @@ function makeConfig(file: ReadonlyMap<string, string>, origin: Origin, sources: 
     preAllocSizeKb: settings.long('preAllocSize'),
     snapshotCompression: readCompression(settings),
     snapshotTrustEmpty: settings.boolean('snapshot.trust.empty'),
+    awaitsRestore: settings.boolean('awaitRestore'),
     acceptedLosses: (settings.text('acceptLoss') ?? '').split(',').map((name) => name.trim()),
     serializeLastProcessedZxid: settings.boolean('serializeLastProcessedZxid.enabled'),
     forceSync: settings.yesNo('forceSync'),

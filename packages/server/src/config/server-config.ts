@@ -60,6 +60,8 @@ export interface ServerConfig {
   readonly preAllocSizeKb: number
   readonly snapshotCompression: SnapshotCompression
   readonly snapshotTrustEmpty: boolean
+  /** Admit no client while the tree `isPristine`. */
+  readonly awaitsRestore?: boolean
   /** The names of losses that an operator has accepted. */
   readonly acceptedLosses?: readonly string[]
   readonly serializeLastProcessedZxid: boolean

@@ -38,6 +38,8 @@ export interface HandshakeParts extends SessionServiceParts {
   readonly isReadOnly: boolean
   /** The ids of all existing sessions, on any server. They are not assigned again. */
   readonly idsInUse: SessionIdsInUse
+  /** No client is admitted meanwhile: it would take its nodes for deleted, or its session for expired. */
+  readonly awaitsRestore: () => boolean
   /** The last applied zxid. */
   readonly lastZxid: () => number
   /** See the function of this name in `core`. */
@@ -67,11 +69,15 @@ export class Handshake {
     this.ids = new SessionIdSource(parts.serverId, parts.clock.nowMs())
   }
 
+  get awaitsRestore(): boolean {
+    return this.parts.awaitsRestore()
+  }
+
   // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {
     const { parts } = this
-    if (this.sessions.isLeaderless) {
+    if (this.sessions.isLeaderless || parts.awaitsRestore()) {
       parts.metrics.connections.closedWhileNotServing++
       connection.destroy()
       return

@@ -172,6 +172,10 @@ export class LiveView implements ServerView, MetricReadings {
     return this.parts.listener().isAccepting
   }
 
+  get awaitsRestore(): boolean {
+    return this.stack?.handshake.awaitsRestore ?? false
+  }
+
   get clientAddress(): string {
     const { clientPort, clientPortAddress } = this.parts.config
     return clientPort === null ? '' : `${bracketedHost(clientPortAddress || ANY_ADDRESS)}:${this.clientPort}`

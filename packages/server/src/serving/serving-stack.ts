@@ -4,6 +4,7 @@
 import {
   type Database,
   isFromLostRange,
+  isPristine,
   localOwner,
   NODES_PER_CHANGE,
   OTHERS_FIRST,
@@ -172,6 +173,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       local: parts.local,
       isReadOnly: parts.isReadOnly,
       lastZxid: () => database.lastZxid,
+      awaitsRestore: () => config.awaitsRestore === true && isPristine(database),
       isFromLostRange: (zxid) => isFromLostRange(database, zxid),
     }
     this.sessions = new SessionService(sessionParts)

@@ -59,6 +59,8 @@ export interface ServerView {
   readonly secureClientPort: number
   /** Every client port accepts connections. The admin port opens before them, and a reconfiguration can move them. */
   readonly areClientPortsOpen: boolean
+  /** The server has its role, but admits no client until it has been restored. */
+  readonly awaitsRestore: boolean
   /** A random name that differs for each start of each server. It shows that two ports belong to the same server. */
   readonly instanceId: string
   /** Null while the admin server is not listening. */

@@ -23,6 +23,7 @@ export const NOW_MS: number = Date.UTC(2026, 10, 20, 15, 55, 0)
 /** A standalone server with all words enabled. Each test sets the fields that it checks. */
 export class FakeServerView implements ServerView {
   areClientPortsOpen = true
+  awaitsRestore = false
   instanceId = 'one-start'
   adminPlace: ServerView['adminPlace'] = { port: 8080, schemes: ['http'], path: '/commands' }
   openSystemNodes = () => ({ isRootAdministered: true, changeable: ['/', '/zookeeper', '/zookeeper/quota'] })

@@ -1,4 +1,5 @@
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
+import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/tools'
 import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
 import type { Finding } from '../finding.ts'
 
@@ -7,9 +8,13 @@ const REFUSALS_MIN = 3
 /** What a restore skips by default. */
 const SPARE_EPOCHS = 1000
 
-/** Reports clients that have seen a later zxid than any member has. */
+/** Reports clients that have seen a later zxid than any member has, and members that refuse all clients until a restore. */
 export function checkRefusedZxids(facts: EnsembleFacts): readonly Finding[] {
   const reports = diagnosed(facts).map(({ diagnosis }) => diagnosis)
+  if (reports.some(({ awaits_restore }) => awaits_restore)) {
+    const meaning = "The members have awaitRestore=true, and have never held clients' data."
+    return [{ severity: 'error', problem: 'The ensemble waits for a restore.', meaning, remedy: AWAITS_RESTORE_TEXT }]
+  }
   const lastZxid = Math.max(...reports.map(({ last_zxid = 0 }) => last_zxid))
   const seen = reports.flatMap(({ refused_zxid: refused }) => (refused && refused.count >= REFUSALS_MIN ? [refused.zxid] : []))
   const zxid = Math.max(0, ...seen)

@@ -211,6 +211,12 @@ export const basicSettings: ConfigSection = {
       "Continue with [incomplete data](recovery.md#files-are-damaged). The value is the one in the server's message, such as `0x5-0x3c`, and accepts no other loss. Separate several with commas. This setting is specific to tskeeper.",
       { property: true, defaultNote: 'no loss is accepted' },
     ),
+    setting(
+      'awaitRestore',
+      'boolean',
+      "Admit no client until the first [restore](archive.md#the-drill-all-voters-are-lost). It has no effect on a tree that has been restored, or has ever held clients' data. `tskeeper init --from` sets it. This setting is specific to tskeeper.",
+      { property: true, default: 'false' },
+    ),
     setting('serializeLastProcessedZxid.enabled', 'boolean', 'Write the last zxid into each snapshot.', {
       property: true,
       default: 'true',

@@ -37,6 +37,7 @@ export const diagnosis: Command = defineCommand(
     serving_state: view.areClientPortsOpen ? view.servingState : 'not serving',
     server_state: view.mode,
     reason: whyNoClients(view),
+    awaits_restore: view.awaitsRestore,
     leader_id: view.ensemble?.leaderId ?? null,
     phase: view.ensemble?.phase ?? null,
     last_zxid: view.lastZxid,

@@ -76,7 +76,9 @@ export const restore: Command = {
       const { restoreForecast } = await import('./restore-forecast.ts')
       return restoreForecast(context, request.query.get('marks') === 'true')
     }
-    if (!config.admin.isRestoreAllowed) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
+    // `awaitRestore` asks for one restore, which replaces no data.
+    if (!config.admin.isRestoreAllowed && !view.awaitsRestore)
+      return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
     const asked = request.query.get('end_sessions') ?? 'changed'
     const ending = SESSION_ENDINGS.find((each) => each === asked)
     if (ending === undefined)
