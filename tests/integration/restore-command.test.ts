@@ -80,8 +80,8 @@ test('a data directory leads to its dataLogDir, but a copy of it does not', asyn
   const dataDir = join(server.directory, 'data')
   cpSync(dataDir, copy, { recursive: true })
   await (await server.connect()).create('/logged')
-  expect(await openBackup(dataDir, null, FOLDER)).toMatchObject({ nodeCount: 6, isWithoutLogs: false })
-  expect(await openBackup(copy, null, FOLDER)).toMatchObject({ nodeCount: 5, isWithoutLogs: true })
+  expect(await openBackup(dataDir, null, server.directory)).toMatchObject({ nodeCount: 6, isWithoutLogs: false })
+  expect(await openBackup(copy, null, server.directory)).toMatchObject({ nodeCount: 5, isWithoutLogs: true })
 })
 
 test('replays a directory to its last transaction without modifying it', async () => {
