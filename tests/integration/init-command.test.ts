@@ -1,12 +1,13 @@
 // Starts real servers from the files of `tskeeper init`, with the command of the systemd unit.
 
-import { cpSync, readFileSync, rmSync } from 'node:fs'
+import { appendFileSync, cpSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { connect } from '@tskeeper/client'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
+import { RawClient } from '../support/raw-client.ts'
 import {
   createServerDirectory,
   freePort,
@@ -20,6 +21,7 @@ vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 })
 
 const directory = createServerDirectory('init')
 const ports: number[] = []
+const members: string[] = []
 let servers: ServerProcess[] = []
 let variables: Record<string, string | undefined> = {}
 
@@ -35,7 +37,6 @@ function launch(index: number): Promise<ServerProcess> {
 }
 
 beforeAll(async () => {
-  const members: string[] = []
   while (ports.length < 3) {
     const port = await freePortPair()
     ports.push(port)
@@ -95,4 +96,44 @@ test.each([
   await using reader = await connect(`127.0.0.1:${ports[2]}`)
   expect(await reader.exists(`/${name}`)).toMatchObject({ dataLength: 4 })
   expect((await reader.getAcl('/')).acl).toEqual([{ scheme: 'world', id: 'anyone', perms: 1 }])
+})
+
+test('an ensemble from --from admits no client until it is restored, and its folders serve when they are installed again', async () => {
+  const restart = async (change: () => unknown): Promise<string> => {
+    await Promise.all(servers.map((server) => server.stop()))
+    await change()
+    servers = await Promise.all([0, 1, 2].map(launch))
+    await Promise.all(servers.map((server) => server.whenServing(90_000)))
+    const { code, text } = await run(variables, 'status', '--wait')
+    expect(code, text).toBe(0)
+    return text
+  }
+  const install = (name: string): void => {
+    rmSync(join(directory, name), { recursive: true })
+    cpSync(join(directory, 'folders', name), join(directory, name), { recursive: true })
+  }
+  const replace = async (): Promise<void> => {
+    renameSync(join(directory, 'server-1'), join(directory, 'old'))
+    for (const name of ['server-2', 'server-3', 'admin.env', 'console-password'])
+      rmSync(join(directory, name), { recursive: true })
+    appendFileSync(join(directory, 'old/zoo.cfg'), '\nadmin.restore.enabled=false\n')
+    expect(await run(variables, 'init', '.', '--members', members.join(), '--from', 'old/zoo.cfg')).toMatchObject({ code: 0 })
+    cpSync(join(directory, 'server-3'), join(directory, 'folders/server-3'), { recursive: true })
+  }
+  expect(await run(variables, 'shell', 'create', '/rescued')).toMatchObject({ code: 0 })
+  await run(variables, 'status', '--wait')
+  for (const change of [replace, () => install('server-3')]) {
+    expect(await restart(change)).toMatch(/No client is admitted.* remove awaitRestore/)
+    for (const port of ports) {
+      await expect(RawClient.connect('127.0.0.1', port)).rejects.toThrow()
+      expect((await fetch(`http://127.0.0.1:${port + 1}/health/ready`)).status).toBe(503)
+    }
+  }
+  expect((await run(variables, 'doctor')).text).toContain('The ensemble waits for a restore.')
+  expect(await run(variables, 'restore', 'old/data', '--yes')).toMatchObject({ code: 0 })
+  expect((await run(variables, 'restore', 'old/data', '--yes')).text).toContain('admin.restore.enabled=false')
+
+  expect(await restart(() => install('server-3'))).not.toContain('No client')
+  await using reader = await connect(`127.0.0.1:${ports[2]}`)
+  expect(await reader.exists('/rescued')).not.toBeNull()
 })

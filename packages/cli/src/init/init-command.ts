@@ -15,8 +15,10 @@ import { listItems, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { escaped } from '../ensemble/ensemble-plan.ts'
 import { FIRST_SNAPSHOT_NAME, firstSnapshot } from './first-snapshot.ts'
+import { checkFormerPorts, type FormerEnsemble, formerText, inheritedConfig, readFormerEnsemble } from './former-ensemble.ts'
 import { type NewMember, readMembers } from './init-members.ts'
 import { checkDataDir, type MemberFolder, placeFolder, quoted, startSteps, writeAllOrNone } from './member-folder.ts'
+import { SUPER_DIGEST } from './settings.ts'
 
 const SYNTAX = {
   command: 'tskeeper init',
@@ -29,6 +31,10 @@ const SYNTAX = {
       multiple: true,
       isRequired: true,
       help: 'the members, in the order of their ids. Each is HOST, HOST:CLIENTPORT or HOST:CLIENTPORT:QUORUMPORT:ELECTIONPORT:ADMINPORT (default ports: 2181, 2888, 3888, 8080). On loopback or a shared host the other ports move with the client port. Members on loopback listen only there',
+    },
+    from: {
+      value: 'CONFIG',
+      help: 'replace a lost ensemble: keep the settings and ports in the zoo.cfg of its archive or a member, also those from -D flags, and admit no client until tskeeper restore has run. If it had only a TLS port, CLIENTPORT is that port',
     },
     'data-dir': {
       value: 'DIRECTORY',
@@ -58,13 +64,22 @@ export async function runInit(args: readonly string[], environment: Environment)
   }
   const dataDir = values['data-dir']
   checkDataDir(dataDir)
-  const plan = planFiles(resolve(environment.workingDirectory, name), readMembers(listItems(values.members)), dataDir)
+  const former =
+    values.from === undefined ? null : readFormerEnsemble(resolve(environment.workingDirectory, values.from), environment)
+  const plan = planFiles(
+    resolve(environment.workingDirectory, name),
+    readMembers(listItems(values.members), former?.ports),
+    dataDir,
+  )
+  if (former !== null) checkFormerPorts(former, plan.members)
   refuseExisting([plan.loginFile, plan.consolePasswordFile, ...plan.members.map(({ config }) => dirname(config))])
-  writeAllOrNone(contents(plan))
+  writeAllOrNone(contents(plan, former))
   const count = plan.members.length
   if (count % 2 === 0) environment.error(`${count} members tolerate no more failures than ${count - 1}. Prefer an odd number.\n`)
   const members = plan.members.map(({ isOnLoopback, sharesHost, ...shown }) => shown)
-  environment.out(values.json === true ? `${JSON.stringify({ ...plan, members }, null, 2)}\n` : nextSteps(plan))
+  environment.out(
+    values.json === true ? `${JSON.stringify({ ...plan, members, ...former?.report }, null, 2)}\n` : nextSteps(plan, former),
+  )
   return 0
 }
 
@@ -81,17 +96,27 @@ function planFiles(directory: string, members: readonly NewMember[], chosenDataD
 }
 
 /** The content of each file, by its path. */
-function contents({ connectString, loginFile, consolePasswordFile, members }: Plan): ReadonlyMap<string, string | Uint8Array> {
+function contents(
+  { connectString, loginFile, consolePasswordFile, members }: Plan,
+  former: FormerEnsemble | null,
+): ReadonlyMap<string, string | Uint8Array> {
   const login = `super:${newPassword()}`
-  const consolePassword = newPassword()
+  const superDigest = former?.settings.get(SUPER_DIGEST) ?? generateDigest(login, former?.digestAlgorithm)
+  const consolePassword = former?.settings.get('console.password') || newPassword()
   const snapshot = firstSnapshot()
   const files = new Map<string, string | Uint8Array>()
-  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH='digest ${login}'\n`)
+  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH=${quoted(former?.auth ?? `digest ${login}`)}\n`)
   files.set(consolePasswordFile, `${consolePassword}\n`)
   for (const member of members) {
     files.set(join(member.data, 'version-2', FIRST_SNAPSHOT_NAME), snapshot)
     files.set(join(member.data, 'myid'), `${member.id}\n`)
-    files.set(member.config, configText(member, members, generateDigest(login), consolePassword))
+    const added = { dataDir: member.dataDir, [SUPER_DIGEST]: superDigest, 'console.password': consolePassword }
+    files.set(
+      member.config,
+      former === null
+        ? configText(member, members, superDigest, consolePassword)
+        : inheritedConfig(former, member, members, added),
+    )
   }
   return files
 }
@@ -139,7 +164,18 @@ function refuseExisting(paths: readonly string[]): void {
   if (found !== undefined) throw new CommandError(`${found} exists already, so nothing was written. Name a new directory`)
 }
 
-function nextSteps({ loginFile, consolePasswordFile, members }: Plan): string {
+function nextSteps({ loginFile, consolePasswordFile, members }: Plan, former: FormerEnsemble | null): string {
+  if (former !== null && members[0] !== undefined) {
+    return `${formerText(former, members[0])}Wrote the files to ${dirname(loginFile)}. Keep them: admin.env has the super user's password.
+
+Start the members:
+${members.map(startSteps).join('')}
+They admit no client until you have restored the data:
+  set -a; . ${quoted(loginFile)}; set +a
+  tskeeper status --wait
+  tskeeper restore BACKUP --end-sessions
+`
+  }
   return `Wrote the files to ${dirname(loginFile)}. Keep them: they have the only copy of the super user's password.
 
 Start the members:

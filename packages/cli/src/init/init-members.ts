@@ -1,6 +1,7 @@
 // Reads the list of `tskeeper init --members`, and gives each member its id and ports.
 
 import { isIP } from 'node:net'
+import { isAnyAddress } from '@tskeeper/server/tools'
 import { CommandError } from '../command/command-error.ts'
 
 export interface NewMember {
@@ -23,8 +24,8 @@ export const PORT_MAX = 65_535
 export const MEMBERS_MAX = 254
 const MEMBER = /^(\[[\da-f:.]+\]|\w[\w.-]{0,252})((?::\d+)?|(?::\d+){4})$/
 
-/** Throws a `CommandError` for a list with which no ensemble could start. */
-export function readMembers(texts: readonly string[]): readonly NewMember[] {
+/** Throws a `CommandError` for a list with which no ensemble could start. `formerPorts` are the defaults for a member that has its own machine. */
+export function readMembers(texts: readonly string[], formerPorts: readonly (number | undefined)[] = []): readonly NewMember[] {
   if (texts.length === 0 || texts.length > MEMBERS_MAX)
     throw new CommandError(`--members must name from 1 to ${MEMBERS_MAX} hosts, as in zk1,zk2,zk3, not ${texts.length}`)
   const given = texts.map((text) => readAddress(text, '--members: a member'))
@@ -32,11 +33,13 @@ export function readMembers(texts: readonly string[]): readonly NewMember[] {
     const isOnLoopback = isLoopbackHost(host)
     const neighbours = given.flatMap((other, at) => (machineOf(other.host) === machineOf(host) ? [at] : []))
     const sharesHost = neighbours.length > 1
+    const former = isOnLoopback || sharesHost ? [] : formerPorts
     // Any other host that appears twice without a port is more likely a typing error, which `checkPorts` reports.
-    const [clientPort = CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
+    const [clientPort = former[0] ?? CLIENT_PORT + (isOnLoopback ? neighbours.indexOf(index) : 0), ...others] = ports
     // The other commands and the console find the admin port by this rule: see `placesOf`.
     const shift = isOnLoopback || sharesHost ? clientPort - CLIENT_PORT : 0
-    const [quorumPort = 0, electionPort = 0, adminPort = 0] = others.length > 0 ? others : OTHER_PORTS.map((port) => port + shift)
+    const [quorumPort = 0, electionPort = 0, adminPort = 0] =
+      others.length > 0 ? others : OTHER_PORTS.map((port, at) => former[at + 1] ?? port + shift)
     return { id: index + 1, host, isOnLoopback, sharesHost, clientPort, quorumPort, electionPort, adminPort }
   })
   const [local, remote] = [true, false].map((wanted) => members.find(({ isOnLoopback }) => isOnLoopback === wanted))
@@ -67,10 +70,23 @@ export function machineOf(host: string): string {
   return host === 'localhost' ? '127.0.0.1' : host
 }
 
-function checkPorts(members: readonly NewMember[]): void {
+/** The list of members spells out IPv6 addresses, and operators abbreviate them. */
+export function shortest(host: string): string {
+  const bare = host.replace(/[[\]]/g, '').toLowerCase()
+  return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
+}
+
+/** The counterpart on `host` of another member's listener. One that was closed to other machines stays closed. */
+export function listenerOf(address: string, host: string): string {
+  return isAnyAddress(address) || (isLoopbackHost(shortest(address)) && !isLoopbackHost(host)) ? address : host
+}
+
+/** `portsOf` names a member's further ports. */
+export function checkPorts(members: readonly NewMember[], portsOf?: (member: NewMember) => Record<string, number>): void {
   const users = new Map<string, string>()
-  for (const { id, host, clientPort, quorumPort, electionPort, adminPort } of members) {
-    const ports = { client: clientPort, quorum: quorumPort, election: electionPort, admin: adminPort }
+  for (const member of members) {
+    const { id, host, clientPort, quorumPort, electionPort, adminPort } = member
+    const ports = { client: clientPort, quorum: quorumPort, election: electionPort, admin: adminPort, ...portsOf?.(member) }
     for (const [kind, port] of Object.entries(ports)) {
       const user = `the ${kind} port of server ${id}`
       if (port < 1 || port > PORT_MAX) throw new CommandError(`--members: ${user} must be from 1 to ${PORT_MAX}, not ${port}`)

@@ -21,6 +21,7 @@ import { SERVER_OPTIONS } from '../connect/options.ts'
 import { usualConfigPath } from '../connect/own-file.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
+import { accessDifferences, askSettings, currentSettings, filesToCopy } from '../init/settings.ts'
 import type { Start } from '../survey/ask-ensemble.ts'
 import { whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
@@ -30,7 +31,6 @@ import { askList, type Change, look, lookAt, reconfigure, reliableIds, type View
 import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
 import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
 import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
-import { accessDifferences, askSettings, currentSettings, filesToCopy } from './settings.ts'
 
 const TIMEOUT_SECONDS = 1800
 const POLL_MS = 500

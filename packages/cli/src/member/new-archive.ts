@@ -4,8 +4,8 @@ import { hoursOf } from '@tskeeper/server/config'
 import { readDuration } from '@tskeeper/server/time-text'
 import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
 import { CommandError } from '../command/command-error.ts'
+import type { Settings } from '../init/settings.ts'
 import { type Newcomer, planMember, type Wish } from './new-member.ts'
-import type { Settings } from './settings.ts'
 
 export const RETAIN_DEFAULT = '7d'
 /** The rest of the disk is for the newest snapshots and logs, and for the writes between two purges. */

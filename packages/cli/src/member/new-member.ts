@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path'
 import { formatProperty, parseProperties } from '@tskeeper/server/config'
 import {
   beginAwaitingLeader,
-  isAnyAddress,
   isArchive,
   locateDirectories,
   type Member,
@@ -16,13 +15,11 @@ import {
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncName } from '../command/durable-name.ts'
-import { isLoopbackHost, machineOf, PORT_MAX, readAddress } from '../init/init-members.ts'
+import { isLoopbackHost, listenerOf, machineOf, PORT_MAX, readAddress, shortest } from '../init/init-members.ts'
 import { type Machine, type MemberFolder, placeFolder, writeAllOrNone } from '../init/member-folder.ts'
-import { readSettings, type Settings } from './settings.ts'
+import { ADDRESS_KEYS, idOf, PORT_KEYS, readSettings, type Settings } from '../init/settings.ts'
 
 const DEFAULT_ADMIN_PORT = 8080
-const ADDRESS_KEYS = ['clientPortAddress', 'secureClientPortAddress', 'admin.serverAddress', 'metricsProvider.httpHost']
-const PORT_KEYS = ['clientPort', 'secureClientPort', 'metricsProvider.httpPort', 'metricsProvider.httpsPort']
 
 export interface Wish {
   readonly id: number
@@ -65,11 +62,8 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const movesPorts = sharesHost || isOnLoopback
   const moved = (port: number, from: Member | undefined): number =>
     port > 0 && (movesPorts || port === portOf(from)) ? port + clientPort - portOf(from) : port
-  // A listener that was closed to other machines stays closed.
-  const listener = (address: string): string =>
-    isAnyAddress(address) || (isLoopbackHost(shortest(address)) && !isOnLoopback) ? address : host
   const client = (address: Member['client'] | undefined): Member['client'] =>
-    address == null ? null : { host: listener(address.host), port: moved(address.port, base) }
+    address == null ? null : { host: listenerOf(address.host, host), port: moved(address.port, base) }
   const [peer = { quorumPort: 0, electionPort: 0 }] = base?.addresses ?? []
   // `reconfig` accepts only lines with a client port.
   const listed = {
@@ -99,7 +93,7 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
   const settings = new Map(source)
   settings.delete('archive')
   for (const [key, value] of source) {
-    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, listener(value))
+    if (ADDRESS_KEYS.includes(key) && value !== '') settings.set(key, listenerOf(value, host))
     if (PORT_KEYS.includes(key)) settings.set(key, `${moved(Number(value), model)}`)
     if (key === 'dataLogDir' && movesPorts) settings.set(key, folder.data === folder.dataDir ? folder.data : `${value}-${id}`)
     // The server removes these keys, too, when it rewrites the file.
@@ -122,21 +116,6 @@ export function planMember(wish: Wish, membership: Membership, source: Settings)
 
 function hostOf(member: Member | undefined): string {
   return shortest(member?.addresses[0]?.host ?? '')
-}
-
-/** The list of members spells out IPv6 addresses, and operators abbreviate them. */
-function shortest(host: string): string {
-  const bare = host.replace(/[[\]]/g, '').toLowerCase()
-  return URL.parse(`http://[${bare}]`)?.hostname.slice(1, -1) ?? bare
-}
-
-/** NaN if the file was copied from another machine. */
-function idOf(settings: Settings): number {
-  try {
-    return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
-  } catch {
-    return Number.NaN
-  }
 }
 
 /** The member's `server.N` line. */

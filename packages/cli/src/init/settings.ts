@@ -2,7 +2,7 @@
 // a login can be set by a -D flag that the file does not show.
 
 import { readFileSync } from 'node:fs'
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import { entryOfFileKey, entryOfProperty, parseLaunchArguments, parseProperties, shownValue } from '@tskeeper/server/config'
 import { parseLoginFile } from '@tskeeper/server/logins'
@@ -23,7 +23,19 @@ const PROTECTION =
 const OPENING = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i
 /** The settings that name a file, which may have another name on each member. */
 const FILE = /\.location$|passwordPath$|login\.config$|krb5\.conf$/
-const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
+export const ADDRESS_KEYS: readonly string[] = [
+  'clientPortAddress',
+  'secureClientPortAddress',
+  'admin.serverAddress',
+  'metricsProvider.httpHost',
+]
+export const PORT_KEYS: readonly string[] = [
+  'clientPort',
+  'secureClientPort',
+  'metricsProvider.httpPort',
+  'metricsProvider.httpsPort',
+]
+export const SUPER_DIGEST = 'DigestAuthenticationProvider.superDigest'
 
 /** The settings of a configuration file, without the list of members. */
 export function readSettings(path: string): Map<string, string> {
@@ -35,13 +47,22 @@ export function readSettings(path: string): Map<string, string> {
   }
 }
 
+/** The id of the file's member. NaN if the file was copied from another machine. */
+export function idOf(settings: Settings): number {
+  try {
+    return Number(readFileSync(join(settings.get('dataDir') ?? '', 'myid'), 'utf8'))
+  } catch {
+    return Number.NaN
+  }
+}
+
 function usualName(key: string): string {
   const entry = entryOfFileKey(key)
   return entry === null || entry.type === 'pattern' ? key : entry.key
 }
 
 /** Converts system properties to the keys of the file. */
-function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
+export function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
   return [...properties].flatMap(([name, value]): [string, string][] =>
     entryOfProperty(name) === null || name === 'zookeeper.log.dir'
       ? []

@@ -1,0 +1,213 @@
+// `tskeeper init --from`: what a new ensemble inherits from the configuration of an archive or a member of the one that it replaces.
+// Every setting is kept unless it is listed here, so that a protection that we have not thought of is kept, too.
+
+import { existsSync, readFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { parseEnv } from 'node:util'
+import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
+import { formatProperty, parseLaunchArguments, shownLine } from '@tskeeper/server/config'
+import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/tools'
+import { readText } from '@tskeeper/storage/disk/text-file'
+import { CommandError } from '../command/command-error.ts'
+import type { Environment } from '../command/environment.ts'
+import { readKeys } from '../command/launch-settings.ts'
+import { readCredentials } from '../connect/logins.ts'
+import { checkPorts, listenerOf, type NewMember } from './init-members.ts'
+import {
+  ADDRESS_KEYS,
+  filesToCopy,
+  idOf,
+  PORT_KEYS,
+  readSettings,
+  type Settings,
+  SUPER_DIGEST,
+  settingsOfFlags,
+} from './settings.ts'
+
+/** These are about the old disks and the old list of members. */
+const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
+const ARCHIVE_ONLY = /^(history\.(retain|diskShare)|autopurge\.(purgeInterval|setAsideRetainDays))$/
+/** With these no login reaches the admin port. They are kept all the same, because the restored root may be open. */
+const RESTORE_NEEDS = ['admin.enableServer', 'DigestAuthenticationProvider.enabled']
+
+export interface FormerEnsemble {
+  /** The client ports are among them, even if only the `server.N` lines had them. */
+  readonly settings: Settings
+  /** The client, quorum, election and admin port, as far as they are known. */
+  readonly ports: readonly (number | undefined)[]
+  readonly digestAlgorithm: string
+  /** The old value of TSKEEPER_AUTH; null if the super user's password was not found. */
+  readonly auth: string | null
+  /** For the operator, without secrets. */
+  readonly report: {
+    readonly kept: readonly string[]
+    readonly dropped: readonly string[]
+    readonly filesToCopy: ReturnType<typeof filesToCopy>
+    readonly isPasswordNew: boolean
+  }
+}
+
+export function readFormerEnsemble(path: string, environment: Environment): FormerEnsemble {
+  const settings = readWithFlags(path, environment)
+  if (!settings.has('dataDir'))
+    throw new CommandError(`--from must be the zoo.cfg of an archive or a member, but ${path} has no dataDir`)
+  const digestAlgorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
+  if (!isKnownHash(digestAlgorithm))
+    throw new CommandError(
+      `DigestAuthenticationProvider.digestAlg in ${path} must be a hash such as SHA-256, not ${digestAlgorithm}`,
+    )
+  const auth = findAuth(path, (login) => generateDigest(login, digestAlgorithm) === settings.get(SUPER_DIGEST), environment)
+  const wasArchive = settings.get('archive')?.toLowerCase() === 'true'
+  const ports = takePorts(settings, readVoters(path), wasArchive)
+  if (ports[0] === undefined)
+    throw new CommandError(`${path} names no client port. Add the old clientPort or secureClientPort to it`)
+  const dropped = [...settings.keys()].filter((key) => DROPPED.test(key) || (wasArchive && ARCHIVE_ONLY.test(key)))
+  for (const key of [...dropped, 'dataDir', 'standaloneEnabled', 'awaitRestore']) settings.delete(key)
+  if (auth === null) settings.delete(SUPER_DIGEST)
+  for (const key of RESTORE_NEEDS.filter((each) => settings.get(each)?.toLowerCase() === 'false'))
+    environment.error(`Warning: ${key}=false is kept, but prevents the restore. Set it to true on one member until then.\n`)
+  const isPlaced = (key: string): boolean => [...PORT_KEYS, ...ADDRESS_KEYS, 'admin.serverPort'].includes(key)
+  const kept = [...settings].flatMap(([key, value]) => (isPlaced(key) ? [] : shownLine({ key, value })))
+  const report = { kept, dropped, filesToCopy: filesToCopy(settings, environment.workingDirectory), isPasswordNew: auth === null }
+  return { settings, ports, digestAlgorithm, auth, report }
+}
+
+/** Adds the -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
+function readWithFlags(path: string, { variables }: Environment): Map<string, string> {
+  const known = new Map([...settingsOfFlags(parseLaunchArguments([], variables).properties), ...readSettings(path)])
+  const flags = ['zookeeper-env.sh', 'java.env'].flatMap((name) => {
+    const script = join(dirname(path), name)
+    const text = (readIfPresent(script) ?? '').replace(/(^|\s)#.*|CLIENT_JVMFLAGS\+?=("[^"]*"|'[^']*'|\S*)/g, '')
+    const found = settingsOfFlags(parseLaunchArguments(text.match(/-D[^\s"'=]+=(\\?["'](?=\S))?[^\s"']*/g) ?? [], {}).properties)
+    const [computed] = found.find(([key, value]) => !known.has(key) && /[$`\\"']/.test(value)) ?? []
+    if (computed === undefined) return found
+    throw new CommandError(`Only a shell can tell the value of ${computed} in ${script}. First run: set -a; . ${script}; set +a`)
+  })
+  return new Map([...flags, ...known])
+}
+
+function readIfPresent(path: string): string | null {
+  try {
+    return existsSync(path) ? readText(readFileSync(path), path) : null
+  } catch (error) {
+    throw new CommandError(`Cannot read ${path}: ${messageOf(error)}`)
+  }
+}
+
+/** Looks in the environment, next to the file, and where `init` has put `admin.env`. */
+function findAuth(path: string, isSuper: (login: string) => boolean, { variables }: Environment): string | null {
+  for (const file of [null, join(path, '../admin.env'), join(path, '../../admin.env')]) {
+    const source = file === null ? variables : parseEnv(readIfPresent(file) ?? '')
+    if (readCredentials([], source).auth?.some(({ auth }) => isSuper(String(auth)))) return source['TSKEEPER_AUTH'] ?? null
+  }
+  return null
+}
+
+function readVoters(path: string): Member[] {
+  const keys = readKeys(path) ?? new Map<string, string>()
+  const dynamic = keys.get('dynamicConfigFile')
+  // The files may have been copied from another machine.
+  const lines = dynamic === undefined ? keys : (readKeys(join(path, '..', basename(dynamic))) ?? readKeys(dynamic))
+  if (lines === null && !keys.has('archive'))
+    throw new CommandError(
+      `Cannot read ${dynamic}, which has the client ports. Copy it next to ${path}, or replace dynamicConfigFile there with the old clientPort or secureClientPort`,
+    )
+  const text = [...(lines ?? [])].flatMap(([key, value]) => (key.startsWith('server.') ? shownLine({ key, value }) : []))
+  try {
+    return [...parseMembershipText(text.join('\n'), true).members.values()].filter((member) => !isArchive(member))
+  } catch (error) {
+    throw new CommandError(`Cannot read the members of ${path}: ${messageOf(error)}`)
+  }
+}
+
+/** Puts the client ports of the lines into `settings`. Where it is unclear whether there was a plain port, there is none. */
+function takePorts(settings: Map<string, string>, voters: readonly Member[], wasArchive: boolean): FormerEnsemble['ports'] {
+  const portOf = (key: string): number | undefined => Number(settings.get(key)) || undefined
+  const tlsPort = portOf('secureClientPort')
+  const ownId = idOf(settings)
+  const line =
+    voters.find(({ id }) => id === ownId) ?? voters.find(({ client }) => client === null || client.port === tlsPort) ?? voters[0]
+  const { client = null, secureClient = null, addresses: [peer] = [] } = line ?? {}
+  // An archive's own line has no client ports, so its file has all of them.
+  const listed = wasArchive && tlsPort !== undefined ? {} : { clientPort: client, secureClientPort: secureClient }
+  for (const [key, address] of Object.entries(listed))
+    if (address && portOf(key) === undefined) settings.set(key, `${address.port}`).set(`${key}Address`, address.host)
+  // A line may name the TLS port in the place of the plain one.
+  if (tlsPort !== undefined && [portOf('clientPort'), client?.port].includes(tlsPort)) settings.delete('clientPort')
+  for (const key of ['clientPort', 'secureClientPort'].filter((each) => portOf(each) === undefined))
+    for (const each of [key, `${key}Address`]) settings.delete(each)
+  const clientPort = (client ?? (settings.has('clientPort') ? null : secureClient))?.port ?? portOf('clientPort') ?? tlsPort
+  return [clientPort, peer?.quorumPort, peer?.electionPort, portOf('admin.serverPort')]
+}
+
+/** The member's ports and their addresses. Its client port is the TLS port if the old ensemble had no plain one. */
+function listenersOf({ settings }: FormerEnsemble, member: NewMember): Map<string, string> {
+  const { host, isOnLoopback, sharesHost, clientPort, adminPort } = member
+  const main = settings.has('clientPort') ? 'clientPort' : 'secureClientPort'
+  const shift = isOnLoopback || sharesHost ? clientPort - Number(settings.get(main)) : 0
+  const listeners = new Map<string, string>()
+  for (const key of [...PORT_KEYS, 'observerMasterPort'])
+    if (Number(settings.get(key)) > 0) listeners.set(key, `${Number(settings.get(key)) + shift}`)
+  listeners.set(main, `${clientPort}`).set('admin.serverPort', `${adminPort}`)
+  const bare = host.replace(/[[\]]/g, '')
+  for (const key of ADDRESS_KEYS) {
+    const address = settings.get(key) ?? ''
+    if (address !== '' || (isOnLoopback && (key === 'admin.serverAddress' || listeners.has(key.replace('Address', '')))))
+      listeners.set(key, isOnLoopback ? bare : listenerOf(address, bare))
+  }
+  return listeners
+}
+
+/** Throws a `CommandError` if a port that `--members` does not name is taken or out of range. */
+export function checkFormerPorts(former: FormerEnsemble, members: readonly NewMember[]): void {
+  const isFurther = (key: string): boolean =>
+    /^(metrics|observer).*Port$/.test(key) || (key === 'secureClientPort' && former.settings.has('clientPort'))
+  checkPorts(members, (member) =>
+    Object.fromEntries([...listenersOf(former, member)].flatMap(([key, port]) => (isFurther(key) ? [[key, Number(port)]] : []))),
+  )
+}
+
+/** The zoo.cfg of a member. `added` has its directory and its secrets. */
+export function inheritedConfig(
+  former: FormerEnsemble,
+  own: NewMember,
+  members: readonly NewMember[],
+  added: Readonly<Record<string, string>>,
+): string {
+  // A standalone server has no limits for peers, and an archive's file does not show how the voters have purged.
+  const purging = former.report.dropped.includes('history.retain') && { 'autopurge.purgeInterval': '1', 'history.retain': '7d' }
+  const defaults = Object.entries({ initLimit: '10', syncLimit: '5', standaloneEnabled: 'false', ...purging })
+  const settings = new Map([...defaults, ...former.settings, ...listenersOf(former, own), ...Object.entries(added)])
+  for (const key of ['clientPort', 'clientPortAddress']) settings.delete(key)
+  const lines = members.map((member) => {
+    const listeners = listenersOf(former, member)
+    const host = listeners.get(listeners.has('clientPort') ? 'clientPortAddress' : 'secureClientPortAddress') ?? '0.0.0.0'
+    return `server.${member.id}=${member.host}:${member.quorumPort}:${member.electionPort};${addressText({ host, port: member.clientPort })}`
+  })
+  return `# Server ${own.id}, with the settings of the former ensemble. See docs/operating/configuration.md for all keys.
+${[...settings].map(([key, value]) => formatProperty(key, value)).join('\n')}
+
+# Admit no client before the first restore. Afterwards this line has no effect.
+awaitRestore=true
+
+${lines.join('\n')}
+`
+}
+
+export function formerText(former: FormerEnsemble, member: NewMember): string {
+  const { kept, dropped, filesToCopy: files, isPasswordNew } = former.report
+  const section = (title: string, lines: readonly string[]): string =>
+    lines.length === 0 ? '' : `${title}\n${lines.map((line) => `  ${shownText(line)}\n`).join('')}\n`
+  const listeners = [...listenersOf(former, member)].map(([key, value]) => formatProperty(key, value))
+  return [
+    section(`The members keep these settings, shown with the ports of server ${member.id}:`, [...listeners, ...kept]),
+    section('Dropped:', dropped),
+    section(
+      'Supply these files on each member, with certificates and keytabs for its own host:',
+      files.map(({ path, setting }) => `${path} (${setting})`),
+    ),
+    isPasswordNew
+      ? 'There is a new super password, because neither TSKEEPER_AUTH nor an old admin.env has the old one.\n\n'
+      : 'The super user keeps the old password.\n\n',
+  ].join('')
+}

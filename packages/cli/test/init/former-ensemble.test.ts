@@ -1,0 +1,108 @@
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { generateDigest } from '@tskeeper/server/tools'
+import { expect, onTestFinished, test } from 'vitest'
+import { readOwnFile } from '../../src/connect/own-file.ts'
+import { runCommand } from '../../src/run-command.ts'
+import { FakeEnvironment } from '../fake-environment.ts'
+
+const LOCAL = '127.0.0.1:3181,127.0.0.1:3182,127.0.0.1:3183'
+const LINE = 'server.1=old1:2777:3777'
+const ARCHIVE = 'archive=true history.retain=90d history.diskShare=0.7 peerType=observer server.4=far:0:3777:observer'
+const SUPER = `clientPort=2181 DigestAuthenticationProvider.superDigest=${generateDigest('root:former')}`
+
+/** `lines` are those of the old zoo.cfg, separated by spaces. */
+async function init(lines: string, { members = LOCAL, variables = {}, files = {} } = {}) {
+  const directory = mkdtempSync(join(tmpdir(), 'tskeeper-init-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  for (const [name, text] of Object.entries({ 'old/zoo.cfg': `dataDir=/lost ${lines}`.replaceAll(' ', '\n'), ...files })) {
+    mkdirSync(dirname(join(directory, name)), { recursive: true })
+    writeFileSync(join(directory, name), text)
+  }
+  const environment = new FakeEnvironment(variables, directory)
+  const code = await runCommand(['init', 'new', '--members', members, '--from', 'old/zoo.cfg'], environment)
+  expect(existsSync(join(directory, 'new'))).toBe(code === 0)
+  const read = (name: string): string => readFileSync(join(directory, 'new', name), 'utf8')
+  const { config } = readOwnFile(join(directory, 'new/server-2/zoo.cfg'), new FakeEnvironment({}, directory))
+  return { code, out: environment.stdout, error: environment.stderr, read, config }
+}
+
+test.each([
+  ['clientPort=2181', 3182, null],
+  [`${LINE};2181`, 3182, null],
+  [`${LINE};2181;2281`, 3182, 3282],
+  [`${LINE};2181 secureClientPort=2281`, 3182, 3282],
+  [`${LINE} secureClientPort=2281`, null, 3182],
+  [`${LINE} clientPort=0 secureClientPort=2281`, null, 3182],
+  [`${LINE};2281 secureClientPort=2281`, null, 3182],
+  [`${LINE};2281 server.2=old1:2778:3778;2282 secureClientPort=2282`, null, 3182],
+  [`${LINE};;2281`, null, 3182],
+  [`${LINE};2281 ${ARCHIVE} secureClientPort=2284`, null, 3182],
+  [`${LINE};2281 ${ARCHIVE} clientPort=2181 secureClientPort=2281`, null, 3182],
+  [`${LINE};2181 ${ARCHIVE} clientPort=2184 secureClientPort=2284`, 3182, 3282],
+  ['dynamicConfigFile=/elsewhere/zoo.cfg.dynamic.1', null, 3182],
+  ['dynamicConfigFile=/lost/list archive=true secureClientPort=2281', null, 3182],
+])('after "%s" a member has the plain port %s and the TLS port %s', async (lines, clientPort, secureClientPort) => {
+  const { config } = await init(`${lines} ssl.keyStore.location=/zk.pem`, { files: { 'old/zoo.cfg.dynamic.1': `${LINE};;2281` } })
+  expect(config).toMatchObject({ clientPort, secureClientPort, awaitsRestore: true, admin: { address: '127.0.0.1' } })
+})
+
+test('members on their own machines keep the ports, and listeners stay as closed as they were', async () => {
+  const old = `${LINE} secureClientPort=2281 secureClientPortAddress=old1 admin.serverAddress=127.0.0.1 admin.serverPort=9090`
+  const { read } = await init(old, { members: 'zk1,zk2,zk3' })
+  const lines = [
+    'server.3=zk3:2777:3777;zk3:2281',
+    'secureClientPortAddress=zk2',
+    'admin.serverAddress=127.0.0.1',
+    'admin.serverPort=9090',
+  ]
+  expect(read('server-2/zoo.cfg').split('\n')).toEqual(expect.arrayContaining(lines))
+  expect(read('admin.env')).toContain("'zk1:2281,zk2:2281,zk3:2281'")
+})
+
+test("settings and flags are kept and printed without secrets, but not the archive's own", async () => {
+  const { out, read } = await init(`${LINE};2181 ${ARCHIVE} maxCnxns=7 ssl.keyStore.location=/zk.pem console.password=hush`, {
+    variables: { SERVER_JVMFLAGS: '-Djute.maxbuffer=5000000 -Dzookeeper.acceptLoss=0x1-0x2 -Dzookeeper.maxCnxns=9' },
+    files: {
+      'old/java.env': `# -Dzookeeper.skipACL=yes
+        CLIENT_JVMFLAGS="-Dzookeeper.ssl.trustStore.location=/client.pem"
+        export SERVER_JVMFLAGS="$SERVER_JVMFLAGS -Dzookeeper.sessionRequireClientSASLAuth=true"`,
+    },
+  })
+  const text = read('server-1/zoo.cfg')
+  for (const line of ['maxCnxns=7\n', 'jute.maxbuffer=5000000\n', 'sessionRequireClientSASLAuth=true\n'])
+    for (const each of [out, text]) expect(each).toContain(line)
+  expect(text).not.toMatch(/archive|90d|diskShare|acceptLoss|observer|skipACL|client\.pem|enforceQuota|reconfigEnabled/)
+  expect(text).toContain('autopurge.purgeInterval=1\n')
+  expect(out).toContain('/zk.pem (ssl.keyStore.location)')
+  expect([out.includes('hush'), read('console-password')]).toEqual([false, 'hush\n'])
+})
+
+test.each([
+  { variables: { TSKEEPER_AUTH: 'digest root:former' } },
+  { files: { 'old/admin.env': "TSKEEPER_AUTH='digest root:former'" } },
+  { files: { 'admin.env': "TSKEEPER_AUTH='digest root:former'" }, variables: { TSKEEPER_AUTH: 'digest root:other' } },
+])('the super user keeps the password with %j', async (options) => {
+  const { read, config } = await init(SUPER, options)
+  expect(read('admin.env')).toContain("TSKEEPER_AUTH='digest root:former'\n")
+  expect(config?.superDigest).toBe(generateDigest('root:former'))
+})
+
+test('a new password is announced, and hashed with the old algorithm', async () => {
+  const { out, read, config } = await init(`${SUPER} DigestAuthenticationProvider.digestAlg=SHA-256`)
+  expect(out).toContain('new super password')
+  expect(config?.superDigest).toBe(generateDigest(/super:\w+/.exec(read('admin.env'))?.[0] ?? '', 'SHA-256'))
+})
+
+test.each([
+  ['', { 'old/zoo.cfg': 'a=b' }, 1, 'has no dataDir'],
+  [LINE, {}, 1, 'names no client port'],
+  ['server.1=old1', {}, 1, 'Cannot read the members'],
+  ['dynamicConfigFile=/lost/list', {}, 1, 'Cannot read /lost/list'],
+  ['clientPort=2181 secureClientPort=2182', {}, 1, '127.0.0.1:3182 is both'],
+  [SUPER, { 'old/java.env': 'JVMFLAGS="-Djute.maxbuffer=$SIZE"' }, 1, 'the value of jute.maxbuffer'],
+  ['clientPort=2181 admin.enableServer=false', {}, 0, 'admin.enableServer=false is kept, but prevents the restore'],
+])('"%s" with %j exits with %i and says why', async (lines, files, code, message) => {
+  expect(await init(lines, { files })).toMatchObject({ code, error: expect.stringContaining(message) })
+})
