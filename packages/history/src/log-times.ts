@@ -44,7 +44,8 @@ export function gapFinder(parts: readonly HistoryPart[]): (previous: number, nex
   const epochGaps = parts.map(({ disk, snapshotDirectory }) => new EpochGaps(disk, snapshotDirectory))
   return (previous, next) => {
     if (next <= previous + 1) return false
-    if (parts.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && resumedZxid < next)) return true
+    if (parts.some(({ lastZxid, resumedZxid }) => previous <= lastZxid && lastZxid < resumedZxid && resumedZxid < next))
+      return true
     return (next !== ZXID_MAX && !isSuccessor(previous, next)) || epochGaps.some((each) => each.between(previous, next) === 'gap')
   }
 }

@@ -129,8 +129,8 @@ export class PastTree {
     if (next === undefined || epochOf(next.zxid) === epochOf(zxid)) return false
     if (resolveMoment(source, { zxid: next.zxid - 1 }).zxid !== zxid) return false
     const tree = await PastTree.open(source, { zxid })
-    // An inexact tree cannot be checked, and is reported as inexact anyway.
-    if (!tree.isExact) return false
+    // An inexact tree cannot be checked, and is reported as inexact anyway. The end of a part is recorded.
+    if (!tree.isExact || next.zxid > tree.part.lastZxid) return false
     tree.replay(next.zxid)
     if (tree.database.code !== 0) tree.replay(Math.min(next.zxid + LOOK_AHEAD_COUNT, tree.part.lastZxid))
     return tree.hasOtherDigest
@@ -309,7 +309,17 @@ async function loadBefore(source: HistorySource, wanted: number, hasDigest: bool
 function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError {
   const begin = logsBegin(source)
   if (begin === null || wanted < begin.zxid) return new OutOfReachError(begin)
-  return new OutOfReachError(null, 'the logs have that moment, but no snapshot from before it is left to build its tree from')
+  const oldest = historyParts(source)
+    .flatMap(({ snapshots }) => snapshots)
+    .find((file) => isPlausibleSnapshot(source.disk, file))
+  const from =
+    oldest === undefined
+      ? ''
+      : `. The oldest tree is that of ${hexText(Math.max(oldest.zxid, lastTransactionOf(source.disk, oldest) ?? 0))}`
+  return new OutOfReachError(
+    null,
+    `the logs have that moment, but no snapshot from before it is left to build its tree from${from}`,
+  )
 }
 
 function newDatabase(isDigestEnabled: boolean): Database {

@@ -1,16 +1,24 @@
 // Selects old files that a purge keeps, so that history queries reach further back than recovery needs.
 
-import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
+import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
+import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import type { StoredFile } from '@tskeeper/storage/disk/file-names'
+import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { allocatedBytesOf } from '@tskeeper/storage/disk/free-bytes'
+import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
+import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { historyParts } from './history-parts.ts'
 import { firstInLog } from './log-times.ts'
+import type { HistoryPoint } from './moment.ts'
 
 /**
  * One snapshot is kept per this multiple of its size in logs. Building a past tree then takes at most a few times as long as a
  * start.
  */
 const LOGS_PER_SNAPSHOT = 2
+const HOUR_MS = 3_600_000
 
 export interface Retention {
   readonly disk: Disk
@@ -20,41 +28,99 @@ export interface Retention {
   readonly shareMax: number
 }
 
-/** Returns the paths of the surplus files to keep: the newest logs, and snapshots to replay them from. */
-export function retainedHistory({ disk, sinceMs, shareMax }: Retention, { logs, snapshots, nextLog }: SurplusFiles): Set<string> {
-  const sizes = new Map([...logs, ...snapshots].map(({ path }) => [path, disk.size(path)]))
-  const sizeOf = ({ path }: StoredFile): number => sizes.get(path) ?? 0
-  const directory = (logs[0] ?? snapshots[0])?.path.replace(/\/[^/]*$/, '')
-  if (directory === undefined) return new Set()
-  let room = shareMax * (disk.freeBytes(directory) + [...sizes.values()].reduce((sum, size) => sum + size, 0))
-  const kept = new Set<string>()
-  const keep = (file: StoredFile): boolean => {
-    if (kept.has(file.path)) return true
-    if (sizeOf(file) > room) return false
-    room -= sizeOf(file)
-    kept.add(file.path)
-    return true
+/** Returns the paths of the surplus files to keep: those that rebuild every moment of the period, or the newest that fit. */
+export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): Set<string> {
+  const { nextLog, needed = { snapshots: [], logs: nextLog === null ? [] : [nextLog] } } = surplus
+  const sizes = new Map([...surplus.logs, ...surplus.snapshots].map(({ path }) => [path, allocatedBytesOf(disk, path)]))
+  const logs = [...surplus.logs.filter(({ zxid }) => zxid >= 0), ...needed.logs]
+  const snapshots = [
+    ...surplus.snapshots.filter((file) => file.zxid >= 0 && isPlausibleSnapshot(disk, file)),
+    ...needed.snapshots,
+  ]
+  const startZxid = logAt(disk, logs, sinceMs)?.zxid ?? -1
+  // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
+  const base = snapshots.findLast(
+    (file, index) => file.zxid <= startZxid && (recordedEndOf(disk, file) ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid,
+  )
+  const wantedLogs = new Set(selectLogFiles(logs, Math.min(startZxid, ((base ?? snapshots[0])?.zxid ?? ZXID_MAX) + 1)))
+  const files = [...wantedLogs, ...snapshots.filter(({ zxid }) => zxid >= (base?.zxid ?? 0))]
+    .filter(({ path }) => sizes.has(path))
+    .sort((left, right) => left.zxid - right.zxid)
+
+  // Count from the oldest file, so that each purge chooses the snapshots that the earlier ones have left. The first snapshot of the
+  // period stays as the next base. Without it, a large tree with few writes would keep its logs for many periods.
+  const nextBaseZxid = snapshots.find(({ zxid }) => zxid > startZxid)?.zxid ?? ZXID_MAX
+  const spaced = new Set<StoredFile>()
+  let logBytes = 0
+  for (const file of files) {
+    const bytes = sizes.get(file.path) ?? 0
+    if (wantedLogs.has(file)) logBytes += bytes
+    else if (file.zxid <= nextBaseZxid || logBytes >= LOGS_PER_SNAPSHOT * bytes) {
+      spaced.add(file)
+      logBytes = 0
+    }
   }
+
   // A snapshot between two epochs can be the only evidence of a gap in the logs (see `EpochGaps`). An older log is kept only
   // together with it.
-  const lastLogs = new Map([...logs, ...(nextLog === null ? [] : [nextLog])].map(({ zxid }) => [epochOf(zxid), zxid]))
-  const gapEvidence = snapshots.filter(
-    ({ zxid }) => zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0)),
-  )
-  let next = nextLog
-  let logBytes = 0
-  for (const log of [...logs].reverse()) {
-    const end = next === null ? null : firstInLog(disk, next.path)
-    if (end !== null && end.timeMs < sinceMs) break
-    if (!gapEvidence.every((each) => each.zxid < log.zxid || keep(each)) || !keep(log)) break
-    logBytes += sizeOf(log)
-    const { zxid: nextZxid } = next ?? { zxid: Number.POSITIVE_INFINITY }
-    const snapshot = snapshots.findLast(({ zxid }) => zxid >= log.zxid && zxid < nextZxid)
-    if (snapshot !== undefined && logBytes >= LOGS_PER_SNAPSHOT * sizeOf(snapshot) && keep(snapshot)) logBytes = 0
-    next = log
+  const lastLogs = new Map(logs.map(({ zxid }) => [epochOf(zxid), zxid]))
+  const isEvidence = ({ zxid }: StoredFile): boolean =>
+    zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0))
+  const reserve = diskBudget(disk, sizes, shareMax)
+  const kept = new Set<string>()
+  for (const file of files.toReversed()) {
+    const isRequired = wantedLogs.has(file) || isEvidence(file)
+    if ((isRequired || spaced.has(file)) && reserve(file.path)) kept.add(file.path)
+    else if (isRequired) break
   }
-  // The oldest kept log needs an earlier snapshot to be replayed onto.
-  const first = snapshots.findLast(({ zxid }) => next !== nextLog && next !== null && zxid < next.zxid)
-  if (first !== undefined) keep(first)
   return kept
+}
+
+/** Returns a function that charges a file to the share of its disk, or returns false if the file does not fit. */
+function diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: number): (path: string) => boolean {
+  const budgets = new Map<string, { readonly totalBytes: number | undefined; bytes: number }>()
+  for (const [path, bytes] of sizes) {
+    const directory = directoryOf(path)
+    let budget = budgets.get(directory)
+    if (budget === undefined) {
+      // Logs and snapshots may be on two file systems. Equal sizes are taken for one.
+      const own = { totalBytes: disk.totalBytes?.(directory), bytes: share * disk.freeBytes(directory) }
+      budget = [...budgets.values()].find(({ totalBytes }) => totalBytes === own.totalBytes) ?? own
+      budgets.set(directory, budget)
+    }
+    budget.bytes += share * bytes
+  }
+  return (path) => {
+    const [budget, bytes = 0] = [budgets.get(directoryOf(path)), sizes.get(path)]
+    if (budget === undefined || bytes > budget.bytes) return false
+    budget.bytes -= bytes
+    return true
+  }
+}
+
+/** The first transaction of the log that was open at that time. */
+function logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): HistoryPoint | null {
+  for (const { path } of logs.toReversed()) {
+    const first = firstInLog(disk, path)
+    if (first !== null && first.timeMs <= timeMs) return first
+  }
+  return null
+}
+
+/**
+ * The age up to which earlier parts must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
+ * a part, because a time is resolved to that write.
+ */
+export function earlierPartHours({ disk, directories, clock }: Omit<HistoryStore, 'logger'>, retainHours: number): number {
+  const parts = retainHours > 0 ? historyParts({ disk, ...directories, journalDirectories: [] }) : []
+  if (parts.length < 2) return retainHours
+  const nowMs = clock.nowMs()
+  const first = logAt(
+    disk,
+    parts.flatMap(({ logs }) => logs),
+    nowMs - retainHours * HOUR_MS,
+  )
+  const isInEarlierPart = first !== null && first.zxid <= (parts.at(-2)?.lastZxid ?? 0)
+  // The name of a folder has whole seconds.
+  return isInEarlierPart ? (nowMs - first.timeMs + 1000) / HOUR_MS : retainHours
 }

@@ -43,8 +43,9 @@ function purged(disk: MemoryDisk, retention: Partial<Retention>): { logs: number
 test('the logs of the retention period are kept, with a snapshot before the first of them', () => {
   // Without retention, the purge would keep the snapshots from 80 on and the log that begins at 71.
   const { logs, snapshots } = purged(diskWith(10, 100_000), { sinceMs: timeOf(45) })
-  expect(logs).toEqual([41, 51, 61, 71, 81, 91])
-  expect(snapshots).toEqual([40, 80, 90, 100])
+  // These snapshots do not record their ends, so only that of 30 is sure to lack later changes. That of 50 is the next base.
+  expect(logs).toEqual([31, 41, 51, 61, 71, 81, 91])
+  expect(snapshots).toEqual([30, 40, 50, 80, 90, 100])
 })
 
 test('enough snapshots are kept between the logs to build any past tree quickly', () => {

@@ -31,7 +31,12 @@ export function openReplica(
   disk: MemoryDisk,
   isMember: boolean,
   settings: Readonly<Record<string, string>> = {},
-  { logger, metrics, timers = new ManualTimers() }: { logger: RecordingLogger; metrics: ServerMetrics; timers?: ManualTimers } = {
+  {
+    logger,
+    metrics,
+    timers = new ManualTimers(),
+    clock = new ManualClock(),
+  }: { logger: RecordingLogger; metrics: ServerMetrics; timers?: ManualTimers; clock?: ManualClock } = {
     logger: new RecordingLogger(),
     metrics: new ServerMetrics(),
   },
@@ -40,7 +45,7 @@ export function openReplica(
   for (let id = 1; isMember && id <= 3; id++) file.set(`server.${id}`, `10.0.0.${id}:2888:3888`)
   if (isMember) putFile(disk, '/data/myid', new TextEncoder().encode('1\n'))
   const config = configFromProperties(file, { disk, logger, workingDirectory: '/', properties: new Map() })
-  const runtime = { disk, clock: new ManualClock(), timers, random: new FixedRandom(), network: noNetwork }
+  const runtime = { disk, clock, timers, random: new FixedRandom(), network: noNetwork }
   return Replica.open({
     config,
     runtime,

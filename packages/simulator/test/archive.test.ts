@@ -147,11 +147,13 @@ test('an archive reports the transactions that the leader has purged, also after
   for (let round = 0; round < 7; round++) await site.write(100)
   await site.trio.pass(20_000)
   await site.write(100)
-  const gap = { afterZxid, lastZxid: site.leader?.view?.lastZxid }
+  const gap = { afterZxid, lastZxid: site.leader?.view?.lastZxid, fromMs: expect.any(Number), untilMs: expect.any(Number) }
   site.archive.start()
   await site.caughtUp()
   expect(site.trio.warnings.join()).toContain(`gap: it got a snapshot instead of the transactions after ${hexText(afterZxid)}`)
   await site.write(5)
+  await site.trio.pass(3000)
+  expect(site.readings?.gaps).toEqual([gap])
   const { disk } = site.archive.disk
   const snapshot = listStoredFiles(disk, `${DATA_DIRECTORY}/version-2`, SNAPSHOT_PREFIX).at(-1)?.path ?? ''
   disk.damage(snapshot, disk.readFile(snapshot).subarray(0, 400))
@@ -160,7 +162,31 @@ test('an archive reports the transactions that the leader has purged, also after
   await site.restartVoters()
   site.archive.start()
   await site.caughtUp()
-  expect(site.readings?.gaps).toEqual([gap])
+  // The damaged snapshot was the only one before the five writes and their session.
+  expect(site.readings?.gaps).toEqual([{ ...gap, lastZxid: (gap.lastZxid ?? 0) + 6 }])
+})
+
+test.each(['all files', 'the last log of an epoch'])('the leader learns that an archive has lost %s', async (lost) => {
+  const site = await Site.start({}, { snapCount: '10' })
+  for (let round = 0; round < 3; round++) await site.write(20)
+  const last = site.holdings.logs.at(-1)
+  site.archive.killProcess()
+  await site.restartVoters()
+  site.archive.start()
+  await site.caughtUp()
+  for (let round = 0; round < 3; round++) await site.write(20)
+  const oldestMs = site.readings?.oldestMs
+  expect(site.readings).toMatchObject({ oldestMs: expect.any(Number), lostFromMs: null, gaps: [] })
+  const { disk } = site.archive.disk
+  site.trio.world.active = null
+  for (const name of disk.list(`${DATA_DIRECTORY}/version-2`))
+    if (lost === 'all files' ? /^(log|snapshot)\./.test(name) : name === last) disk.remove(`${DATA_DIRECTORY}/version-2/${name}`)
+  await site.trio.pass(5000)
+  await site.write(5)
+  await site.trio.pass(3000)
+  expect(site.readings).toMatchObject(
+    lost === 'all files' ? { lostFromMs: oldestMs } : { oldestMs, lostFromMs: null, gaps: [{}] },
+  )
 })
 
 test('an archive that has lost its newest log follows its own leader again', async () => {
@@ -294,6 +320,9 @@ test.each([true, false])(
     const folder = site.holdings.aside.find((name) => name.endsWith('-restore'))
     expect(site.archive.disk.disk.list(`${SET_ASIDE}/${folder}/version-2`)).toEqual(expect.arrayContaining(logs))
     expect(logs).not.toEqual([])
+    await site.write(1)
+    await site.trio.pass(3000)
+    expect(site.readings).toMatchObject({ oldestMs: expect.any(Number), lostFromMs: null, gaps: [] })
   },
 )
 

@@ -1,6 +1,6 @@
 import { areComparable } from '../survey/digests.ts'
 import { checkAdminPorts } from './checks/admin-ports.ts'
-import { checkArchives, hasArchive } from './checks/archives.ts'
+import { checkArchives, hasArchive, isFollowing, withArchives } from './checks/archives.ts'
 import { checkCertificates } from './checks/certificates.ts'
 import { checkClocks } from './checks/clocks.ts'
 import { checkDiskRoom } from './checks/disk-room.ts'
@@ -28,27 +28,32 @@ export const CHECKS: readonly Check[] = [
   { name: 'quorum', needsDiagnosis: false, run: checkQuorum },
   { name: 'leader', needsDiagnosis: true, run: checkLeaders },
   { name: 'contact with the leader', needsDiagnosis: false, isConclusive: isContactKnown, run: checkContact },
-  { name: 'data', needsDiagnosis: true, isConclusive: areComparable, run: checkData },
-  { name: 'members', needsDiagnosis: true, run: (facts) => [...checkMembership(facts), ...checkListedPorts(facts)] },
-  { name: 'ports', needsDiagnosis: false, run: checkPorts },
-  { name: 'configuration file', needsDiagnosis: false, run: checkFiles },
-  { name: 'room on disks', needsDiagnosis: true, run: checkDiskRoom },
-  { name: 'side jobs', needsDiagnosis: true, run: checkSideJobs },
+  { name: 'data', needsDiagnosis: true, isConclusive: areComparable, run: withArchives(checkData, isFollowing) },
+  {
+    name: 'members',
+    needsDiagnosis: true,
+    run: (facts) => [...withArchives(checkMembership, isFollowing)(facts), ...checkListedPorts(facts)],
+  },
+  { name: 'ports', needsDiagnosis: false, run: withArchives(checkPorts) },
+  { name: 'configuration file', needsDiagnosis: false, run: withArchives(checkFiles) },
+  { name: 'room on disks', needsDiagnosis: true, run: withArchives(checkDiskRoom) },
+  { name: 'side jobs', needsDiagnosis: true, run: withArchives(checkSideJobs) },
   { name: 'archives', needsDiagnosis: false, isConclusive: hasArchive, run: checkArchives },
   { name: 'purging', needsDiagnosis: true, run: checkPurging },
-  { name: 'speed of disks', needsDiagnosis: true, run: checkDiskSpeed },
-  { name: 'certificates', needsDiagnosis: true, run: checkCertificates },
-  { name: 'memory and open files', needsDiagnosis: true, run: checkResources },
+  { name: 'speed of disks', needsDiagnosis: true, run: withArchives(checkDiskSpeed) },
+  { name: 'certificates', needsDiagnosis: true, run: withArchives(checkCertificates) },
+  { name: 'memory and open files', needsDiagnosis: true, run: withArchives(checkResources) },
   { name: 'connections', needsDiagnosis: true, run: checkConnections },
   { name: 'sequence counters', needsDiagnosis: true, run: checkSequences },
   { name: 'long lists', needsDiagnosis: true, run: checkLongLists },
   { name: 'containers and TTL nodes', needsDiagnosis: true, isConclusive: isBacklogKnown, run: checkContainers },
-  { name: 'limits', needsDiagnosis: true, run: checkLimits },
+  { name: 'limits', needsDiagnosis: true, run: withArchives(checkLimits) },
   { name: 'inherited ACLs', needsDiagnosis: true, isConclusive: isInheritanceUsed, run: checkInheritance },
-  { name: 'clocks', needsDiagnosis: true, run: checkClocks },
+  { name: 'clocks', needsDiagnosis: true, run: withArchives(checkClocks) },
   { name: 'number of voters', needsDiagnosis: false, run: checkVoters },
-  { name: 'releases', needsDiagnosis: false, run: checkVersions },
-  { name: 'damaged files', needsDiagnosis: true, run: checkRepairs },
+  { name: 'releases', needsDiagnosis: false, run: withArchives(checkVersions) },
+  { name: 'damaged files', needsDiagnosis: true, run: withArchives(checkRepairs) },
+  // An archive restores from such folders, so nobody should be told to remove them.
   { name: 'history set aside', needsDiagnosis: true, run: checkSetAside },
-  { name: 'admin ports', needsDiagnosis: false, run: checkAdminPorts },
+  { name: 'admin ports', needsDiagnosis: false, run: withArchives(checkAdminPorts) },
 ]

@@ -8,12 +8,13 @@ import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { ACCESS_OPTIONS, SERVER_OPTIONS, targetOf } from '../connect/options.ts'
 import { readOwnFile, usualConfigPath } from '../connect/own-file.ts'
+import { reachText } from '../survey/archives.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { withDigests } from '../survey/digests.ts'
 import { diagnosed, type EnsembleFacts } from '../survey/facts.ts'
 import { defaultStart, knownFrom, namedStart, ownStart, withMembershipReader } from '../survey/find-ensemble.ts'
-import { followerCountOf } from '../survey/standing.ts'
-import { checkFiles } from './checks/files.ts'
+import { followerCountOf, standingOf } from '../survey/standing.ts'
+import { withArchives } from './checks/archives.ts'
 import { openNodeChecks } from './checks/inherited-acls.ts'
 import { securityChecks } from './checks/security.ts'
 import { CHECKS } from './checks.ts'
@@ -110,11 +111,11 @@ function report(
   const { json: isJson, security: checksSecurity } = values
   const isExamined = diagnosed(facts).length > 0
   const checks: Check[] = [
-    ...CHECKS.filter(({ run }) => run !== checkFiles || facts.file !== null),
+    ...CHECKS.filter(({ name }) => name !== 'configuration file' || facts.file !== null),
     ...(keytabs === null ? [] : [{ name: 'keytabs', needsDiagnosis: false, run: () => keytabs }]),
     ...(ownName === null ? [] : [{ name: 'name in the certificate', needsDiagnosis: false, run: () => ownName }]),
     ...(nextStart === null ? [] : [{ name: 'next start', needsDiagnosis: false, run: () => nextStart }]),
-    ...(checksSecurity ? securityChecks(facts) : []),
+    ...(checksSecurity ? securityChecks(facts).map((check) => ({ ...check, run: withArchives(check.run) })) : []),
     ...searches,
   ]
   const results = checks
@@ -130,9 +131,10 @@ function report(
     .toSorted((left, right) => order.indexOf(left.severity) - order.indexOf(right.severity))
   const passed = results.filter(({ findings: found, isProven }) => isProven && found.length === 0).map(({ name }) => name)
   const members = facts.members.map(({ id, address, diagnosis }) => ({ id, address, isExamined: diagnosis !== null }))
+  const { archives } = standingOf(facts)
   environment.out(
     isJson
-      ? `${JSON.stringify({ members, leaderId: leaderOf(facts)?.id ?? null, findings, passed }, null, 2)}\n`
+      ? `${JSON.stringify({ members, ...(archives.length > 0 && { archives }), leaderId: leaderOf(facts)?.id ?? null, findings, passed }, null, 2)}\n`
       : reportText(facts, findings, passed),
   )
   if (!isJson && !checksSecurity) environment.out('\nSecurity was not checked: add --security.\n')
@@ -149,7 +151,17 @@ function reportText(facts: EnsembleFacts, findings: readonly Finding[], passed: 
   )
   const fine = passed.length === 0 ? [] : [`${'ok'.padEnd(MARGIN)}${passed.join(', ')}`, '']
   const leader = leaderOf(facts)
-  return [`Asked: ${askedText(facts)}`, ...(leader === null ? [] : [`Leader: ${leader.name}`]), '', ...parts, ...fine].join('\n')
+  const reaches = standingOf(facts).archives.map(
+    (each) => `Archive ${each.id}: ${reachText(each) ?? 'Its oldest restorable moment is unknown.'}`,
+  )
+  return [
+    `Asked: ${askedText(facts)}`,
+    ...(leader === null ? [] : [`Leader: ${leader.name}`]),
+    ...reaches,
+    '',
+    ...parts,
+    ...fine,
+  ].join('\n')
 }
 
 /** Null unless the members that answer agree on one. */

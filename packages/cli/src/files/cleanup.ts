@@ -3,7 +3,7 @@
 
 import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
-import { retainedHistory } from '@tskeeper/history/retention'
+import { earlierPartHours, retainedHistory } from '@tskeeper/history/retention'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { hoursOf } from '@tskeeper/server/config'
 import { isSameDirectory } from '@tskeeper/server/tools'
@@ -91,7 +91,7 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
   const directories = locateDirectories(dataDir, isSameDirectory(dataDir, dataLogDir) ? dataDir : dataLogDir)
   const { snapshotDirectory, logDirectory } = directories
   const disk = new NodeDisk()
-  const retention = settings === null ? null : readRetention(settings)
+  const retention = settings === null ? null : readRetention(settings, (warning) => environment.error(`${warning}\n`))
   if (typeof retention === 'string') return refuse(retention, environment)
   const spare = settings === null ? {} : spareOf(settings, disk, retention?.historyRetainHours ?? 0)
   if (!existsSync(snapshotDirectory) || !existsSync(logDirectory)) return 0
@@ -105,21 +105,27 @@ function cleanUp({ dataDir, dataLogDir, settings }: Target, count: number, isJso
     },
   }
   const clock = { nowMs: () => Date.now() }
+  const historyRetainHours = whileFilesMove(() =>
+    earlierPartHours({ disk, directories, clock }, retention?.historyRetainHours ?? 0),
+  )
   const results = [
     whileFilesMove(() => purge({ ...common, ...spare, snapshotDirectory, logDirectory, retainCount: count })),
     // Only the configuration says how long set-aside folders must stay.
-    ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, directories, clock })]),
+    ...(retention === null ? [] : [removeExpiredHistory({ ...common, ...retention, historyRetainHours, directories, clock })]),
   ]
   for (const { path } of results.flatMap(({ failed }) => failed)) environment.error(`Failed to remove ${path}\n`)
   return 0
 }
 
 /** Returns how long set-aside folders and the history stay, or the reason for a refusal. */
-function readRetention(settings: LaunchSettings): { readonly retainDays: number; readonly historyRetainHours: number } | string {
+function readRetention(
+  settings: LaunchSettings,
+  warn: (warning: string) => void,
+): { readonly retainDays: number; readonly historyRetainHours: number } | string {
   const daysText = configured(settings, RETAIN_DAYS) ?? String(SET_ASIDE_RETAIN_DAYS)
   if (!/^\d+$/.test(daysText)) return `${RETAIN_DAYS}=${daysText} in ${settings.configPath} must be a whole number of days`
   const retained = configured(settings, RETAIN)
-  const historyRetainHours = retained === null ? 0 : hoursOf(retained, `${RETAIN}=${retained} in ${settings.configPath}`)
+  const historyRetainHours = retained === null ? 0 : hoursOf(retained, `${RETAIN}=${retained} in ${settings.configPath}`, warn)
   return { retainDays: Number(daysText), historyRetainHours }
 }
 

@@ -7,7 +7,7 @@ import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'
 import { Connector } from '../connect/connector.ts'
 import { SERVER_OPTIONS, targetOf } from '../connect/options.ts'
-import { type ArchiveStanding, gapText } from '../survey/archives.ts'
+import { type ArchiveStanding, lossTexts, reachText } from '../survey/archives.ts'
 import { askEnsemble, type Start } from '../survey/ask-ensemble.ts'
 import { DIFFERENCE_ADVICE } from '../survey/digests.ts'
 import { capital, isUnlocated, STRANGER_ADVICE, softwareOf, whyNot } from '../survey/facts.ts'
@@ -125,6 +125,7 @@ function statusJson({ members, archives, leader, hasQuorum, voters, difference }
         connections,
         latencyMs,
         problem: problemOf(member),
+        oldestRestorableMs: facts.diagnosis?.history?.oldest_time,
       }
     }),
     archives,
@@ -160,8 +161,9 @@ function statusText(standing: Standing): string {
     const problem = problemOf(member)
     return problem === null ? [] : [shownText(`${capital(member.facts.name)}: ${problem}`)]
   })
-  for (const { id, problem, gaps } of archives)
-    for (const text of [problem ?? [], gaps.map(gapText)].flat()) problems.push(shownText(`Archive ${id}: ${text}`))
+  for (const archive of archives)
+    for (const text of [archive.problem ?? [], reachText(archive) ?? [], lossTexts(archive)].flat())
+      problems.push(shownText(`Archive ${archive.id}: ${text}`))
   for (const warning of dataWarnings) problems.push(`${warning} ${DIFFERENCE_ADVICE}`)
   return [...table, '', ...problems, verdictOf(standing), ...(members.some(awaitsRestore) ? [AWAITS_RESTORE_TEXT] : []), ''].join(
     '\n',

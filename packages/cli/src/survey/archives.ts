@@ -1,6 +1,7 @@
 // Judges the archives of an ensemble by the leader's report, which also covers one that is stopped or out of this machine's reach.
 
 import { hexText } from '@tskeeper/protocol/basics'
+import { timeText } from '@tskeeper/server/time-text'
 import { isArchive } from '@tskeeper/server/tools'
 import type { Ensemble } from './ask-ensemble.ts'
 import { type ArchiveReport, type Diagnosis, type MemberFacts, softwareOf } from './facts.ts'
@@ -20,7 +21,15 @@ export interface ArchiveStanding {
   readonly lagMs: number | null
   /** Why it would not restore the latest writes. */
   readonly problem: string | null
-  readonly gaps: readonly { readonly afterZxid: string; readonly lastZxid: string }[]
+  /** See `HistoryReport`. Missing if neither the archive nor the leader tells. */
+  readonly oldestRestorableMs: number | null | undefined
+  readonly lostFromMs: number | null
+  readonly gaps: readonly {
+    readonly afterZxid: string
+    readonly lastZxid: string
+    readonly fromMs: number | null
+    readonly untilMs: number | null
+  }[]
 }
 
 export function archivesOf({ membership, archives = [] }: Ensemble, leader: MemberFacts | undefined): ArchiveStanding[] {
@@ -32,6 +41,7 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
     const own = archives.find((each) => each.id === id && each.diagnosis !== null)
     const report = leader?.diagnosis?.archives?.find((each) => each.id === id)
     const isUp = leader?.diagnosis?.learner_ids?.includes(id) ?? (own === undefined ? null : own.diagnosis?.phase === 'broadcast')
+    const history = own?.diagnosis?.history ?? report
     return {
       id,
       host,
@@ -40,7 +50,14 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
       lag: report?.lag ?? null,
       lagMs: report?.lag_time ?? null,
       problem: problemOf(isUp, report, own?.diagnosis ?? null),
-      gaps: (report?.gaps ?? []).map((gap) => ({ afterZxid: hexText(gap.after_zxid), lastZxid: hexText(gap.last_zxid) })),
+      oldestRestorableMs: history?.oldest_time,
+      lostFromMs: history?.lost_from_time ?? null,
+      gaps: (history?.gaps ?? []).map((gap) => ({
+        afterZxid: hexText(gap.after_zxid),
+        lastZxid: hexText(gap.last_zxid),
+        fromMs: gap.from_time ?? null,
+        untilMs: gap.until_time ?? null,
+      })),
     }
   })
 }
@@ -56,6 +73,19 @@ function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, own:
     : `The leader is not in contact with it.${age}${own?.reason == null ? '' : ` ${own.reason}`}`
 }
 
-export function gapText({ afterZxid, lastZxid }: ArchiveStanding['gaps'][number]): string {
-  return `Its logs have a gap: they lack the transactions after ${afterZxid}, up to ${lastZxid}.`
+/** Null if the oldest restorable moment is unknown. */
+export function reachText({ oldestRestorableMs: oldestMs }: ArchiveStanding): string | null {
+  if (oldestMs === undefined) return null
+  return oldestMs === null ? 'It can restore only its latest state.' : `Its oldest restorable moment is ${timeText(oldestMs)}.`
+}
+
+/** One sentence for each period within its retention that the archive cannot restore. */
+export function lossTexts({ lostFromMs, gaps }: ArchiveStanding): string[] {
+  const texts = gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => {
+    const period = `${fromMs === null ? '' : ` after ${timeText(fromMs)}`}${untilMs === null ? '' : ` until ${timeText(untilMs)}`}`
+    return `Its logs have a gap: they lack the transactions after ${afterZxid}, up to ${lastZxid}, or the snapshot before them.${period && ` It cannot restore the moments${period}.`}`
+  })
+  return lostFromMs === null
+    ? texts
+    : [`It has lost its oldest history, which should reach back to ${timeText(lostFromMs)}.`, ...texts]
 }

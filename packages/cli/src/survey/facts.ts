@@ -81,6 +81,8 @@ export interface Diagnosis {
   /** This field and the next are missing in earlier releases. Only the leader lists archives. */
   readonly is_archive?: boolean
   readonly archives?: readonly ArchiveReport[]
+  /** Null without `history.retain`, and until the server has read its files. Missing in earlier releases. */
+  readonly history?: HistoryReport | null
   /** Why other machines cannot reach its peer ports. Missing in earlier releases. */
   readonly loopback_only?: string | null
   readonly client_port: number
@@ -122,13 +124,26 @@ export interface Diagnosis {
   readonly clients?: { readonly count: number; readonly max: number; readonly refused: number } | null
 }
 
-export interface ArchiveReport {
+/** Times are in milliseconds since 1970, and are missing in earlier releases. */
+interface HistoryReport {
+  /** The oldest restorable moment; null if there is only the latest state. */
+  readonly oldest_time?: number | null
+  /** The moment that an archive should reach back to, if it does not. */
+  readonly lost_from_time?: number | null
+  readonly gaps: readonly {
+    readonly after_zxid: number
+    readonly last_zxid: number
+    readonly from_time?: number | null
+    readonly until_time?: number | null
+  }[]
+}
+
+export interface ArchiveReport extends HistoryReport {
   readonly id: number
   /** The number of transactions that its disk lacks; null if it has not reported to this leader. */
   readonly lag: number | null
   /** The age of the newest state that it has confirmed, in milliseconds. */
   readonly lag_time: number
-  readonly gaps: readonly { readonly after_zxid: number; readonly last_zxid: number }[]
 }
 
 export interface DiskFacts {

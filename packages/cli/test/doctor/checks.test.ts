@@ -21,7 +21,7 @@ import { checkVersions } from '../../src/doctor/checks/versions.ts'
 import { checkVoters } from '../../src/doctor/checks/voters.ts'
 import { CHECKS } from '../../src/doctor/checks.ts'
 import type { Finding } from '../../src/doctor/finding.ts'
-import type { EnsembleFacts } from '../../src/survey/facts.ts'
+import type { Diagnosis, EnsembleFacts } from '../../src/survey/facts.ts'
 import { exampleFacts, exampleMember, LINES, lostMember } from './example-facts.ts'
 
 const MIB = 1024 ** 2
@@ -269,4 +269,20 @@ test('a committed list that uses a port twice is a warning', () => {
   expect(checkListedPorts({ ...facts, membership })[0]?.problem).toContain('port 2888 of a is used twice')
   const clients = parseMembershipText('server.1=a:2888:3888;a:2181\nserver.2=a:2889:3889;a:2181', true)
   expect(checkListedPorts({ ...facts, membership: clients })[0]?.problem).toContain('port 2181 is used twice')
+})
+
+test.each<[Partial<Diagnosis>, string[]]>([
+  [{ history: { oldest_time: 5, lost_from_time: null, gaps: [] }, set_aside: ['/data/set-aside/x-restore'] }, []],
+  [{ history: { oldest_time: 5, lost_from_time: 1, gaps: [] } }, ['archives']],
+  [{ history: { gaps: [{ after_zxid: 1, last_zxid: 9 }] } }, ['archives']],
+  [{ certificates: { servers: 3 } }, ['certificates']],
+  [{ disk_repairs: ['log.1 has been deleted'] }, ['damaged files']],
+  [{ hung_disk: { operation: 'sync', path: '/data', duration: 9000 } }, ['speed of disks']],
+  [{ memory_used_bytes: 99, memory_max_bytes: 100 }, ['memory and open files']],
+  [{ failed_side_jobs: { purge: 'denied' } }, ['side jobs']],
+  [{ limits: { tickTime: 1 } }, ['limits']],
+])('an archive with %j fails the checks %j', (own, names) => {
+  const archive = exampleMember(4, {}, { is_archive: true, serving_state: 'not serving', phase: 'broadcast', ...own })
+  const facts = { ...exampleFacts(), archives: [archive] }
+  expect(CHECKS.filter(({ run }) => run(facts).length > 0).map(({ name }) => name)).toEqual(names)
 })

@@ -1,3 +1,4 @@
+import { RestorablePanel } from './restorable-panel.tsx'
 import type { VisitReply } from '@tskeeper/server/console-api'
 import type { JSX } from 'preact'
 import type { Live } from '../api/live.ts'
@@ -51,6 +52,7 @@ export function OverviewPage({ live, editing }: OverviewPageProps): JSX.Element 
         <AbsentMembers absent={reply?.absent ?? []} missing="metrics" />
         {charted.length > 0 && <SeriesCharts members={charted} />}
       </section>
+      <RestorablePanel />
     </>
   )
 }

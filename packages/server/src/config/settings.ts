@@ -118,7 +118,7 @@ export class Settings {
 
   /** A time in hours, see `hoursOf`. */
   hours(key: string): number {
-    return hoursOf(this.read(key).text ?? '', this.originOf(key))
+    return hoursOf(this.read(key).text ?? '', this.originOf(key), (warning) => this.logger.warn(warning))
   }
 
   /** A port; null when none was set or it is 0. */

@@ -8,6 +8,7 @@ export type SideJob =
   | 'backup'
   | "leader's snapshot"
   | 'purge'
+  | 'history check'
   | 'disk record'
   | 'repair'
   | 'configuration files'

@@ -19,7 +19,7 @@ import {
 } from '../runtime/node/machine.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
-import type { LeaderReadings, MetricReadings, NamespaceQuota } from '../telemetry/metrics/metric-readings.ts'
+import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { OversizedList } from '../telemetry/oversized-lists.ts'
 import type { RefusedZxid } from '../telemetry/refused-zxids.ts'
@@ -187,6 +187,12 @@ export class LiveView implements ServerView, MetricReadings {
 
   get isArchive(): boolean {
     return this.parts.config.quorum.isArchive
+  }
+
+  get histories(): ServerHistory[] {
+    const own = this.parts.replica.history.read()
+    const archives = (this.leader?.archives ?? []).map((archive) => ({ ...archive, isArchive: true }))
+    return own === null ? archives : [{ ...own, id: this.ensemble?.serverId ?? 0, isArchive: this.isArchive }, ...archives]
   }
 
   get isServing(): boolean {

@@ -18,7 +18,7 @@ import type { Journal } from '@tskeeper/history/journal'
 import { asError, epochOf, epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { type DataDirectories, locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
 import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
-import { type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
+import { archiveContinuationOf, type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
 import {
   changeLineage,
   endAwaitingLeader,
@@ -48,6 +48,7 @@ import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
 import { DiskKeeper, type DiskKeeperParts } from './disk-keeper.ts'
+import { HistoryWatch } from './history-watch.ts'
 import { incompleteDataError } from './refusals.ts'
 import { giveUpRetained, SnapshotService } from './snapshot-service.ts'
 
@@ -80,6 +81,7 @@ export class Replica {
   readonly directories: DataDirectories
   readonly snapshots: SnapshotService
   readonly disk: DiskKeeper
+  readonly history: HistoryWatch
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
   database: Database
@@ -104,6 +106,7 @@ export class Replica {
   /** True while the files are between two lineages, and after a failure there. */
   private isPublishing = false
   private isLoading = false
+  private unloadedDigest = 0n
   private extensionTimer: TimerHandle | null = null
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
@@ -126,6 +129,7 @@ export class Replica {
     const { runtime, config, logger, metrics, onFailure } = parts
     this.tooLongReports = new TooLongReports(runtime.clock, logger)
     this.memory = memory
+    this.history = new HistoryWatch(parts, this)
     this.snapshots = new SnapshotService({
       runtime,
       config,
@@ -402,7 +406,12 @@ export class Replica {
     return reading === undefined || reading.usedBytes <= reserveOf(reading.limitBytes)
   }
 
+  private get treeDigest(): bigint {
+    return this.isUnloaded ? this.unloadedDigest : this.database.tree.digest.toBigInt()
+  }
+
   private unload(): void {
+    this.unloadedDigest = this.treeDigest
     const { lastZxid, lastTransactionZxid } = this
     this.takeUnapplied()
     this.database = newDatabase(this.parts)
@@ -432,7 +441,10 @@ export class Replica {
     // If the previous replacement was never written to disk, the files are older than the current database, and its zxid does not
     // apply to them.
     const isStored = this.replaced === null || this.replaced.isOfTree === true
-    this.replace(database, reason, isStored ? continuationOf(this.parts.runtime.disk, this.directories, ownZxid, database) : null)
+    const { config, runtime } = this.parts
+    const isSameTree = config.isDigestEnabled && this.treeDigest === database.tree.digest.toBigInt()
+    const find = config.quorum.isArchive ? archiveContinuationOf : continuationOf
+    this.replace(database, reason, isStored ? find(runtime.disk, this.directories, ownZxid, database, isSameTree) : null)
   }
 
   /** Makes the leader's tree durable and calls `done`, or else calls `failed`. The caller must then `reload` before it votes. */
@@ -461,7 +473,7 @@ export class Replica {
     const lackingBytes = (): number => snapshotBytesOf(this.database.tree) - disk.freeBytes(directories.snapshotDirectory)
     try {
       if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
-      giveUpRetained(parts, directories)
+      while (lackingBytes() > 0 && giveUpRetained(parts, directories));
       const asideBytes = removableBytes(this.disk.store, directories.dataDir)
       if (this.disk.loss !== null) this.removeOlderSnapshots(lackingBytes() - asideBytes)
       // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
@@ -662,6 +674,7 @@ export class Replica {
   stop(): void {
     this.extensionTimer?.cancel()
     this.snapshots.stop()
+    this.history.stop()
     this.disk.stop()
   }
 

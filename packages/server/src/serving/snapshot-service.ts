@@ -5,7 +5,7 @@
 // (`writeFirst`, `writeNow`) is required: nothing is served or acknowledged on that tree before it is durable.
 
 import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type SnapshotSource } from '@tskeeper/core'
-import { retainedHistory } from '@tskeeper/history/retention'
+import { earlierPartHours, retainedHistory } from '@tskeeper/history/retention'
 import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
@@ -16,6 +16,7 @@ import { parseFileZxid, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-name
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
+import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
 import { noRoomError, RESERVED_INODES, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -228,7 +229,7 @@ export class SnapshotService {
       requireRoom(disk, snapshotDirectory, bytes)
     } catch (error) {
       if (!isFullDisk(error) || !giveUpRetained(this.parts, this.parts.directories)) throw error
-      requireRoom(disk, snapshotDirectory, bytes)
+      return this.checkDisk(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
       const inodes = disk.inodes?.(directory) ?? null
@@ -438,7 +439,7 @@ export class SnapshotService {
         clock: runtime.clock,
         logger,
         retainDays: config.setAsideRetainDays,
-        historyRetainHours: config.historyRetainHours,
+        historyRetainHours: earlierPartHours({ disk, directories, clock }, config.historyRetainHours),
       })
       if (failed[0] !== undefined) throw failed[0].error
       this.parts.metrics.sideJobs.succeeded('purge', logger)
@@ -472,14 +473,20 @@ export class SnapshotService {
   }
 }
 
-/** Frees space on a full disk by deleting the files that only `history.retain` has kept. Returns true if it deleted any. */
+/** Frees space on a full disk by deleting the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
 export function giveUpRetained(
   { config, runtime, logger }: Pick<SnapshotServiceParts, 'config' | 'runtime' | 'logger'>,
   { snapshotDirectory, logDirectory }: DataDirectories,
 ): boolean {
   if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
   const retainCount = config.autopurgeSnapRetainCount
-  const { removed } = purge({ disk: runtime.disk, snapshotDirectory, logDirectory, retainCount, logger })
+  // One snapshot goes with its logs, so that the rest can still be restored.
+  const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
+    const [, base, ...later] = snapshots
+    if (base === undefined) return new Set()
+    return new Set([base, ...later, ...selectLogFiles(logs.concat(nextLog ?? []), base.zxid + 1)].map(({ path }) => path))
+  }
+  const { removed } = purge({ disk: runtime.disk, snapshotDirectory, logDirectory, retainCount, logger, spare })
   if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
   return removed.length > 0
 }

@@ -4,9 +4,11 @@ import { answer } from '@tskeeper/history/answer'
 import { historyParts } from '@tskeeper/history/history-parts'
 import { openHistory } from '@tskeeper/history/history-source'
 import { isIncomplete, tellStory } from '@tskeeper/history/node-story'
-import type { PastNode } from '@tskeeper/history/past-tree'
+import { type PastNode, PastTree } from '@tskeeper/history/past-tree'
 import type { AnswerItem } from '@tskeeper/history/question'
 import type { Reader } from '@tskeeper/history/readable-changes'
+import { RestorableSearch } from '@tskeeper/history/restorable'
+import { earlierPartHours } from '@tskeeper/history/retention'
 import { storyPieces } from '@tskeeper/history/story-text'
 import { compareMoments } from '@tskeeper/history/tree-difference'
 import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
@@ -16,7 +18,7 @@ import { removeExpiredHistory } from '@tskeeper/storage/directory/set-aside-remo
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
-import { logBytes, putLog, transaction } from '../../../history/test/sample-directory.ts'
+import { logBytes, putLog, timeOf, transaction } from '../../../history/test/sample-directory.ts'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
 import { DIRECTORY, emptyDisk } from '../../../storage/test/log/sample-log.ts'
@@ -44,9 +46,19 @@ function memberWith(log: readonly Transaction[]): MemoryDisk {
 }
 
 /** Lets the member load a leader's snapshot of these transactions. */
-async function catchUp(disk: MemoryDisk, history: readonly Transaction[], restoredAt = 0): Promise<MemoryDisk> {
+async function catchUp(
+  disk: MemoryDisk,
+  history: readonly Transaction[],
+  restoredAt = 0,
+  archiveAt?: number,
+): Promise<MemoryDisk> {
+  const settings = archiveAt === undefined ? {} : { archive: 'true', 'history.retain': '7d', 'autopurge.purgeInterval': '1' }
   const timers = new ManualTimers()
-  const { replica } = await openReplica(disk, true, {}, { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers })
+  const { replica } = await openReplica(disk, true, settings, {
+    logger: new RecordingLogger(),
+    metrics: new ServerMetrics(),
+    timers,
+  })
   const { database } = replica.newDatabaseToRestore()
   database.createReservedNodes()
   for (const each of history) {
@@ -59,6 +71,7 @@ async function catchUp(disk: MemoryDisk, history: readonly Transaction[], restor
     database.markRestored(restoredAt)
     database.lastZxid = restoredAt
   }
+  if (archiveAt !== undefined) database.lastZxid = database.lastTransactionZxid = archiveAt
   replica.replaceDatabase(database)
   await new Promise<void>((resolve) => {
     replica.snapshots.writeNow(resolve)
@@ -203,4 +216,48 @@ test('a node is not reported as never having existed when the log with its creat
   expect(await gaps()).toEqual([{ afterZxid: 0, beforeZxid: EPOCH + 5 }])
   disk.remove(`${DIRECTORY}/snapshot.0`)
   expect(await gaps()).toEqual([{ afterZxid: 0, beforeZxid: EPOCH + 5 }])
+})
+
+function restorableOf(disk: MemoryDisk) {
+  const steps = new RestorableSearch(sourceOf(disk)).run(true)
+  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+}
+
+const EMPTIED = [create(EPOCH + 1, '/a'), set(EPOCH + 2, '/a'), remove(EPOCH + 3, '/a')]
+const RECONNECTS = [
+  [1, 1, 1],
+  [1, 2, 2],
+  [2, 2, 3],
+  [2, 3, 4],
+]
+
+test.each(RECONNECTS.flatMap((epochs) => [OWN, EMPTIED].map((own) => ({ epochs, own }))))(
+  "an archive keeps every moment when it takes snapshots from Apache's leaders of the epochs $epochs, with no write in between",
+  async ({ epochs, own }) => {
+    const disk = memberWith(own)
+    const zxids = epochs.map((epoch) => Math.max(epoch * EPOCH, EPOCH + 3))
+    for (const zxid of zxids) await catchUp(disk, own, 0, zxid)
+    const whole = { oldestMs: timeOf(EPOCH + 1), gaps: [] }
+    expect(restorableOf(disk)).toEqual(whole)
+    const next = Math.max(...zxids) + 1
+    putLog(disk, next, logBytes([create(next, '/c')]))
+    expect(restorableOf(disk)).toEqual(whole)
+    for (const zxid of [EPOCH + 1, EPOCH + 3, next])
+      expect((await PastTree.at(sourceOf(disk), { timeMs: timeOf(zxid) + 500 })).tree.zxid).toBe(zxid)
+  },
+)
+
+test('an archive has a gap if the snapshot of a new epoch holds a write that it has missed', async () => {
+  const disk = await catchUp(memberWith(OWN), [...OWN, set(EPOCH + 4, '/b')], 0, 2 * EPOCH)
+  expect(restorableOf(disk).gaps).toEqual([
+    { afterZxid: EPOCH + 3, lastZxid: 2 * EPOCH, fromMs: timeOf(EPOCH + 3), untilMs: null },
+  ])
+})
+
+test('an earlier part outlasts the retention while it has the last write before that period', async () => {
+  const disk = await catchUp(memberWith(OWN), OWN)
+  const store = { disk, directories: locateDirectories('/data', '/data'), clock: { nowMs: () => timeOf(EPOCH) + 5 * 3_600_000 } }
+  expect(earlierPartHours(store, 1)).toBe(5)
+  putLog(disk, EPOCH + 4, logBytes([set(EPOCH + 4, '/a')]))
+  expect(earlierPartHours(store, 1)).toBe(1)
 })

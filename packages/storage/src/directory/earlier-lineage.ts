@@ -98,6 +98,24 @@ export function continuationOf(disk: Disk, directories: DataDirectories, ownZxid
   return { lastZxid: Math.min(ownZxid, committed, tree.lastZxid), historyId }
 }
 
+/**
+ * Like `continuationOf`, for an archive. It has judged the leader's tree already and logs only committed transactions, so all its
+ * files stay unless they contradict the tree. `isSameTree` says that the digests of the two trees are equal.
+ */
+export function archiveContinuationOf(
+  disk: Disk,
+  directories: DataDirectories,
+  ownZxid: number,
+  tree: Database,
+  isSameTree: boolean,
+): Continuation | null {
+  if (ownZxid <= 0 || tree.restoredAt > ownZxid) return null
+  const { shared } = evidenceIn(tree, ownZxid)
+  if (shared !== null && isLogged(disk, directories.logDirectory, shared) === false) return null
+  // An election raises the zxid without a write, which leaves no gap.
+  return { lastZxid: isSameTree && isEpochStart(tree.lastZxid) ? tree.lastZxid : Math.min(ownZxid, tree.lastZxid), historyId: 0 }
+}
+
 interface Stamp {
   readonly zxid: number
   readonly timeMs: number

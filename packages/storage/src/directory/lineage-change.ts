@@ -92,11 +92,13 @@ interface Plan {
 export function changeLineage(store: HistoryStore, change: LineageChange): void {
   const { disk, directories, logger } = store
   assert(change.successor === undefined || change.isEmptied !== true, 'a lineage must not be both replaced and emptied')
-  const isEmpty = change.cut === undefined && isEmptyLineage(disk, change.snapshots, change.logs)
+  const { continuation = null } = change
   // Read the earlier parts before creating the new folder. A folder that is missing from the stored list makes that list invalid.
   const parts = readEarlierParts(disk, directories)
+  // Even an empty tree links the earlier parts to the next one.
+  const isLink = continuation !== null && parts.length > 0
+  const isEmpty = !isLink && change.cut === undefined && isEmptyLineage(disk, change.snapshots, change.logs)
   const folder = isEmpty ? null : makeFolder(store, change)
-  const { continuation = null } = change
   const earlier = folder &&
     continuation && {
       parts: [

@@ -31,6 +31,8 @@ export interface SurplusFiles {
   readonly logs: readonly StoredFile[]
   /** The first log that is needed. */
   readonly nextLog: StoredFile | null
+  /** The files that stay in any case, oldest first. */
+  readonly needed?: { readonly snapshots: readonly StoredFile[]; readonly logs: readonly StoredFile[] }
 }
 
 export interface PurgeResult {
@@ -52,10 +54,12 @@ export function purge(options: PurgeOptions): PurgeResult {
   const snapshots = listNamed(disk, snapshotDirectory, SNAPSHOT_PREFIX)
   const logs = listNamed(disk, logDirectory, LOG_PREFIX)
   const lastLogNeeded = Math.max(-1, ...logs.filter((file) => file.zxid <= oldest.zxid).map((file) => file.zxid))
+  const neededLogs = logs.filter((file) => file.zxid >= 0 && file.zxid >= lastLogNeeded)
   const found = {
     snapshots: snapshots.filter((file) => file.zxid < oldest.zxid),
     logs: logs.filter((file) => file.zxid < oldest.zxid && (file.zxid < lastLogNeeded || file.zxid === -1)),
-    nextLog: logs.find((file) => file.zxid >= 0 && file.zxid >= lastLogNeeded) ?? null,
+    nextLog: neededLogs[0] ?? null,
+    needed: { snapshots: retained.toReversed(), logs: neededLogs },
   }
   const spared = options.spare?.(found) ?? new Set()
   const surplus = [...found.snapshots, ...found.logs].filter(({ path }) => !spared.has(path))

@@ -2,6 +2,7 @@
 // accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
 
 import { DiskError } from '../disk/disk.ts'
+import { allocatedBytesOf } from '../disk/free-bytes.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
 import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
@@ -83,7 +84,7 @@ export function removableBytes(store: HistoryStore, base: string): number {
   return expendable(store)
     .flatMap((history) => contentsOf(disk, history).files)
     .filter((path) => path.startsWith(`${base}/`))
-    .reduce((sum, path) => sum + disk.size(path), 0)
+    .reduce((sum, path) => sum + allocatedBytesOf(disk, path), 0)
 }
 
 function expendable(store: HistoryStore): SetAsideLineage[] {

@@ -17,6 +17,8 @@ export interface Disk {
   isWritable(path: string): boolean
   /** Length of the file in bytes (apparent, holes included). */
   size(path: string): number
+  /** The disk space that the file takes. Logs are sparse, so that is often far below `size`. */
+  allocatedBytes?(path: string): number
   /** Bytes that may still be written to the file system that holds the directory. */
   freeBytes(path: string): number
   /** The size of that file system. */

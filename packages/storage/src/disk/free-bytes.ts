@@ -12,3 +12,8 @@ export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory
     throw error
   }
 }
+
+/** The space that the removal of the file would free. */
+export function allocatedBytesOf(disk: Disk, path: string): number {
+  return disk.allocatedBytes?.(path) ?? disk.size(path)
+}

@@ -202,6 +202,10 @@ export class MemoryDisk implements Disk {
     return this.inodeAt('look at', path).current.length
   }
 
+  allocatedBytes(path: string): number {
+    return this.inodeAt('look at', path).current.allocated
+  }
+
   /** All directories share one file system. */
   freeBytes(): number {
     return this.capacityBytes === Number.POSITIVE_INFINITY ? this.capacityBytes : this.capacityBytes - this.usedBytes()

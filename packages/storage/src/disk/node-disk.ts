@@ -86,6 +86,12 @@ export class NodeDisk implements Disk {
     return run('look at', path, () => statSync(path).size)
   }
 
+  allocatedBytes(path: string): number {
+    const { blocks, size } = run('look at', path, () => statSync(path))
+    // The unit is 512 bytes, whatever the block size. Some file systems report no blocks.
+    return blocks > 0 ? blocks * 512 : size
+  }
+
   freeBytes(path: string): number {
     const room = roomOf(path)
     return room.bavail * room.blockBytes

@@ -1,34 +1,44 @@
 import { isArchive } from '@tskeeper/server/tools'
-import { archivesOf, gapText } from '../../survey/archives.ts'
-import type { EnsembleFacts } from '../../survey/facts.ts'
+import { archivesOf, lossTexts } from '../../survey/archives.ts'
+import type { EnsembleFacts, MemberFacts } from '../../survey/facts.ts'
 import { standingOf } from '../../survey/standing.ts'
-import type { Finding } from '../finding.ts'
-import { checkDiskRoom } from './disk-room.ts'
-import { checkSideJobs } from './side-jobs.ts'
+import type { Check, Finding } from '../finding.ts'
 
-/** Reports archives that are behind, have gaps or run out of room. The other checks leave archives out. */
+/** Reports archives that are behind, or have lost moments within their retention. */
 export function checkArchives(facts: EnsembleFacts): readonly Finding[] {
-  const findings = archivesOf(facts, standingOf(facts).leader?.facts).flatMap(({ id, problem, gaps }): Finding[] => [
-    ...[problem ?? []].flat().map(
+  return archivesOf(facts, standingOf(facts).leader?.facts).flatMap((archive): Finding[] => [
+    ...[archive.problem ?? []].flat().map(
       (text): Finding => ({
         severity: 'warning',
-        problem: `Server ${id} is an archive. ${text}`,
+        problem: `Server ${archive.id} is an archive. ${text}`,
         meaning: 'If all voters were lost now, it might not have the latest writes. Clients are not affected.',
         remedy: 'Start it, or look for the reason at the end of its log. See docs/operating/archive.md.',
       }),
     ),
-    ...gaps.map(
-      (gap): Finding => ({
+    ...lossTexts(archive).map(
+      (text): Finding => ({
         severity: 'warning',
-        problem: `Server ${id} is an archive. ${gapText(gap)}`,
-        meaning: 'It can restore the moments before and after the gap, but none within it.',
+        problem: `Server ${archive.id} is an archive. ${text}`,
+        meaning: 'Those moments are within its history.retain. A voter or a backup may still have them.',
         remedy:
-          'Set history.retain on the voters, so that their logs outlast its next absence. This warning ends when the gap is older than its own history.retain.',
+          'Look for a job that deletes its files, or a disk that is too small. If it was absent, set history.retain on the voters. This warning ends when those moments leave its retention.',
       }),
     ),
   ])
-  const own = { ...facts, members: facts.archives ?? [] }
-  return [...findings, ...checkDiskRoom(own), ...checkSideJobs(own)]
+}
+
+/** Lets a check of the members examine the archives, too. One that is out of this machine's reach is no finding. */
+export function withArchives(run: Check['run'], isIncluded: (archive: MemberFacts) => boolean = isReached): Check['run'] {
+  return (facts) => run({ ...facts, members: [...facts.members, ...(facts.archives ?? []).filter(isIncluded)] })
+}
+
+function isReached({ diagnosis, client }: MemberFacts): boolean {
+  return diagnosis !== null || client.kind === 'not serving'
+}
+
+/** An archive that refuses its leader keeps the list of another ensemble on purpose. */
+export function isFollowing({ diagnosis }: MemberFacts): boolean {
+  return diagnosis?.phase === 'broadcast'
 }
 
 export function hasArchive({ membership }: EnsembleFacts): boolean {

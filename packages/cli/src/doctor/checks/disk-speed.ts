@@ -24,8 +24,9 @@ export function checkDiskSpeed(facts: EnsembleFacts): readonly Finding[] {
       {
         severity: 'warning',
         problem: `${capital(name)} syncs its log slowly: 1 % of syncs take ${Math.round(recentMs)} ms or more.`,
-        meaning:
-          'Each write waits for a sync on more than half of the voters. A slow leader, or two slow voters of three, slow all clients down.',
+        meaning: diagnosis.is_archive
+          ? 'The archive may fall behind. Clients are not affected.'
+          : 'Each write waits for a sync on more than half of the voters. A slow leader, or two slow voters of three, slow all clients down.',
         remedy:
           'Put the transaction logs on a dedicated disk (dataLogDir), preferably an SSD, and look for other programs that write to it.',
       },

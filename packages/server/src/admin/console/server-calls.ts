@@ -9,7 +9,16 @@ import { OWN_REPLIES } from './members/own-replies.ts'
 import { Refused } from './refused.ts'
 import { feedResponse } from './responses.ts'
 
-const GATHERED: readonly (keyof MemberReplies)[] = ['samples', 'sessions', 'session', 'addresses', 'watches', 'log', 'top']
+const GATHERED: readonly (keyof MemberReplies)[] = [
+  'samples',
+  'sessions',
+  'session',
+  'addresses',
+  'watches',
+  'log',
+  'top',
+  'restorable',
+]
 
 export function serverCalls(parts: ConsoleParts, members: Members): Calls {
   const { config, view, runtime, series } = parts

@@ -1,22 +1,17 @@
-// The state of a member that is an archive: which leader it may follow, why it has refused one, and the gaps in its logs. It outlives
-// the roles. `core/zab/archive.ts` has the rules.
+// The state of a member that is an archive: which leader it may follow, and why it has refused one. It outlives the roles.
+// `core/zab/archive.ts` has the rules.
 
 import { type Database, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, type TreeOrigin } from '@tskeeper/core'
 import { asError, COUNTER_EXHAUSTED, counterOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { continuationOf, readEarlierParts } from '@tskeeper/storage/directory/earlier-lineage'
-import { listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
-import { DiskError } from '@tskeeper/storage/disk/disk'
-import { type ArchiveGap, writeArchiveReport } from './link/archive-packets.ts'
+import { continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
+import { writeArchiveReport } from './link/archive-packets.ts'
 import type { MemberParts } from './member-parts.ts'
 import type { OwnLineage } from './own-lineage.ts'
 
 /** The backoff after a refusal grows long, because each attempt may cost the leader a snapshot. */
 const FIRST_PAUSE_MS = 500
 const LONGEST_PAUSE_MS = 30_000
-const HOUR_MS = 60 * 60 * 1000
-/** Only the newest gaps are reported. */
-const GAPS_MAX = 16
 
 export class Archive {
   /** Why this archive has refused the last leader, as the end of "waits for"; null once it follows one. */
@@ -31,7 +26,6 @@ export class Archive {
   private leadersId: number | undefined
   /** The tree that a snapshot is about to replace. It may be unloaded by the time that the snapshot has arrived. */
   private origin: TreeOrigin | null = null
-  private gaps: readonly (ArchiveGap & { readonly atMs: number })[] = []
 
   constructor(parts: Omit<MemberParts, 'endpoints'>, lineage: OwnLineage) {
     this.parts = parts
@@ -104,25 +98,13 @@ export class Archive {
   }
 
   synchronised(): void {
-    const { runtime, replica, logger } = this.parts
     this.waitingFor = null
     this.pauseMs = 0
-    try {
-      const folders = listSetAside(runtime.disk, replica.directories)
-      this.gaps = readEarlierParts(runtime.disk, replica.directories).flatMap(({ name, lastZxid, resumedZxid }) => {
-        const atMs = folders.find((folder) => folder.name === name)?.createdMs
-        return atMs === undefined || lastZxid >= resumedZxid ? [] : { afterZxid: lastZxid, lastZxid: resumedZxid, atMs }
-      })
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      logger.warn('Cannot list the gaps of the archive', { error })
-    }
   }
 
   writeReport(out: ByteWriter): void {
-    if (this.leadersId === undefined) return
-    const { runtime, config } = this.parts
-    const sinceMs = runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS
-    writeArchiveReport(out, this.syncedZxid, this.gaps.filter(({ atMs }) => atMs >= sinceMs).slice(-GAPS_MAX))
+    // Also under a leader that takes no report, so that the start of the history is recorded before files can be lost.
+    const history = this.parts.replica.history.read() ?? { gaps: [] }
+    if (this.leadersId !== undefined) writeArchiveReport(out, this.syncedZxid, history)
   }
 }

@@ -201,6 +201,25 @@ export const GAUGE_SETS: readonly GaugeSetDefinition[] = [
   },
   {
     kind: 'gauge set',
+    name: 'archive_gaps',
+    scope: 'ensemble',
+    meaning: 'periods within its retention that an archive cannot restore, from itself and from the leader; the key is its id',
+    read: (_, { histories = [] }) =>
+      histories
+        .filter(({ isArchive }) => isArchive)
+        .map(({ id, gaps, lostFromMs }) => [String(id), gaps.length + (lostFromMs == null ? 0 : 1)]),
+  },
+  {
+    kind: 'gauge set',
+    name: 'oldest_restorable_time',
+    scope: 'machine',
+    meaning:
+      "oldest moment that a server with `history.retain` can restore, ms since 1970; the key is its id. A leader adds the archives'",
+    read: (_, { histories = [] }) =>
+      histories.flatMap(({ id, oldestMs }) => (oldestMs == null ? [] : [[String(id), oldestMs] as const])),
+  },
+  {
+    kind: 'gauge set',
     name: 'certificate_expires_in_days',
     scope: 'TLS',
     meaning:

@@ -1,6 +1,7 @@
 // Metrics that are not counted but read on demand from the server's state, such as table sizes and uptime.
 
 import type { SequenceCounter } from '@tskeeper/core'
+import type { HistoryGap } from '@tskeeper/history/restorable'
 import type { MemoryReading } from '../../runtime/process-memory.ts'
 import type { OversizedList } from '../oversized-lists.ts'
 import type { RefusedZxid } from '../refused-zxids.ts'
@@ -48,6 +49,8 @@ export interface MetricReadings {
   /** The number of voters; null for a standalone server. */
   readonly quorumSize: number | null
   readonly isArchive?: boolean
+  /** The restorable moments of this server if it has `history.retain`, and on a leader those of the archives. */
+  readonly histories?: readonly ServerHistory[]
   /** Null unless this server leads. */
   readonly leader: LeaderReadings | null
 }
@@ -80,13 +83,27 @@ export interface LeaderReadings {
   readonly archives?: readonly ArchiveReadings[]
 }
 
+/** The moments that a server can restore. Times are in milliseconds since 1970. Only archives report losses and gaps. */
+export interface HistoryReadings {
+  /** The oldest restorable moment: null if there is only the latest state, and missing if it is unknown. */
+  readonly oldestMs?: number | null | undefined
+  /** Set if the moments from this one up to `oldestMs` are lost, although they are within the retention. */
+  readonly lostFromMs?: number | null | undefined
+  /** The gaps within the retention. */
+  readonly gaps: readonly HistoryGap[]
+}
+
+export interface ServerHistory extends HistoryReadings {
+  /** 0 for a standalone server. */
+  readonly id: number
+  readonly isArchive: boolean
+}
+
 /** An archive in the list of members, as the leader sees it. */
-export interface ArchiveReadings {
+export interface ArchiveReadings extends HistoryReadings {
   readonly id: number
   /** The transactions that its disk lacked at its last report, and all later ones. Null if it has not reported to this leader. */
   readonly lagCount: number | null
   /** The age of the newest state that its disk is known to have. Without a report, the time for which this server has led. */
   readonly lagMs: number
-  /** The ranges of zxids that its logs lack. */
-  readonly gaps: readonly { readonly afterZxid: number; readonly lastZxid: number }[]
 }

@@ -1,5 +1,6 @@
 // The replies of all members to one query.
 
+import type { ServerHistory } from '../../../telemetry/metrics/metric-readings.ts'
 import type { TopReport } from '../../../telemetry/top/top-view.ts'
 import type { Sample } from './overview.ts'
 import type { LogReply } from './server.ts'
@@ -16,6 +17,7 @@ export interface MemberReplies {
   readonly watches: WatchesView
   readonly log: LogReply
   readonly top: TopReport
+  readonly restorable: readonly ServerHistory[]
 }
 
 /** Each member is in exactly one of the two lists. Both are sorted by server id. */

@@ -23,6 +23,7 @@ export const OWN_REPLIES: {
   readonly [Name in keyof Replies]: (parts: ConsoleParts, inquiry: Inquiry) => Replies[Name] | Promise<Replies[Name]>
 } = {
   samples: ({ series }) => Array.from(series.all(), sampleOf),
+  restorable: ({ view }) => view.readings.histories ?? [],
   log: ({ log }) => ({ lines: log.lines() }),
   sessions(parts, inquiry) {
     const { query } = inquiry

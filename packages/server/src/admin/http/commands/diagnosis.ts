@@ -10,6 +10,7 @@ import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/machine.ts'
 import { loopbackAtStart } from '../../../security/own-loopback.ts'
+import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 import { fingerprintOf } from '../../member-sync.ts'
@@ -79,6 +80,7 @@ export const diagnosis: Command = defineCommand(
 function syncOf(view: ServerView): CommandFields {
   const contact = view.ensemble?.contact ?? null
   const digests = contact === null ? [] : [...view.digestHistory(), ...view.presentDigests()].slice(-DIGESTS_MAX)
+  const own = view.readings.histories?.find(({ id }) => id === (view.ensemble?.serverId ?? 0))
   return {
     epoch: contact?.epoch ?? null,
     master_id: contact?.masterId ?? null,
@@ -86,11 +88,24 @@ function syncOf(view: ServerView): CommandFields {
     digests: digests.map(({ zxid, digest }) => ({ zxid, digest: fingerprintOf(digest) })),
     digest_differs: view.isDigestDifferent,
     is_archive: view.ensemble?.isArchive === true,
-    archives: (view.readings.leader?.archives ?? []).map(({ id, lagCount, lagMs, gaps }) => ({
+    archives: (view.readings.leader?.archives ?? []).map(({ id, lagCount, lagMs, ...history }) => ({
       id,
       lag: lagCount,
       lag_time: lagMs,
-      gaps: gaps.map(({ afterZxid, lastZxid }) => ({ after_zxid: afterZxid, last_zxid: lastZxid })),
+      ...historyFields(history),
+    })),
+    history: own === undefined ? null : historyFields(own),
+  }
+}
+
+function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): JsonObject {
+  return {
+    ...(oldestMs !== undefined && { oldest_time: oldestMs, lost_from_time: lostFromMs }),
+    gaps: gaps.map(({ afterZxid, lastZxid, fromMs = null, untilMs = null }) => ({
+      after_zxid: afterZxid,
+      last_zxid: lastZxid,
+      from_time: fromMs,
+      until_time: untilMs,
     })),
   }
 }

@@ -3,14 +3,14 @@
 
 import { ArchiveLag, isArchive } from '@tskeeper/core'
 import type { ByteReader } from '@tskeeper/protocol/server'
-import type { ArchiveReadings } from '../../../telemetry/metrics/metric-readings.ts'
-import { type ArchiveGap, readArchiveGaps } from '../link/archive-packets.ts'
+import type { ArchiveReadings, HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
+import { readArchiveReport } from '../link/archive-packets.ts'
 import type { RoleParts } from '../role-parts.ts'
 
 export class ArchiveWatch {
   private readonly parts: RoleParts
   private readonly sinceMs: number
-  private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly gaps: readonly ArchiveGap[] }>()
+  private readonly reports = new Map<number, { readonly lag: ArchiveLag; readonly history: HistoryReadings }>()
 
   constructor(parts: RoleParts) {
     this.parts = parts
@@ -21,15 +21,15 @@ export class ArchiveWatch {
     const { replica, runtime } = this.parts
     const lag = this.reports.get(serverId)?.lag ?? new ArchiveLag(this.sinceMs)
     lag.reported(syncedZxid, replica.database.lastTransactionZxid, runtime.clock.monotonicMs())
-    this.reports.set(serverId, { lag, gaps: readArchiveGaps(data) })
+    this.reports.set(serverId, { lag, history: readArchiveReport(data) })
   }
 
   get readings(): ArchiveReadings[] {
     const { membership, replica, runtime } = this.parts
     return [...membership.committed.membership.members.values()].filter(isArchive).map(({ id }) => {
-      const { lag = new ArchiveLag(this.sinceMs), gaps = [] } = this.reports.get(id) ?? {}
+      const { lag = new ArchiveLag(this.sinceMs), history = { gaps: [] } } = this.reports.get(id) ?? {}
       const lagMs = Math.round(lag.durationMs(runtime.clock.monotonicMs()))
-      return { id, lagCount: lag.count(replica.database.lastTransactionZxid), lagMs, gaps }
+      return { id, lagCount: lag.count(replica.database.lastTransactionZxid), lagMs, ...history }
     })
   }
 }

@@ -1,5 +1,6 @@
 // An archive adds a report to each answer to a PING, if its leader has told a history id. Other leaders do not know this packet.
 
+import type { HistoryGap } from '@tskeeper/history/restorable'
 import {
   type ByteReader,
   type ByteWriter,
@@ -7,28 +8,29 @@ import {
   endDataPacket,
   type QuorumPacketType,
 } from '@tskeeper/protocol/server'
+import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 
 export const ARCHIVE_REPORT = 0x64_01
 
-/** The transactions after `afterZxid`, up to `lastZxid`, are missing from the logs. */
-export interface ArchiveGap {
-  readonly afterZxid: number
-  readonly lastZxid: number
-}
-
 /** `syncedZxid` is the last transaction on the archive's disk. */
-export function writeArchiveReport(out: ByteWriter, syncedZxid: number, gaps: readonly ArchiveGap[]): void {
+export function writeArchiveReport(out: ByteWriter, syncedZxid: number, { oldestMs, lostFromMs, gaps }: HistoryReadings): void {
   const start = beginDataPacket(out, ARCHIVE_REPORT as QuorumPacketType, syncedZxid)
   out.writeInt(gaps.length)
   for (const { afterZxid, lastZxid } of gaps) {
     out.writeNumber(afterZxid)
     out.writeNumber(lastZxid)
   }
+  // The times come last, because 0.6.0 neither sends nor reads them. 0 stands for none.
+  if (oldestMs !== undefined)
+    for (const timeMs of [oldestMs, lostFromMs, ...gaps.flatMap(({ fromMs, untilMs }) => [fromMs, untilMs])])
+      out.writeNumber(timeMs ?? 0)
   endDataPacket(out, start)
 }
 
-export function readArchiveGaps(data: ByteReader): ArchiveGap[] {
-  const gaps: ArchiveGap[] = []
+export function readArchiveReport(data: ByteReader): HistoryReadings {
+  const gaps: HistoryGap[] = []
   for (let left = data.readInt(); left > 0; left--) gaps.push({ afterZxid: data.readNumber(), lastZxid: data.readNumber() })
-  return gaps
+  if (data.remaining() === 0) return { gaps }
+  const time = (): number | null => data.readNumber() || null
+  return { oldestMs: time(), lostFromMs: time(), gaps: gaps.map((gap) => ({ ...gap, fromMs: time(), untilMs: time() })) }
 }

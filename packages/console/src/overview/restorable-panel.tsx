@@ -1,0 +1,34 @@
+import type { JSX } from 'preact'
+import { useMembers } from '../members/use-members.tsx'
+import { timeText, zxidText } from '../text/quantities.ts'
+
+const REFRESH_MS = 5000
+
+/** The oldest restorable moment of each server that retains its history, and the periods that an archive has lost. */
+export function RestorablePanel(): JSX.Element | null {
+  const { chosen } = useMembers('restorable', {}, REFRESH_MS)
+  // An archive that serves this page is also in the leader's reply.
+  const histories = new Map(chosen.flatMap(({ reply }) => reply.map((history) => [history.id, history] as const)))
+  if (histories.size === 0) return null
+  return (
+    <section class="panel" aria-labelledby="restorable">
+      <h2 id="restorable">Oldest restorable moment</h2>
+      {[...histories.values()]
+        .sort((left, right) => left.id - right.id)
+        .map(({ id, isArchive, oldestMs, lostFromMs, gaps }) => (
+          <div key={id}>
+            <p>
+              {id === 0 ? 'This server' : `${isArchive ? 'Archive' : 'Server'} ${id}`}:{' '}
+              {oldestMs === undefined ? 'unknown' : oldestMs === null ? 'its latest state' : timeText(oldestMs)}
+            </p>
+            {lostFromMs != null && <p class="problem-box">It has lost earlier moments: it should reach back to {timeText(lostFromMs)}.</p>}
+            {gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => (
+              <p key={afterZxid} class="problem-box">
+                It has a gap from {fromMs == null ? zxidText(afterZxid) : timeText(fromMs)} to {untilMs == null ? zxidText(lastZxid) : timeText(untilMs)}.
+              </p>
+            ))}
+          </div>
+        ))}
+    </section>
+  )
+}

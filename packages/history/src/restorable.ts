@@ -1,0 +1,131 @@
+// Finds the moments whose trees can be rebuilt: those that a snapshot precedes, with no transaction missing in between.
+
+import { ZXID_MAX } from '@tskeeper/protocol/basics'
+import type { StoredFile } from '@tskeeper/storage/disk/file-names'
+import { LOG_HEADER_SIZE, LogBuffer } from '@tskeeper/storage/log/log-cursor'
+import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
+import { historyParts } from './history-parts.ts'
+import type { HistorySource } from './history-source.ts'
+import { readLog } from './log-file-search.ts'
+import { gapFinder } from './log-times.ts'
+import type { HistoryPoint } from './moment.ts'
+
+/** The work of one step, in bytes of logs. A look at a file counts as `FILE_BYTES`. */
+const STEP_BYTES = 256 * 1024
+const FILE_BYTES = 2048
+
+/** The states after `afterZxid`, up to `lastZxid`, cannot be restored. Times are in milliseconds since 1970. */
+export interface HistoryGap {
+  readonly afterZxid: number
+  readonly lastZxid: number
+  /** The times of the restorable writes on either side; null if there is none, or it is unknown. */
+  readonly fromMs?: number | null
+  readonly untilMs?: number | null
+}
+
+export interface Restorable {
+  /** The oldest restorable moment. Null if there is only the latest state. */
+  readonly oldestMs: number | null
+  readonly gaps: readonly HistoryGap[]
+}
+
+type Steps<Result> = Generator<undefined, Result, unknown>
+
+/** Remembers what it has read, so that a repeated search only looks at the sizes of the files. */
+export class RestorableSearch {
+  private readonly source: HistorySource
+  private readonly buffer = new LogBuffer()
+  private known = new Map<string, HistoryPoint>()
+  private used = new Map<string, HistoryPoint>()
+  private workBytes = 0
+
+  constructor(source: HistorySource) {
+    this.source = source
+  }
+
+  /**
+   * Only its entries tell where a log ends, so `findsGaps` reads all logs but the open one. `loggedZxids` are transactions that the
+   * server is known to have had. Throws a `DiskError`.
+   */
+  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable> {
+    const { disk } = this.source
+    const parts = historyParts(this.source)
+    const hasGap = gapFinder(parts)
+    const isGap = (previous: number, next: number): boolean =>
+      hasGap(previous, next) || loggedZxids.some((zxid) => previous < zxid && zxid < next)
+    const gaps: HistoryGap[] = []
+    let oldestMs: number | null = null
+    /** The last restorable transaction so far. */
+    let end: { readonly zxid: number; readonly timeMs: number | null } | null = null
+    this.used = new Map()
+    this.workBytes = 0
+    for (const part of parts) {
+      let previousZxid: number | null = null
+      /** The end of the first snapshot that the present run of consecutive logs can be replayed onto. */
+      let baseZxid = ZXID_MAX
+      for (const [index, log] of part.logs.entries()) {
+        if (oldestMs !== null && !findsGaps) break
+        const first = yield* this.readUpTo(log, 0)
+        if (first === null) continue
+        if (previousZxid === null || (findsGaps && isGap(previousZxid, first.zxid))) {
+          const base = part.snapshots.find((file) => !isGap(file.zxid, first.zxid) && isPlausibleSnapshot(disk, file))
+          baseZxid = base === undefined ? ZXID_MAX : Math.max(base.zxid, recordedEndOf(disk, base) ?? 0)
+        }
+        const isRead = findsGaps && log !== parts.at(-1)?.logs.at(-1)
+        const unread = { zxid: (part.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
+        const last = isRead ? ((yield* this.readUpTo(log, part.lastZxid)) ?? first) : unread
+        previousZxid = last.zxid
+        // A snapshot at the end of a log counts from the next log on, which saves reading this one.
+        if (baseZxid > first.zxid && baseZxid >= last.zxid && !isRead) continue
+        const start =
+          baseZxid <= first.zxid
+            ? first
+            : baseZxid > last.zxid
+              ? null
+              : yield* this.readUpTo(log, baseZxid, log === parts.at(-1)?.logs.at(-1))
+        if (start === null || start.zxid < baseZxid) continue
+        oldestMs ??= start.timeMs
+        if (end !== null && isGap(end.zxid, start.zxid))
+          gaps.push({ afterZxid: end.zxid, lastZxid: start.zxid - 1, fromMs: end.timeMs, untilMs: start.timeMs })
+        end = last
+      }
+      if (part.lastZxid < part.resumedZxid) end ??= { zxid: part.lastZxid, timeMs: null }
+    }
+    const newestZxid = parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0
+    if (end !== null && isGap(end.zxid, newestZxid + 1))
+      gaps.push({ afterZxid: end.zxid, lastZxid: newestZxid, fromMs: end.timeMs, untilMs: null })
+    this.known = this.used
+    return { oldestMs, gaps: findsGaps ? gaps : [] }
+  }
+
+  /** The first transaction of the log from `zxid` on, or else its last intact one. */
+  private *readUpTo({ path }: StoredFile, zxid: number, mayGrow = false): Steps<HistoryPoint | null> {
+    const { disk } = this.source
+    const key = `${path} ${disk.size(path)} ${zxid}`
+    let found = this.known.get(key) ?? null
+    let offset = found === null ? LOG_HEADER_SIZE : null
+    do {
+      this.workBytes += FILE_BYTES
+      if (this.workBytes >= STEP_BYTES) {
+        yield
+        this.workBytes = 0
+      }
+      const from: number | null = offset
+      offset = null
+      if (from === null) break
+      // No file stays open between steps, because the caller may drop the rest of them.
+      readLog(disk, path, this.buffer, (cursor) => {
+        cursor.seek(from)
+        while (offset === null && cursor.next()) {
+          found = { zxid: cursor.zxid, timeMs: cursor.timeMs }
+          if (cursor.zxid >= zxid) break
+          if (cursor.nextOffset - from >= STEP_BYTES) offset = cursor.nextOffset
+        }
+        this.workBytes += cursor.nextOffset - from
+      })
+    } while (offset !== null)
+    if (found !== null && (found.zxid >= zxid || !mayGrow)) for (const map of [this.known, this.used]) map.set(key, found)
+    return found
+  }
+}

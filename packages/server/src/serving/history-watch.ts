@@ -1,0 +1,116 @@
+// Knows which moments a server can restore, and whether an archive has lost some that it should have. It looks at the files only
+// when it is asked, at a bounded rate, and in the background if that takes long.
+
+import type { Database } from '@tskeeper/core'
+import { RestorableSearch } from '@tskeeper/history/restorable'
+import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
+import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import { DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
+import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
+import type { DiskKeeper, DiskKeeperParts } from './disk-keeper.ts'
+
+/** The files that are left do not tell a young archive from one that has lost its oldest. This file does. */
+const START_FILE = 'archiveStart'
+const HOUR_MS = 3_600_000
+/** A result is reused for this multiple of the time that its search took, within the limits. */
+const REST_PER_SEARCH = 100
+const REST_MS_MIN = 2000
+const REST_MS_MAX = 60_000
+/** Only the newest gaps are reported. */
+const GAPS_MAX = 16
+
+interface WatchedReplica {
+  readonly disk: DiskKeeper
+  readonly database: Database
+  readonly isTreeOfDisk: boolean
+}
+
+export class HistoryWatch {
+  private readonly parts: DiskKeeperParts
+  private readonly replica: WatchedReplica
+  private readonly search: RestorableSearch
+  private last: HistoryReadings | null = null
+  private task: Task | null = null
+  private restUntilMs = Number.NEGATIVE_INFINITY
+  /** The content of `START_FILE`, which may be deleted together with the history. */
+  private startText: string | null = null
+
+  constructor(parts: DiskKeeperParts, replica: WatchedReplica) {
+    const { disk, directories } = replica.disk.store
+    this.parts = parts
+    this.replica = replica
+    this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] })
+  }
+
+  /** Null without `history.retain`, and until the first search has ended. */
+  read(): HistoryReadings | null {
+    const { config, runtime } = this.parts
+    const isDue = config.historyRetainHours > 0 && !this.task?.isActive && runtime.clock.monotonicMs() >= this.restUntilMs
+    if (isDue && this.replica.isTreeOfDisk && (runtime.disk.pending?.[0]?.durationMs ?? 0) < HUNG_MS) {
+      const steps = this.update()
+      if (!steps.next().done) this.task = Scheduler.of(runtime).run(steps, Priority.LOW)
+    }
+    return this.last
+  }
+
+  private *update(): TaskSteps {
+    const { config, runtime, metrics, logger } = this.parts
+    const { replica } = this
+    const { isArchive } = config.quorum
+    const { restoredAt } = replica.database
+    const beganMs = runtime.clock.monotonicMs()
+    try {
+      const { oldestMs, gaps } = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
+      if (!replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
+      const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
+      const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs) : Number.POSITIVE_INFINITY)
+      this.last = {
+        oldestMs,
+        lostFromMs: owedMs < (oldestMs ?? Number.POSITIVE_INFINITY) ? owedMs : null,
+        gaps: gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX),
+      }
+      this.storeStart()
+      metrics.sideJobs.succeeded('history check', logger)
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      // A purge or a repair has moved a file during the search.
+      if (error.code !== 'ENOENT' && isArchive)
+        metrics.sideJobs.failed('history check', logger, `The restorable moments could not be checked: ${error.message}`)
+    }
+    const nowMs = runtime.clock.monotonicMs()
+    this.restUntilMs = nowMs + Math.min(Math.max(REST_PER_SEARCH * (nowMs - beganMs), REST_MS_MIN), REST_MS_MAX)
+  }
+
+  /** The first moment that this archive could restore since the last restore; Infinity if there was none yet. */
+  private startMs(oldestMs: number | null): number {
+    const { config, runtime } = this.parts
+    const { restoredAt } = this.replica.database
+    const [storedMs = 0, hours = 0, storedRestore] = (this.startText ?? this.storedStart()).split(' ').map(Number)
+    // A longer retention does not bring back what the shorter one has purged.
+    const purgedMs = hours < config.historyRetainHours ? Math.ceil(runtime.clock.nowMs() - hours * HOUR_MS) : 0
+    const startMs = storedMs > 0 && storedRestore === restoredAt ? Math.max(storedMs, purgedMs) : oldestMs
+    if (startMs !== null) this.startText = `${startMs} ${config.historyRetainHours} ${restoredAt}\n`
+    return startMs ?? Number.POSITIVE_INFINITY
+  }
+
+  private get startPath(): string {
+    return `${this.replica.disk.store.directories.snapshotDirectory}/${START_FILE}`
+  }
+
+  private storedStart(): string {
+    const { disk } = this.parts.runtime
+    const bytes = disk.exists(this.startPath) ? disk.readFile(this.startPath) : new Uint8Array(0)
+    return utf8Read(bytes, 0, bytes.length)
+  }
+
+  private storeStart(): void {
+    if (this.startText !== null && this.startText !== this.storedStart())
+      writeFileAtomically(this.parts.runtime.disk, this.startPath, utf8Bytes(this.startText))
+  }
+
+  stop(): void {
+    this.task?.cancel()
+    this.restUntilMs = Number.POSITIVE_INFINITY
+  }
+}

@@ -1,0 +1,232 @@
+// Weeks in the life of an archive, in virtual time: every moment of the retention can be restored, or the archive says from when.
+// The files are small, but the disk charges them the sizes that they have with a large tree and the default settings.
+
+import { openHistory } from '@tskeeper/history/history-source'
+import { PastTree } from '@tskeeper/history/past-tree'
+import { Op, type Transaction } from '@tskeeper/protocol/server'
+import { listStoredFiles } from '@tskeeper/storage/disk/file-names'
+import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
+import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { logBytes, putLog, transaction } from '../../../history/test/sample-directory.ts'
+import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
+import { DIRECTORY } from '../../../storage/test/log/sample-log.ts'
+import { emptyTree, ListSource, writerOptions } from '../../../storage/test/snapshot/sample-snapshot.ts'
+import type { Replica } from '../../src/serving/replica.ts'
+import type { HistoryReadings } from '../../src/telemetry/metrics/metric-readings.ts'
+import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
+import { EPOCH, openReplica } from '../replica-bench.ts'
+
+const MIB = 2 ** 20
+const HOUR_MS = 3_600_000
+const WEEK_MS = 7 * 24 * HOUR_MS
+/** The settings that `member add --archive` writes. */
+const ARCHIVE = { archive: 'true', 'history.retain': '7d', 'history.diskShare': '0.7', 'autopurge.purgeInterval': '10m' }
+
+class ScaledDisk extends MemoryDisk {
+  sizes = { snapshot: 50 * MIB, log: 10 * MIB, disk: 2 ** 50 }
+
+  files(prefix: 'log' | 'snapshot'): string[] {
+    return listStoredFiles(this, DIRECTORY, prefix).map(({ path }) => path)
+  }
+
+  override size(path: string): number {
+    return path.includes('/log.') ? super.size(path) + 64 * MIB : super.size(path)
+  }
+
+  override allocatedBytes(path: string): number {
+    return path.includes('/log.') ? this.sizes.log : this.sizes.snapshot
+  }
+
+  override freeBytes(): number {
+    return this.sizes.disk - this.files('log').length * this.sizes.log - this.files('snapshot').length * this.sizes.snapshot
+  }
+}
+
+class Life {
+  readonly disk = new ScaledDisk()
+  readonly clock = new ManualClock()
+  readonly writes: Transaction['header'][] = []
+  private readonly timers = new ManualTimers()
+  private replica: Replica | null = null
+  private zxid = EPOCH
+
+  constructor() {
+    this.disk.makeDirectory(DIRECTORY)
+  }
+
+  /** Adds a log of three writes over this time, and a snapshot that ends `fuzz` writes after the log has begun. */
+  write(hours: number, fuzz = 0, hasSnapshot = true, isNewEpoch = false): void {
+    const endZxid = this.zxid + (isNewEpoch ? 0 : fuzz)
+    const nodes = emptyTree.map((node) => (node.path === '' ? { ...node, data: Buffer.from(`${endZxid}`) } : node))
+    const source = new ListSource(nodes, this.zxid)
+    source.digest = { zxid: endZxid, version: 2, digest: 0n }
+    if (hasSnapshot) writeSnapshotNow(writerOptions(this.disk, source))
+    if (isNewEpoch) this.zxid += EPOCH - (this.zxid % EPOCH)
+    const log = [1, 2, 3].map(() => {
+      const data = Buffer.from(`${++this.zxid}`)
+      const write = transaction(this.zxid, 1n, { type: Op.setData, txn: { path: '/', data, version: 1 } })
+      const header = { ...write.header, time: this.clock.nowMs() }
+      this.clock.advance((hours * HOUR_MS) / 3)
+      this.writes.push(header)
+      return { ...write, header }
+    })
+    putLog(this.disk, this.zxid - 2, logBytes(log))
+  }
+
+  async restart(settings: Readonly<Record<string, string>> = {}): Promise<Replica> {
+    const parts = { logger: new RecordingLogger(), metrics: new ServerMetrics(), timers: this.timers, clock: this.clock }
+    this.replica?.stop()
+    this.replica = (await openReplica(this.disk, true, { ...ARCHIVE, ...settings }, parts)).replica
+    return this.replica
+  }
+
+  purge(): void {
+    this.replica?.snapshots.startPurging()
+    this.replica?.snapshots.stop()
+  }
+
+  report(): HistoryReadings {
+    this.clock.steadyMs += 60_000
+    this.replica?.history.read()
+    this.timers.run()
+    return this.replica?.history.read() ?? expect.unreachable()
+  }
+
+  async restores(timeMs: number): Promise<boolean> {
+    const tree = await PastTree.open(openHistory(this.disk, '/data', null), { timeMs }).catch(() => null)
+    const { zxid } = this.writes.findLast(({ time }) => time <= timeMs) ?? {}
+    return tree?.isExact === true && Buffer.from(tree.node('/')?.data ?? []).toString() === `${zxid}`
+  }
+
+  /** Compares the report with real restores of the retention's first moment and of its writes. Returns whether any is lost. */
+  async checkReport(): Promise<boolean> {
+    const { oldestMs, lostFromMs, gaps } = this.report()
+    const sinceMs = Math.max(this.clock.nowMs() - WEEK_MS, this.writes[0]?.time ?? 0)
+    let isAnyLost = false
+    for (const timeMs of [sinceMs, ...this.writes.map(({ time }) => time).filter((time) => time > sinceMs)]) {
+      const isInGap = gaps.some(({ fromMs, untilMs }) => (fromMs ?? 0) <= timeMs && timeMs < (untilMs ?? Infinity))
+      const isPromised = timeMs >= (oldestMs ?? Infinity) && !isInGap
+      const isRestored = await this.restores(timeMs)
+      if (isPromised) expect(isRestored, `the moment ${timeMs}`).toBe(true)
+      isAnyLost ||= !isRestored
+    }
+    expect(lostFromMs !== null || gaps.length > 0, JSON.stringify({ sinceMs, oldestMs, lostFromMs, gaps })).toBe(isAnyLost)
+    return isAnyLost
+  }
+}
+
+async function lifeOf(days: number, settings: Readonly<Record<string, string>> = {}): Promise<Life> {
+  const life = new Life()
+  life.write(1)
+  await life.restart(settings)
+  life.report()
+  for (let day = 0; day < days; day++) {
+    life.write(24)
+    life.purge()
+  }
+  return life
+}
+
+const oneIn = (count: number) => fc.noBias(fc.nat(count - 1)).map((draw) => draw === 1)
+const STEPS = fc.array(
+  fc.record({
+    hours: fc.constantFrom(1, 6, 6, 12, 24, 48),
+    fuzz: fc.nat(3),
+    lacksSnapshot: oneIn(5),
+    isNewEpoch: oneIn(15),
+    restarts: oneIn(10),
+    skipsPurge: oneIn(4),
+    victim: fc.noBias(fc.nat(1000)),
+  }),
+  { minLength: 45, maxLength: 60 },
+)
+
+test.each(['nothing', 'a small disk', 'lost files'])(
+  'an archive that suffers %s restores every moment of its retention, or says which it cannot',
+  async (trouble) => {
+    let lossCount = 0
+    await fc.assert(
+      fc.asyncProperty(
+        fc.constantFrom(1, 33, 50, 500, 4000),
+        fc.constantFrom(1, 10, 200),
+        STEPS,
+        async (treeMib, logMib, steps) => {
+          const life = await lifeOf(0)
+          const { disk } = life
+          const [snapshot, log] = [treeMib * MIB, logMib * MIB]
+          disk.sizes = { snapshot, log, disk: (trouble === 'a small disk' ? 6 : 1000) * (snapshot + 1.5 * log) }
+          for (const [index, step] of steps.entries()) {
+            // Only the record of a real server shows the loss of an epoch's end: the simulator's tests of archives cover that.
+            life.write(step.hours, step.fuzz, !step.lacksSnapshot, step.isNewEpoch && trouble !== 'lost files')
+            if (step.restarts) await life.restart()
+            const neededFrom = (count: number): number => listStoredFiles(disk, DIRECTORY, 'snapshot').at(-count)?.zxid ?? 0
+            const older = (prefix: string, zxid: number) =>
+              listStoredFiles(disk, DIRECTORY, prefix).filter((file) => file.zxid < zxid)
+            const surplus = () => [...older('snapshot', neededFrom(3)), ...older('log', neededFrom(3)).slice(0, -1)]
+            const victim = surplus()[step.victim % 60]?.path
+            if (trouble === 'lost files' && victim !== undefined) {
+              if (index % 2 === 0) disk.remove(victim)
+              else disk.writeFile(victim, disk.readFile(victim).subarray(0, 110))
+            }
+            if (step.skipsPurge) continue
+            life.purge()
+            const keptBytes = surplus().reduce((sum, { path }) => sum + disk.allocatedBytes(path), 0)
+            if (keptBytes > 0) expect(keptBytes).toBeLessThanOrEqual(0.7 * (disk.freeBytes() + keptBytes))
+            if (trouble === 'nothing') {
+              const epochCount = steps.filter(({ isNewEpoch }) => isNewEpoch).length
+              const logBytes = disk.files('log').length * log
+              expect(keptBytes).toBeLessThanOrEqual(1.5 * logBytes + (3 + 2 * epochCount) * snapshot)
+              // Beyond the snapshots that a start needs, the history lasts about two periods at most.
+              const neededMs = life.writes.find(({ zxid }) => zxid > neededFrom(3))?.time ?? 0
+              expect(life.report().oldestMs).toBeGreaterThan(neededMs - 3 * WEEK_MS)
+            }
+            if (index % 5 === 0 && (await life.checkReport())) lossCount++
+          }
+        },
+      ),
+      { numRuns: 10, endOnFailure: true },
+    )
+    expect(lossCount > 0).toBe(trouble !== 'nothing')
+  },
+)
+
+test('a longer retention is no loss', async () => {
+  const life = await lifeOf(30)
+  await life.restart({ 'history.retain': '30d' })
+  expect(life.report()).toEqual({
+    oldestMs: expect.toSatisfy((ms: number) => ms > life.clock.nowMs() - 3 * WEEK_MS),
+    lostFromMs: null,
+    gaps: [],
+  })
+})
+
+test.each([true, false])(
+  'a lost first snapshot moves the oldest moment, and is a loss only for an archive (%s)',
+  async (isArchive) => {
+    const settings = { archive: `${isArchive}` }
+    const life = await lifeOf(2, settings)
+    life.disk.remove(life.disk.files('snapshot')[0] ?? '')
+    if (isArchive) life.disk.remove(`${DIRECTORY}/archiveStart`)
+    life.report()
+    await life.restart(settings)
+    const [first, , third, fourth] = life.writes.map(({ time }) => time)
+    expect(life.report()).toMatchObject(
+      isArchive ? { oldestMs: third, lostFromMs: first } : { oldestMs: fourth, lostFromMs: null },
+    )
+  },
+)
+
+test('a full disk costs only as much history as it must', async () => {
+  const life = await lifeOf(0)
+  life.disk.sizes = { snapshot: MIB, log: 100 * MIB, disk: 2 ** 50 }
+  for (let day = 0; day < 6; day++) life.write(24)
+  const replica = await life.restart()
+  life.disk.sizes.disk -= life.disk.freeBytes()
+  life.disk.capacityBytes = life.disk.sizes.disk
+  replica.snapshots.checkDisk(false, MIB)
+  expect(life.report().oldestMs).toBe(life.writes[3]?.time)
+  expect(await life.checkReport()).toBe(true)
+})
