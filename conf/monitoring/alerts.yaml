@@ -59,6 +59,14 @@ groups:
         annotations:
           summary: 'The archive {{ $labels.key }} of the ensemble {{ $labels.job }} is absent or behind'
           runbook_url: docs/operating/runbook.md#tskeeperarchivebehind
+      - alert: TskeeperArchiveIncomplete
+        expr: max by (namespace, job, key) (archive_gaps) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive {{ $labels.key }} of the ensemble {{ $labels.job }} has lost moments within its retention'
+          runbook_url: docs/operating/runbook.md#tskeeperarchiveincomplete
       - alert: TskeeperManyElections
         expr: increase(looking_count[30m]) > 3
         labels:

@@ -174,6 +174,14 @@ test('an archive is added, reported when it stops, and never becomes a voter', {
   expect(await metricsOf(1)).toMatch(/^archive_lag_time\{key="2"/m)
   expect(await metricsOf(2)).toMatch(/^archive 1/m)
 
+  await run('shell create /first')
+  await vi.waitFor(
+    async () => expect((await run('status')).text).toMatch(/^Archive 2: Its oldest restorable moment is \d/m),
+    30_000,
+  )
+  expect((await run('doctor')).text).toMatch(/^Archive 2: Its oldest restorable moment is \d/m)
+  for (const slot of [1, 2])
+    expect(await metricsOf(slot)).toMatch(/^archive_gaps\{key="2",?\} 0.*^oldest_restorable_time\{key="2"/ms)
   await vi.waitFor(async () => expect(await json('status')).toMatchObject({ archives: [{ lag: 0 }] }), 30_000)
   await servers.get(2).kill()
   await run('shell create /a')

@@ -50,6 +50,7 @@ test.runIf(process.platform === 'linux')(
     const missing = new Set(expressions.flatMap(metricsIn).filter((name) => !known.has(name) && !OF_PROMETHEUS.includes(name)))
     expect([...missing].toSorted()).toEqual([
       'archive',
+      'archive_gaps',
       'archive_lag_time',
       'certificate_expires_in_days',
       'quota_bytes_limit_per_namespace',

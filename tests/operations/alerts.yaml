@@ -54,12 +54,14 @@ tests:
       - { series: 'looking_count{job="zk", instance="d"}', values: '1x60' }
       - { series: 'archive{job="zk", instance="d"}', values: '1x60' }
       - { series: 'archive_lag_time{job="zk", instance="a", key="4"}', values: '900x30 60000+60000x30' }
+      - { series: 'archive_gaps{job="zk", instance="a", key="4"}', values: '0x30 1x30' }
     promql_expr_test:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 30m, exp_samples: [] }
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 40m
         exp_samples:
           - { labels: '{alertname="TskeeperArchiveBehind"}', value: 1 }
+          - { labels: '{alertname="TskeeperArchiveIncomplete"}', value: 1 }
 
   - name: two leaders, a missing voter and many elections
     interval: 1m

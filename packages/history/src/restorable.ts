@@ -1,9 +1,11 @@
 // Finds the moments whose trees can be rebuilt: those that a snapshot precedes, with no transaction missing in between.
 
 import { ZXID_MAX } from '@tskeeper/protocol/basics'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { LOG_HEADER_SIZE, LogBuffer } from '@tskeeper/storage/log/log-cursor'
-import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { IGNORING_TARGET, SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyParts } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
@@ -36,17 +38,23 @@ type Steps<Result> = Generator<undefined, Result, unknown>
 export class RestorableSearch {
   private readonly source: HistorySource
   private readonly buffer = new LogBuffer()
-  private known = new Map<string, HistoryPoint>()
-  private used = new Map<string, HistoryPoint>()
+  private readonly intact = new Map<string, boolean>()
+  private readonly known = new Map<string, HistoryPoint>()
   private workBytes = 0
 
   constructor(source: HistorySource) {
     this.source = source
   }
 
+  /** Makes the next search read the files again. */
+  forget(): void {
+    this.known.clear()
+    this.intact.clear()
+  }
+
   /**
-   * Only its entries tell where a log ends, so `findsGaps` reads all logs but the open one. `loggedZxids` are transactions that the
-   * server is known to have had. Throws a `DiskError`.
+   * Only its entries tell where a log ends, so `findsGaps` reads all logs but the open one, and their first snapshot.
+   * `loggedZxids` are transactions that the server is known to have had. Throws a `DiskError`.
    */
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable> {
     const { disk } = this.source
@@ -58,7 +66,6 @@ export class RestorableSearch {
     let oldestMs: number | null = null
     /** The last restorable transaction so far. */
     let end: { readonly zxid: number; readonly timeMs: number | null } | null = null
-    this.used = new Map()
     this.workBytes = 0
     for (const part of parts) {
       let previousZxid: number | null = null
@@ -69,8 +76,13 @@ export class RestorableSearch {
         const first = yield* this.readUpTo(log, 0)
         if (first === null) continue
         if (previousZxid === null || (findsGaps && isGap(previousZxid, first.zxid))) {
-          const base = part.snapshots.find((file) => !isGap(file.zxid, first.zxid) && isPlausibleSnapshot(disk, file))
-          baseZxid = base === undefined ? ZXID_MAX : Math.max(base.zxid, recordedEndOf(disk, base) ?? 0)
+          baseZxid = ZXID_MAX
+          for (const file of part.snapshots) {
+            if (isGap(file.zxid, first.zxid) || !isPlausibleSnapshot(disk, file)) continue
+            if (findsGaps && !(yield* this.isIntact(file))) continue
+            baseZxid = Math.max(file.zxid, recordedEndOf(disk, file) ?? 0)
+            break
+          }
         }
         const isRead = findsGaps && log !== parts.at(-1)?.logs.at(-1)
         const unread = { zxid: (part.logs[index + 1]?.zxid ?? ZXID_MAX) - 1, timeMs: null }
@@ -95,8 +107,32 @@ export class RestorableSearch {
     const newestZxid = parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0
     if (end !== null && isGap(end.zxid, newestZxid + 1))
       gaps.push({ afterZxid: end.zxid, lastZxid: newestZxid, fromMs: end.timeMs, untilMs: null })
-    this.known = this.used
     return { oldestMs, gaps: findsGaps ? gaps : [] }
+  }
+
+  /** A compressed snapshot is taken on trust, because zlib has no synchronous streams. */
+  private *isIntact({ name, path, zxid }: StoredFile): Steps<boolean> {
+    if (this.intact.has(path) || formatOfName(name) !== 'plain') return this.intact.get(path) ?? true
+    const { disk } = this.source
+    const parser = new SnapshotParser(IGNORING_TARGET)
+    try {
+      for (let position = 0, size = disk.size(path); position < size; position += STEP_BYTES) {
+        if (position > 0) yield
+        const bytes = new Uint8Array(Math.min(STEP_BYTES, size - position))
+        const file = disk.open(path, 'read')
+        try {
+          parser.push(bytes.subarray(0, file.read(bytes, 0, bytes.length, position)))
+        } finally {
+          file.close()
+        }
+      }
+      parser.finish(zxid)
+      this.intact.set(path, true)
+    } catch (error) {
+      if (error instanceof DiskError) throw error
+      this.intact.set(path, false)
+    }
+    return this.intact.get(path) === true
   }
 
   /** The first transaction of the log from `zxid` on, or else its last intact one. */
@@ -125,7 +161,7 @@ export class RestorableSearch {
         this.workBytes += cursor.nextOffset - from
       })
     } while (offset !== null)
-    if (found !== null && (found.zxid >= zxid || !mayGrow)) for (const map of [this.known, this.used]) map.set(key, found)
+    if (found !== null && (found.zxid >= zxid || !mayGrow)) this.known.set(key, found)
     return found
   }
 }

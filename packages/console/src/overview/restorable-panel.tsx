@@ -1,6 +1,6 @@
 import type { JSX } from 'preact'
 import { useMembers } from '../members/use-members.tsx'
-import { timeText, zxidText } from '../text/quantities.ts'
+import { exactTimeText, zxidText } from '../text/quantities.ts'
 
 const REFRESH_MS = 5000
 
@@ -11,24 +11,26 @@ export function RestorablePanel(): JSX.Element | null {
   const histories = new Map(chosen.flatMap(({ reply }) => reply.map((history) => [history.id, history] as const)))
   if (histories.size === 0) return null
   return (
-    <section class="panel" aria-labelledby="restorable">
-      <h2 id="restorable">Oldest restorable moment</h2>
+    <section aria-labelledby="restorable">
+      <header class="section-head"><h2 id="restorable">Oldest restorable moment</h2></header>
+<div class="panel">
       {[...histories.values()]
         .sort((left, right) => left.id - right.id)
         .map(({ id, isArchive, oldestMs, lostFromMs, gaps }) => (
           <div key={id}>
             <p>
               {id === 0 ? 'This server' : `${isArchive ? 'Archive' : 'Server'} ${id}`}:{' '}
-              {oldestMs === undefined ? 'unknown' : oldestMs === null ? 'its latest state' : timeText(oldestMs)}
+              {oldestMs === undefined ? 'unknown' : oldestMs === null ? 'its latest state' : exactTimeText(oldestMs)}
             </p>
-            {lostFromMs != null && <p class="problem-box">It has lost earlier moments: it should reach back to {timeText(lostFromMs)}.</p>}
+            {lostFromMs != null && <p class="problem-box">It has lost earlier moments: it should reach back to {exactTimeText(lostFromMs)}.</p>}
             {gaps.map(({ afterZxid, lastZxid, fromMs, untilMs }) => (
               <p key={afterZxid} class="problem-box">
-                It has a gap from {fromMs == null ? zxidText(afterZxid) : timeText(fromMs)} to {untilMs == null ? zxidText(lastZxid) : timeText(untilMs)}.
+                It has a gap from {fromMs == null ? zxidText(afterZxid) : exactTimeText(fromMs)} to {untilMs == null ? zxidText(lastZxid) : exactTimeText(untilMs)}.
               </p>
             ))}
           </div>
         ))}
+</div>
     </section>
   )
 }

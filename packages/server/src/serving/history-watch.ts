@@ -6,6 +6,7 @@ import { RestorableSearch } from '@tskeeper/history/restorable'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
 import type { DiskKeeper, DiskKeeperParts } from './disk-keeper.ts'
@@ -17,6 +18,8 @@ const HOUR_MS = 3_600_000
 const REST_PER_SEARCH = 100
 const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
+/** Corruption leaves the size of a file as it is. So all are read again, after this multiple of a reading's duration. */
+const REST_PER_READING = 500
 /** Only the newest gaps are reported. */
 const GAPS_MAX = 16
 
@@ -33,6 +36,7 @@ export class HistoryWatch {
   private last: HistoryReadings | null = null
   private task: Task | null = null
   private restUntilMs = Number.NEGATIVE_INFINITY
+  private rereadAtMs = Number.NEGATIVE_INFINITY
   /** The content of `START_FILE`, which may be deleted together with the history. */
   private startText: string | null = null
 
@@ -60,6 +64,8 @@ export class HistoryWatch {
     const { isArchive } = config.quorum
     const { restoredAt } = replica.database
     const beganMs = runtime.clock.monotonicMs()
+    const rereads = beganMs >= this.rereadAtMs
+    if (rereads) this.search.forget()
     try {
       const { oldestMs, gaps } = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
       if (!replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
@@ -73,12 +79,14 @@ export class HistoryWatch {
       this.storeStart()
       metrics.sideJobs.succeeded('history check', logger)
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
+      if (!(error instanceof DiskError || error instanceof StartupError)) throw error
       // A purge or a repair has moved a file during the search.
-      if (error.code !== 'ENOENT' && isArchive)
+      const isMoved = error instanceof DiskError && error.code === 'ENOENT'
+      if (!isMoved && isArchive)
         metrics.sideJobs.failed('history check', logger, `The restorable moments could not be checked: ${error.message}`)
     }
     const nowMs = runtime.clock.monotonicMs()
+    if (rereads) this.rereadAtMs = nowMs + REST_PER_READING * (nowMs - beganMs)
     this.restUntilMs = nowMs + Math.min(Math.max(REST_PER_SEARCH * (nowMs - beganMs), REST_MS_MIN), REST_MS_MAX)
   }
 

@@ -168,7 +168,8 @@ test.each(['nothing', 'a small disk', 'lost files'])(
             const surplus = () => [...older('snapshot', neededFrom(3)), ...older('log', neededFrom(3)).slice(0, -1)]
             const victim = surplus()[step.victim % 60]?.path
             if (trouble === 'lost files' && victim !== undefined) {
-              if (index % 2 === 0) disk.remove(victim)
+              if (index % 3 === 0) disk.remove(victim)
+              else if (index % 3 === 1) disk.writeFile(victim, disk.readFile(victim).slice().fill(7, 105, 106))
               else disk.writeFile(victim, disk.readFile(victim).subarray(0, 110))
             }
             if (step.skipsPurge) continue
