@@ -109,7 +109,7 @@ inline adopt(s, leader) {
 }
 
 #ifndef PHASES
-// NewDisk.maySupport, for server `s` and the candidate `one`. A vote does not show that a disk is a copy.
+// DiskPolicy.maySupport, for server `s` and the candidate `one`. A vote does not show that a disk is a copy.
 inline maySupport(s) {
   counts = true;
   if

@@ -179,7 +179,7 @@ inline serve(m) {
   fi
 }
 
-// --- applying the log (unanswered-requests.ts, session-service.ts) -----------------------------
+// --- applying the log (unanswered-requests.ts, handshake.ts) -----------------------------------
 
 inline applyResumption(m) {
 #ifndef WITHOUT_CLOSE_AT_RESUMPTION

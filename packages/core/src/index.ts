@@ -40,12 +40,29 @@ export type {
 } from './database/snapshot-io.ts'
 export { isPristine, markRestored, restoreMarkOf } from './database/stored-restore-mark.ts'
 export { WriteOutcomes } from './database/write-outcomes.ts'
+export { DiskPolicy } from './election/disk-policy.ts'
+export {
+  type Admission,
+  type DiskPosition,
+  type DiskStanding,
+  type DiskStatus,
+  knowsOfLostData,
+  mayLead,
+  mayServeReadOnly,
+  mayVote,
+  PromisedZxid,
+  promiseOf,
+  standingOf,
+  voteOf,
+  withTrust,
+} from './election/disk-status.ts'
 export {
   changedRecord,
   type DiskFindings,
   type DiskLoss,
   type DiskRecord,
   type DiskTraces,
+  type DiskUse,
   type DiskVerdict,
   EMPTY_RECORD,
   type Epochs,
@@ -58,7 +75,6 @@ export {
 export type { ElectionEffects, ElectionPart } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
-export { INCOMPLETE_ZXID, NewDisk } from './election/new-disk.ts'
 export { type CurrentVote } from './election/vote.ts'
 export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy, writeSlice } from './lib/byte-area.ts'
 export { nearestExistingPath } from './lib/nearest-path.ts'
@@ -155,15 +171,13 @@ export { LearnerSync, type SyncKind, type SyncSink } from './zab/learner-sync.ts
 export { LifeSigns } from './zab/life-signs.ts'
 export {
   fingerprintOf,
+  hasRefusedTruncation,
   type Joining,
   type LearnerLineage,
   lastHeldUpTo,
   mayDifferInRoot,
   type OwnLineageView,
   type OwnTransaction,
-  REPLACEMENT_REQUEST_ZXID,
-  reportedZxidOf,
-  SNAPSHOT_REQUEST_ZXID,
 } from './zab/lineage-marks.ts'
 export { ObserverMaster, type ObserverMasterEffects } from './zab/observer-master.ts'
 export { processReconfig, type ReconfigOutcome } from './zab/process-reconfig.ts'

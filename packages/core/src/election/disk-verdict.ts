@@ -151,8 +151,7 @@ export interface DiskFindings {
   /** The epochs of a member; 0 for a standalone server. */
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  /** False if another member or a standalone server has used the disk. */
-  readonly isOwn: boolean
+  readonly use: DiskUse
 }
 
 /** The disk lacks the transactions after `lastZxid`: those up to `missingZxid`, and unless `isExact` perhaps later ones. */
@@ -169,22 +168,27 @@ export interface DiskLoss {
   readonly claim: DiskClaim | null
 }
 
-/** A `foreign` disk is whole, but has not kept this server's promises. */
-export type DiskVerdict = { readonly kind: 'whole' | 'foreign' } | ({ readonly kind: 'incomplete' } & DiskLoss)
+/**
+ * Who has used a disk that lacks no file: only this member, another one (`foreign`), or a standalone server, whose transactions may not
+ * be the ensemble's.
+ */
+export type DiskUse = 'whole' | 'foreign' | 'standalone'
+
+export type DiskVerdict = { readonly kind: DiskUse } | ({ readonly kind: 'incomplete' } & DiskLoss)
 
 /** Unless `isSyncForced`, the floor rises only with a snapshot or a stop. */
 export function judgeDisk(record: DiskRecord | null, findings: DiskFindings, isSyncForced = true): DiskVerdict {
-  const { isOwn, acceptedEpoch, currentEpoch, namedZxid } = findings
+  const { use, acceptedEpoch, currentEpoch, namedZxid } = findings
   const lastZxid = findings.lastZxid ?? 0
   // The heartbeat is never synced, and can be ahead of this server's own log.
   const isRecent = record !== null && (isSyncForced || record.isSettled)
   const floor = Math.max(record?.floor ?? 0, isRecent ? 0 : findings.unloggedCommit)
   const isExact = record?.isSettled === true && namedZxid <= Math.max(floor, lastZxid)
   const cause = causeOfLoss(floor, isExact, findings)
-  if (cause === null) return { kind: isOwn ? 'whole' : 'foreign' }
+  if (cause === null) return { kind: use }
   const missingZxid = Math.max(floor, namedZxid, lastZxid)
   const claim = { epoch: Math.max(currentEpoch, epochOf(missingZxid)), zxid: missingZxid, isExact }
-  const loss = { lastZxid, missingZxid, isExact, cause, claim: isOwn && acceptedEpoch > 0 ? claim : null }
+  const loss = { lastZxid, missingZxid, isExact, cause, claim: use === 'whole' && acceptedEpoch > 0 ? claim : null }
   return { kind: 'incomplete', ...loss, ...(findings.lacksFirstSnapshot === true && { lacksFirstSnapshot: true }) }
 }
 

@@ -1,5 +1,6 @@
-import type { DiskClaim, ElectionNotification, PeerState } from '@tskeeper/protocol/server'
+import type { ElectionNotification, PeerState } from '@tskeeper/protocol/server'
 import type { Membership } from '../membership/membership.ts'
+import type { DiskStatus } from './disk-status.ts'
 import type { ElectionConfiguration } from './electorate.ts'
 import type { CurrentVote } from './vote.ts'
 
@@ -55,16 +56,11 @@ export interface ElectionOptions extends ElectionConfiguration {
   readonly quorumProofMs: number
 }
 
-/** How a server takes part in a search for a leader, apart from the state of its disk. */
+/** How a server takes part in a search for a leader. */
 export interface ElectionPart {
   /** The server votes, but is no candidate. */
   readonly isElectorOnly: boolean
-  /** The server's disk is new, but an operator has allowed its vote to count. */
-  readonly isNewDiskApproved: boolean
-  /** The disk is new because the server has lost its data or set it aside. This shows that the ensemble itself is not new. */
-  readonly hadHistory: boolean
-  /** What an incomplete disk once had. Its server votes like one with a new disk. */
-  readonly claim?: DiskClaim | null
-  /** Another server has used the disk, so it may lack this server's promises. */
-  readonly isDiskFromElsewhere?: boolean
+  readonly disk: DiskStatus
+  /** An operator has allowed the disk to count. */
+  readonly isApproved: boolean
 }

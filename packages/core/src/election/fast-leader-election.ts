@@ -16,6 +16,7 @@
 //
 // A server that cannot lead at the moment, for example because another program uses its port, only votes. It is no candidate.
 // A winner that does not notice its own fault is passed over by the others (`passed-over.ts`).
+// A new, copied or incomplete disk restricts the votes of its server (`disk-policy.ts`).
 //
 // Only the configuration in force decides. Voters of a proposed configuration also receive the votes, so they find the leader. The
 // leader needs their quorum only to establish its epoch. Requiring it in the election could block: servers that know the proposed
@@ -25,10 +26,11 @@ import { assert, epochOf, Ring } from '@tskeeper/protocol/basics'
 import { type ElectionNotification, NO_VOTE, NOTIFICATION_VERSION, PeerState } from '@tskeeper/protocol/server'
 import { partnerOf } from '../membership/partner.ts'
 import { BallotBox } from './ballot-box.ts'
+import { DiskPolicy, isOfNewDisk } from './disk-policy.ts'
+import { type Admission, INTACT_DISK, VotedZxid } from './disk-status.ts'
 import type { ElectionEffects, ElectionOptions, ElectionPart } from './election-effects.ts'
 import { type ElectionConfiguration, Electorate } from './electorate.ts'
 import { HeardVoters } from './heard-voters.ts'
-import { INCOMPLETE_ZXID, isOfNewDisk, NewDisk } from './new-disk.ts'
 import { Outsiders } from './outsiders.ts'
 import { PassedOver } from './passed-over.ts'
 import { StalemateDetector } from './stalemate-detector.ts'
@@ -59,10 +61,7 @@ const ANSWER_INTERVAL_MS = 100
 /** Limits the size of `answeredAtMs`, because peers outside the configuration choose their own ids. */
 const ANSWERED_COUNT_MAX = 1000
 
-/** The last zxid of a server whose data cannot be trusted. Such a server is no candidate. */
-const UNTRUSTED_ZXID = -1
-
-const ORDINARY_PART: ElectionPart = { isElectorOnly: false, isNewDiskApproved: false, hadHistory: false }
+const ORDINARY_PART: ElectionPart = { isElectorOnly: false, disk: INTACT_DISK, isApproved: false }
 
 /** The progress of a round. */
 type Phase = 'idle' | 'gathering' | 'finalizing'
@@ -108,9 +107,8 @@ export class FastLeaderElection {
   private searchBegunMs = 0
   /** The latest end of the phase `finalizing`; Infinity in other phases. */
   private finalizedByMs = Number.POSITIVE_INFINITY
-  private part = ORDINARY_PART
-  /** Restricts how this server votes while its disk is new. Null if the disk has data, or may count without data. */
-  private newDisk: NewDisk | null = null
+  private isElectorOnly = false
+  private disk: DiskPolicy
   private readonly outsiders: Outsiders
   /** The epoch in which this server serves; null while it does not serve. */
   private servingEpoch: number | null = null
@@ -137,6 +135,8 @@ export class FastLeaderElection {
     this.initialVote = this.outcome
     this.proposal = this.outcome
     this.electorate = new Electorate(options, options.isMultiAddressEnabled)
+    // Only a search restricts votes.
+    this.disk = new DiskPolicy(this.outcome, this.outcome, { ...ORDINARY_PART, isApproved: true }, options)
     this.outsiders = new Outsiders(options.quorumProofMs)
   }
 
@@ -166,7 +166,7 @@ export class FastLeaderElection {
 
   /** The voters for which this server waits because its own disk is new; null if it does not wait. */
   get awaitedVoters(): readonly number[] | null {
-    return this.newDisk?.awaited(this.electorate.committed, this.phase !== 'idle' && isOfNewDisk(this.proposal)) ?? null
+    return this.disk.awaited(this.electorate.committed, this.phase === 'idle' ? null : this.proposal)
   }
 
   /** Voters that have sent nothing since this server began to look for a leader. */
@@ -179,12 +179,8 @@ export class FastLeaderElection {
     return [...this.peers.ownVotes].filter(([id, vote]) => this.peers.isHeard(id) && isOfNewDisk(vote)).map(([id]) => id)
   }
 
-  /**
-   * Whether this server's disk counted in the last election. A new disk may not count, because it may have lost acknowledged
-   * writes.
-   */
-  get isDiskCounted(): boolean {
-    return this.newDisk === null || this.newDisk.maySupport(this.outcome, this.electorate.committed)
+  get admission(): Admission {
+    return { supportsWinner: this.maySupport(this.outcome), hasHeardAllVoters: this.silentVoters.length === 0 }
   }
 
   /** The outcome of the last election, as a notification to other servers. */
@@ -227,14 +223,10 @@ export class FastLeaderElection {
     this.beginLooking(nowMs)
     this.outsiders.epochReached(currentEpoch)
     this.roundNumber += 1
-    this.part = part
+    this.isElectorOnly = part.isElectorOnly
     const ownVote = this.ownVote(lastZxid, currentEpoch)
-    const isNew = isOfNewDisk(ownVote) && [0, INCOMPLETE_ZXID].includes(ownVote.zxid) && !part.isNewDiskApproved
-    // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
-    // leader is silent or passed over.
-    const hadHistory = part.hadHistory || !isOfNewDisk(this.outcome)
-    this.newDisk = isNew ? new NewDisk(this.serverId, hadHistory, part.claim, this.partner() !== null) : null
-    this.initialVote = part.isElectorOnly ? { ...ownVote, zxid: UNTRUSTED_ZXID, peerEpoch: -1 } : ownVote
+    this.disk = new DiskPolicy(ownVote, this.outcome, part, { serverId: this.serverId, hasOracle: this.partner() !== null })
+    this.initialVote = part.isElectorOnly ? { ...ownVote, zxid: VotedZxid.abstains, peerEpoch: -1 } : ownVote
     this.proposal = this.initialVote
     this.settled.clear()
     this.searchBegunMs = nowMs
@@ -253,14 +245,14 @@ export class FastLeaderElection {
 
   /** An operator has allowed this server's vote to count although its disk is new. */
   approveNewDisk(nowMs: number): void {
-    this.newDisk = null
+    this.disk.trust()
     this.reconsider(nowMs)
   }
 
   /** Makes this server a candidate. Until now it only voted, because it could not lead or its data was not trusted. */
   standForElection(lastZxid: number, currentEpoch: number, nowMs: number): void {
-    if (this.phase === 'idle' || this.initialVote.zxid !== UNTRUSTED_ZXID) return
-    this.part = { ...this.part, isElectorOnly: false }
+    if (this.phase === 'idle' || this.initialVote.zxid !== VotedZxid.abstains) return
+    this.isElectorOnly = false
     this.initialVote = this.ownVote(lastZxid, currentEpoch)
     this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
     this.takeInbox(nowMs)
@@ -306,7 +298,7 @@ export class FastLeaderElection {
     this.passedOver.forget()
     this.isYielding = false
     // The disk has the leader's history now, and the next role may begin without an election.
-    this.newDisk = null
+    this.disk.trust()
     this.outcome = { ...this.outcome, peerEpoch: epoch }
     this.lastServed = this.outcome
   }
@@ -359,7 +351,7 @@ export class FastLeaderElection {
   /** Records the zxid and epoch of a voter's disk, which the voter reveals when it proposes itself. */
   private noteOwnVote({ leader, zxid, peerEpoch }: Vote, nowMs: number): void {
     // A server that only votes, or does not trust its data, does not reveal the state of its disk.
-    if (zxid === UNTRUSTED_ZXID) return
+    if (zxid === VotedZxid.abstains) return
     const vote = { leader, zxid, peerEpoch }
     this.peers.ownVotes.set(leader, vote)
     this.outsiders.claimed(vote, this.servingEpoch, nowMs)
@@ -417,7 +409,7 @@ export class FastLeaderElection {
    * itself once the oracle has allowed that for `patienceMs`, if the other voter was silent throughout.
    */
   consultOracle(isAllowed: boolean, patienceMs: number, nowMs: number): void {
-    const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== UNTRUSTED_ZXID && this.partner() !== null
+    const hasSay = this.phase !== 'idle' && this.initialVote.zxid !== VotedZxid.abstains && this.partner() !== null
     if (!this.partnerAbsence.consult(isAllowed && hasSay && this.maySupport(this.initialVote), patienceMs, nowMs)) return
     this.decide({ ...this.initialVote, round: this.roundNumber }, new Set([this.serverId]))
   }
@@ -464,7 +456,7 @@ export class FastLeaderElection {
    */
   private isBehind({ electionEpoch, leader, zxid, peerEpoch }: ElectionNotification): boolean {
     if (electionEpoch !== this.roundNumber) return electionEpoch < this.roundNumber
-    const isCounted = this.electorate.voters.has(leader) && zxid !== UNTRUSTED_ZXID
+    const isCounted = this.electorate.voters.has(leader) && zxid !== VotedZxid.abstains
     return isCounted && this.electorate.prefers(this.proposal, { leader, zxid, peerEpoch })
   }
 
@@ -477,7 +469,7 @@ export class FastLeaderElection {
   }
 
   private maySupport(vote: Vote): boolean {
-    return this.newDisk === null || this.newDisk.maySupport(vote, this.electorate.committed)
+    return this.disk.maySupport(vote, this.electorate.committed)
   }
 
   /** Tells a voter in an earlier round about the current round. Non-voters skip this, because their votes do not count. */
@@ -539,14 +531,14 @@ export class FastLeaderElection {
   }
 
   private take({ from, vote }: Received, nowMs: number): void {
-    if (this.forgetsBestCandidate(from, vote) || (this.mayLackPromises && this.showsProposalOutdated(from, vote))) {
+    if (this.disk.withdraws(this.proposal, from, vote)) {
       this.phase = 'gathering'
       this.joinRound(this.stalemates.newestRound + 1, this.initialVote, nowMs)
     }
     const wasFinalizing = this.phase === 'finalizing'
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
-    if (this.newDisk !== null && from !== this.serverId) this.hearForNewDisk(this.newDisk, from, vote, nowMs)
+    if (this.disk.heard(from, vote, this.electorate.committed)) this.reconsider(nowMs)
     // A supporter may change its vote to a candidate that this server passes over. The quorum must then be counted without it.
     const mayWithdraw = vote.state === PeerState.looking && vote.round === this.roundNumber && this.passedOver.has(vote.leader)
     // A vote that a new disk may not support yet can still show that the proposal lacks a history.
@@ -566,42 +558,11 @@ export class FastLeaderElection {
     if (wasFinalizing && this.phase === 'gathering') this.count()
   }
 
-  /**
-   * Rule copied-disk-is-new. This server may have promised a later epoch with its own disk. So it must not complete the quorum of a
-   * leader that has begun without it: that leader collects no more promises, and may have been replaced.
-   */
-  private get mayLackPromises(): boolean {
-    return this.part.isDiskFromElsewhere === true && !this.part.isNewDiskApproved
-  }
-
-  /**
-   * Rule new-disk-follows-quorum. Like `mayLackPromises`, for a new disk and a leader with a history. To have heard from all voters is
-   * not enough: a winner's votes do not show the epoch for which it has collected promises.
-   */
   private mayHavePromisedAfter(vote: Vote): boolean {
-    if (this.newDisk === null || isOfNewDisk(vote)) return false
-    // A leader that does not list this server yet gets no quorum from it.
-    return this.announced?.leader !== vote.leader || !this.electorate.omitsVoter(this.announced.config, this.serverId)
-  }
-
-  /** Whether the proposed server has led since it sent its vote. A new link repeats the last vote, however old it is. */
-  private showsProposalOutdated(from: number, { state, leader, peerEpoch }: CastVote): boolean {
-    const { proposal } = this
-    return state === PeerState.leading && leader === from && leader === proposal.leader && peerEpoch > proposal.peerEpoch
-  }
-
-  /** If this returns true, a new round must make all voters speak again. */
-  private forgetsBestCandidate(from: number, vote: CastVote): boolean {
-    return vote.zxid !== UNTRUSTED_ZXID && this.newDisk?.forgetsBest(from, vote) === true
-  }
-
-  /**
-   * Records a vote while this server's disk is new. The vote may allow it to support a candidate that it had to refuse before.
-   */
-  private hearForNewDisk(newDisk: NewDisk, from: number, vote: CastVote, nowMs: number): void {
-    if (!this.electorate.committed.voters.has(from) || vote.zxid === UNTRUSTED_ZXID) return
-    newDisk.heard(from, vote, this.electorate.committed)
-    this.reconsider(nowMs)
+    const { announced } = this
+    const isListed = (): boolean =>
+      announced?.leader !== vote.leader || !this.electorate.omitsVoter(announced.config, this.serverId)
+    return this.disk.mayHavePromisedAfter(vote, isListed)
   }
 
   /** Examines the votes of this round again, because this server may now support one that it had to refuse before. */
@@ -627,8 +588,8 @@ export class FastLeaderElection {
 
   /** The vote of a server that also looks for a leader. */
   private takeBallot(from: number, vote: CastVote, nowMs: number): void {
-    const hasVote = this.initialVote.zxid !== UNTRUSTED_ZXID || this.part.isElectorOnly
-    if (!hasVote || vote.zxid === UNTRUSTED_ZXID) return
+    const hasVote = this.initialVote.zxid !== VotedZxid.abstains || this.isElectorOnly
+    if (!hasVote || vote.zxid === VotedZxid.abstains) return
     // Ignore a vote from an older round. Its sender was already told about the current round.
     if (vote.round < this.roundNumber) return
     if (vote.leader === this.serverId && !this.isOwnState(vote)) {
@@ -685,7 +646,7 @@ export class FastLeaderElection {
    */
   private lateSupporters(vote: CastVote, nowMs: number): ReadonlySet<number> | null {
     if (nowMs - this.searchBegunMs < UNCONFIRMED_LEADER_MS || this.outsiders.has(vote) || !this.maySupport(vote)) return null
-    if (this.mayLackPromises || this.mayHavePromisedAfter(vote)) return null
+    if (this.disk.mayLackPromises || this.mayHavePromisedAfter(vote)) return null
     const { committed } = this.electorate
     // A leader keeps announcing the zxid with which it was elected. But if it established its epoch, it has all writes of that epoch.
     const isEstablished = this.seemsEstablished(vote)

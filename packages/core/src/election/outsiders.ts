@@ -1,4 +1,4 @@
-import { isOfNewDisk } from './new-disk.ts'
+import { isOfNewDisk } from './disk-policy.ts'
 import type { Vote } from './vote.ts'
 
 interface Claim {

@@ -1,4 +1,5 @@
 import type { RestoreMark } from '../database/stored-restore-mark.ts'
+import type { DiskStatus } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { Replacements } from '../membership/replacements.ts'
 import type { SyncKind } from './learner-sync.ts'
@@ -107,16 +108,7 @@ export interface LeaderOptions {
   readonly lastZxid: number
   /** False if no transaction has ever been logged. `lastZxid` is then 0, or the start of an epoch. */
   readonly hasTransactions: boolean
-  /**
-   * A standalone server has used this disk since it last belonged to the ensemble, so its last transactions may not be the
-   * ensemble's.
-   */
-  readonly hasServedAlone: boolean
-  /**
-   * True if `hasServedAlone` is true, or if the disk belonged to another member before. Such a disk may lack transactions that
-   * this server has acknowledged.
-   */
-  readonly isDiskFromElsewhere: boolean
+  readonly disk: DiskStatus
   /** The last restore of this server's data. */
   readonly restore?: RestoreMark
   readonly committed: QuorumVerifier

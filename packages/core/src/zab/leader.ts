@@ -7,6 +7,7 @@ import {
   quorumPacketName,
   readLearnerInfoData,
 } from '@tskeeper/protocol/server'
+import { PromisedZxid } from '../election/disk-status.ts'
 import { isOwnEpoch } from '../membership/partner.ts'
 import { QuorumTracker } from '../membership/quorum-tracker.ts'
 import { makeQuorumVerifier, type QuorumVerifier } from '../membership/quorum-verifier.ts'
@@ -55,7 +56,7 @@ export class Leader<Link extends object> {
   private readonly learners: LearnerLinks<Link>
   private readonly voters: ReachableVoters<Link>
   private readonly configs: LeaderConfigs
-  private readonly disks = new PromisedDisks()
+  private readonly disks: PromisedDisks
   private state: LeaderPhase = 'epoch'
   /** Until the epoch is decided: the largest epoch that a voter has reported, plus one. Afterwards: the decided epoch. */
   private proposedEpoch = -1
@@ -79,8 +80,7 @@ export class Leader<Link extends object> {
     this.learners = new LearnerLinks(options, effects)
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
-    // Rule copied-disk-is-new.
-    if (options.isDiskFromElsewhere) this.disks.newcomers.add(options.sid)
+    this.disks = new PromisedDisks(options)
   }
 
   // State that the server's leader role reads.
@@ -133,16 +133,11 @@ export class Leader<Link extends object> {
   /** A description for operators of what this leader is waiting for, or null if it serves. */
   get obstacle(): string | null {
     if (this.state === 'leading' || this.state === 'over') return null
-    if (this.disks.strangers.size > 0) {
-      return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.strangers)}`
+    if (this.disks.with('diverged').size > 0) {
+      return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.with('diverged'))}`
     }
     const missing = this.voters.missing(this.quorum.acks)
-    const isHeldBack = this.quorum.hasAllQuorums() && this.disks.newcomers.size > 0
-    if (isHeldBack && this.options.isDiskFromElsewhere)
-      return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
-    return isHeldBack
-      ? `${missing}, since the disk of ${serverNames(this.disks.newcomers)} is new, incomplete or from elsewhere, and may lack writes`
-      : missing
+    return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
   }
 
   /** The shell must call `heartbeat` at this interval, in milliseconds. */
@@ -510,45 +505,24 @@ export class Leader<Link extends object> {
   private promised(link: Link, learner: LearnerState, data: ByteReader, reportedZxid: number): void {
     const currentEpoch = data.readInt()
     const lineage = readLearnerLineage(reportedZxid, data, this.effects.lineage)
-    if (learner.sid !== null && this.refusesFormerDisk(link, learner.sid, lineage)) return
+    const { sid } = learner
+    assert(sid !== null, 'a learner must have an id before it promises')
+    if (this.refusesFormerDisk(link, sid, lineage)) return
     const lastZxid = lineage.zxid
     learner.lineage = this.isBeyondEpoch(lastZxid) ? { ...lineage, relation: 'other' } : lineage
     if (this.state !== 'leading' && lineage.relation === 'other') {
       this.refuseStranger(link, learner)
       return
     }
-    if (lineage.isFromElsewhere && !lineage.isNewDiskApproved && learner.sid !== null && this.hasHistory())
-      this.disks.copies.add(learner.sid)
-    if (this.state !== 'promises') {
-      // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
-      const isLateNewDisk = currentEpoch <= 0 && lastZxid <= 0 && lineage.knowsFingerprints && !lineage.isNewDiskApproved
-      if (isLateNewDisk && learner.sid !== null && this.hasHistory()) this.disks.copies.add(learner.sid)
-      this.beginSynchronisation(link, learner)
-      return
-    }
+    this.disks.answered(sid, currentEpoch, lineage, this.state !== 'promises')
     learner.phase = 'quorum'
-    if (currentEpoch === EPOCH_ALREADY_ACKED) {
-      if (learner.sid !== null) this.disks.repeaters.add(learner.sid)
-      return
+    if (this.state !== 'promises') this.beginSynchronisation(link, learner)
+    else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
+    else if (this.isAhead(sid, currentEpoch, lastZxid)) this.refuseAhead(link, learner, currentEpoch)
+    else if (lastZxid !== PromisedZxid.uncounted) {
+      this.disks.promised(sid, currentEpoch, lineage)
+      this.countPromise(sid)
     }
-    if (this.isAhead(learner.sid, currentEpoch, lastZxid)) {
-      this.refuseAhead(link, learner, currentEpoch)
-      return
-    }
-    if (lastZxid === -1 || learner.sid === null) return
-    // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
-    // servers wait for the other voters in any case, because an absent one may have the first writes.
-    const isNewDisk = currentEpoch === 0 && lastZxid === 0 && (this.options.hasTransactions || lineage.knowsFingerprints)
-    // Rule copied-disk-is-new.
-    if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory())
-      this.disks.newcomers.add(learner.sid)
-    if (lineage.claim !== undefined)
-      this.disks.addIncomplete(learner.sid, lineage.claim, this.options.currentEpoch, this.options.lastZxid)
-    this.countPromise(learner.sid)
-  }
-
-  private hasHistory(): boolean {
-    return this.options.currentEpoch > 0 || this.options.lastZxid > 0
   }
 
   /** Only this leader proposes transactions in its epoch. So a transaction of this epoch that it never proposed belongs to another history. */
@@ -564,18 +538,17 @@ export class Leader<Link extends object> {
     const { sid, isObserver } = learner
     this.close(link, 'its history contradicts that of this server, and no quorum has decided between the two yet')
     if (sid === null || isObserver) return
-    this.disks.strangers.add(sid)
-    // If a standalone server has used this leader's disk, its history is suspect, so the leader gives way without being outvoted.
-    if (!this.options.hasServedAlone && !this.disks.isOutvoted(this.quorum.verifiers)) return
-    this.effects.outvoted([...this.disks.strangers])
-    this.resign(`the history of this server contradicts that of the ensemble: ${serverNames(this.disks.strangers)}`)
+    this.disks.note(sid, 'diverged')
+    if (!this.disks.isOutvoted(this.quorum.verifiers)) return
+    this.effects.outvoted([...this.disks.with('diverged')])
+    this.resign(`the history of this server contradicts that of the ensemble: ${serverNames(this.disks.with('diverged'))}`)
   }
 
   private refuseAhead(link: Link, learner: LearnerState, currentEpoch: number): void {
     const { sid, lineage } = learner
     this.close(link, `it is ahead of this leader: epoch ${currentEpoch}, last zxid ${hexText(lineage.zxid)}`)
     if (sid === null || !this.configs.committed.voters.has(sid)) return
-    this.disks.ahead.add(sid)
+    this.disks.note(sid, 'ahead')
     // If no quorum is possible without the server that is ahead, resign now, so that this other server can lead.
     const inTouch = new Set([this.options.sid, ...this.quorum.acks])
     for (const [, other] of this.learners) if (other.sid !== null) inTouch.add(other.sid)
@@ -590,10 +563,10 @@ export class Leader<Link extends object> {
    * transactions without the old quorum, but only after it has activated that configuration. This leader refuses such a voter
    * anyway, because the voter's configuration is newer than its own.
    */
-  private isAhead(sid: number | null, currentEpoch: number, lastZxid: number): boolean {
+  private isAhead(sid: number, currentEpoch: number, lastZxid: number): boolean {
     const { options } = this
     if (currentEpoch !== options.currentEpoch) return currentEpoch > options.currentEpoch
-    return lastZxid > options.lastZxid && sid !== null && this.configs.committed.voters.has(sid)
+    return lastZxid > options.lastZxid && this.configs.committed.voters.has(sid)
   }
 
   private countPromise(sid: number): void {
@@ -606,7 +579,7 @@ export class Leader<Link extends object> {
     if (!acks.has(this.options.sid) || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
     // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
-    if (!this.hasHistory() && [...this.learners].some(([, { lineage }]) => lineage.firstRoot === 'closed'))
+    if (!this.disks.hasHistory && [...this.learners].some(([, { lineage }]) => lineage.firstRoot === 'closed'))
       this.effects.closeRoot()
     this.effects.persistCurrentEpoch(this.proposedEpoch)
     this.enter('newLeader')
@@ -754,7 +727,7 @@ export class Leader<Link extends object> {
       return
     }
     if (this.phaseBeats <= this.options.initLimitTicks * 2) return
-    if (this.disks.strangers.size > 0 || this.disks.newcomers.size > 0) {
+    if (this.disks.with('diverged').size > 0 || this.disks.with('new').size > 0) {
       this.resign(`no quorum within initLimit, ${this.options.initLimitTicks} ticks: this server waits for ${this.obstacle}`)
       return
     }

@@ -11,6 +11,7 @@ import {
   readHistoryFacts,
   TXN_HEADER_SIZE,
 } from '@tskeeper/protocol/server'
+import { PromisedZxid } from '../election/disk-status.ts'
 
 /**
  * - `same`: they have a transaction in common, and no transaction contradicts this;
@@ -55,15 +56,6 @@ export interface LearnerLineage {
   readonly firstRoot?: FirstRoot | undefined
 }
 
-/**
- * A learner without transactions reports this zxid to get a snapshot from leaders that do not compare roots. They find it in no log,
- * but count the promise, which they do not for -1.
- */
-export const SNAPSHOT_REQUEST_ZXID = -2
-
-/** Like `SNAPSHOT_REQUEST_ZXID`, from a learner that has transactions. */
-export const REPLACEMENT_REQUEST_ZXID = -3
-
 /** A leader, and the epoch of a learner's history when it joins that leader. */
 export interface Joining {
   readonly leaderId: number
@@ -71,11 +63,11 @@ export interface Joining {
 }
 
 /**
- * The last zxid that a learner reports. One that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
+ * A learner that has `refused` a truncation asks for a snapshot instead, and keeps its files until then.
  * That hides whether it is ahead, which is safe only towards the leader that has already decided against the end of this history.
  */
-export function reportedZxidOf(lastZxid: number, now: Joining, refused: Joining | null): number {
-  return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch ? REPLACEMENT_REQUEST_ZXID : lastZxid
+export function hasRefusedTruncation(now: Joining, refused: Joining | null): boolean {
+  return refused?.leaderId === now.leaderId && refused.currentEpoch === now.currentEpoch
 }
 
 /** Whether transactions alone may leave a learner with another root than that of this server, whose history ends at `lastZxid`. */
@@ -130,12 +122,12 @@ export interface PromisedLineage extends LearnerLineage {
 /** Reads a learner's facts about its history, which follow the epoch in ACKEPOCH, and compares them with this server's own history. */
 export function readLearnerLineage(reportedZxid: number, data: ByteReader, own: OwnLineageView): PromisedLineage {
   const facts = readHistoryFacts(data)
-  const zxid = reportedZxid === SNAPSHOT_REQUEST_ZXID ? 0 : reportedZxid
+  const zxid = reportedZxid === PromisedZxid.wantsRoot ? 0 : reportedZxid
   if (facts === null) {
     return { zxid, relation: 'unknown', knowsFingerprints: false, isFromElsewhere: false, isNewDiskApproved: false }
   }
   const relation = compareLineages(facts, own)
-  const hasTransactions = zxid > 0 || zxid === REPLACEMENT_REQUEST_ZXID
+  const hasTransactions = zxid > 0 || zxid === PromisedZxid.wantsReplacement
   // The ensemble has a history id, but this disk has neither that id nor any of the ensemble's transactions.
   const hasNothingInCommon = relation === 'unknown' && hasTransactions && facts.historyId === 0 && own.id !== 0
   return {

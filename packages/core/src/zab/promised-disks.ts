@@ -1,10 +1,30 @@
-import type { DiskClaim } from '@tskeeper/protocol/server'
+import { isBorrowed } from '../election/disk-status.ts'
 import { meetsClaim } from '../election/disk-verdict.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
+import { serverNames } from '../membership/server-names.ts'
+import type { LeaderOptions } from './leader-effects.ts'
+import type { PromisedLineage } from './lineage-marks.ts'
+
+/** What a leader has learnt about a server's disk. A finding outlives the connection. */
+type Finding =
+  /** It may lack transactions that its server has acknowledged. */
+  | 'new'
+  /** It is `new`, and is known to have had transactions that this leader lacks. */
+  | 'lacking'
+  /** It comes from another server, or is new and came late, so it may lack a promise to a later leader. */
+  | 'unbound'
+  /** Its history contradicts that of this leader. */
+  | 'diverged'
+  /** Its history continues after the end of this leader's. */
+  | 'ahead'
+  /** It had already accepted this epoch when its server connected. */
+  | 'repeated'
+
+type OwnHistory = Pick<LeaderOptions, 'sid' | 'disk' | 'currentEpoch' | 'lastZxid' | 'hasTransactions'>
 
 /**
  * Tracks the disks of the servers that have promised to follow a leader. The leader waits for a quorum of promises because every
- * committed transaction is then on at least one of these disks. Two kinds of disks break that guarantee:
+ * committed transaction is then on at least one of these disks. Three kinds of disks break that guarantee:
  *
  * - New disks. The server may have lost its old disk, and with it transactions that it had acknowledged. The only copy may then
  * be on an absent server. So a new disk counts only if every voter has promised, or if every possible quorum contains a server
@@ -18,31 +38,62 @@ import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
  * history.
  */
 export class PromisedDisks {
-  /** The servers whose disks are new. */
-  readonly newcomers: Set<number> = new Set()
-  /** The `newcomers` that are known to have had transactions that this leader lacks. */
-  readonly lacking: Set<number> = new Set()
-  /** The learners whose disks come from another server, or are new and came late, so that they may lack a promise to a later leader. */
-  readonly copies: Set<number> = new Set()
-  /** The servers whose histories contradict that of this leader. */
-  readonly strangers: Set<number> = new Set()
-  /** The servers whose histories continue after the end of this leader's history. */
-  readonly ahead: Set<number> = new Set()
-  /** The servers that had already promised this epoch when they connected. */
-  readonly repeaters: Set<number> = new Set()
   /** An operator has allowed new disks to count towards the quorum. */
   areNewDisksApproved = false
+  private readonly own: OwnHistory
+  private readonly findings = new Map<Finding, Set<number>>()
 
-  /** Rule claim-is-met. `epoch` and `zxid` describe the leader's history. */
-  addIncomplete(sid: number, claim: DiskClaim, epoch: number, zxid: number): void {
-    const isMet = meetsClaim(epoch, zxid, claim)
-    if (!isMet || !claim.isExact) this.newcomers.add(sid)
-    if (!isMet) this.lacking.add(sid)
+  constructor(own: OwnHistory) {
+    this.own = own
+    // Rule copied-disk-is-new.
+    if (isBorrowed(own.disk)) this.note(own.sid, 'new')
+  }
+
+  get hasHistory(): boolean {
+    return this.own.currentEpoch > 0 || this.own.lastZxid > 0
+  }
+
+  note(sid: number, finding: Finding): void {
+    this.findings.set(finding, (this.findings.get(finding) ?? new Set<number>()).add(sid))
+  }
+
+  with(finding: Finding): ReadonlySet<number> {
+    return this.findings.get(finding) ?? new Set()
+  }
+
+  /** Call with each ACKEPOCH. It `isLate` if the leader has its promises already. */
+  answered(sid: number, currentEpoch: number, lineage: PromisedLineage, isLate: boolean): void {
+    // Rule late-disk-is-doubtful. A new disk that was not there for the promises is as doubtful as a copy.
+    const isLateNewDisk = isLate && currentEpoch <= 0 && lineage.zxid <= 0 && lineage.knowsFingerprints
+    if ((isLateNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'unbound')
+  }
+
+  /** Call with each promise that counts. */
+  promised(sid: number, currentEpoch: number, lineage: PromisedLineage): void {
+    const { own } = this
+    // An ensemble without any transaction is probably still being set up, so an Apache server that starts late counts. Our own
+    // servers wait for the other voters in any case, because an absent one may have the first writes.
+    const isNewDisk = currentEpoch === 0 && lineage.zxid === 0 && (own.hasTransactions || lineage.knowsFingerprints)
+    // Rule copied-disk-is-new.
+    if ((isNewDisk || lineage.isFromElsewhere) && !lineage.isNewDiskApproved && this.hasHistory) this.note(sid, 'new')
+    if (lineage.claim === undefined) return
+    // Rule claim-is-met.
+    const isMet = meetsClaim(own.currentEpoch, own.lastZxid, lineage.claim)
+    if (!isMet || !lineage.claim.isExact) this.note(sid, 'new')
+    if (!isMet) this.note(sid, 'lacking')
+  }
+
+  /** Tells operators why the leader waits for the `missing` servers, although a quorum is there. */
+  explain(missing: string): string {
+    if (isBorrowed(this.own.disk))
+      return `${missing}, since this server's disk is from elsewhere, and they may have writes that it lacks`
+    if (this.with('new').size === 0) return missing
+    return `${missing}, since the disk of ${serverNames(this.with('new'))} is new, incomplete or from elsewhere, and may lack writes`
   }
 
   /** Whether the leader may proceed with the promises of `acks`, although new disks may have lost committed transactions. */
   isCovered(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
-    return this.coversWithout(this.newcomers, verifiers, acks)
+    return this.coversWithout(this.with('new'), verifiers, acks)
   }
 
   /**
@@ -50,7 +101,7 @@ export class PromisedDisks {
    * have been paused since.
    */
   isConfirmed(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
-    return this.coversWithout(this.copies, verifiers, acks)
+    return this.coversWithout(this.with('unbound'), verifiers, acks)
   }
 
   private coversWithout(doubtful: ReadonlySet<number>, verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): boolean {
@@ -58,19 +109,19 @@ export class PromisedDisks {
     // Rule promises-cover-quorums.
     return verifiers.every((verifier) => {
       const unseen = [...verifier.voters].filter((sid) => !acks.has(sid) || doubtful.has(sid))
-      const isComplete = unseen.every((sid) => acks.has(sid) && !(doubtful.has(sid) && this.lacking.has(sid)))
+      const isComplete = unseen.every((sid) => acks.has(sid) && !(doubtful.has(sid) && this.with('lacking').has(sid)))
       return isComplete || !verifier.containsQuorum(new Set(unseen))
     })
   }
 
   /** The voters whose only promise for this epoch was lost with a connection, or went to another leader. They can never count in it. */
   lostPromises(verifiers: readonly QuorumVerifier[], acks: ReadonlySet<number>): number[] {
-    return [...this.repeaters].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
+    return [...this.with('repeated')].filter((sid) => !acks.has(sid) && verifiers.some(({ voters }) => voters.has(sid)))
   }
 
-  /** Whether the servers with a conflicting history form a quorum on their own. */
+  /** Whether the servers with a conflicting history form a quorum. A history that a standalone server has continued gives way to any. */
   isOutvoted(verifiers: readonly QuorumVerifier[]): boolean {
-    return verifiers.every((verifier) => verifier.containsQuorum(this.strangers))
+    return this.own.disk.kind === 'standalone' || verifiers.every((verifier) => verifier.containsQuorum(this.with('diverged')))
   }
 
   /**
@@ -78,7 +129,7 @@ export class PromisedDisks {
    * server must then lead instead.
    */
   mustMakeRoom(verifiers: readonly QuorumVerifier[], inTouch: ReadonlySet<number>): boolean {
-    const rest = new Set([...inTouch].filter((sid) => !this.ahead.has(sid)))
-    return this.ahead.size > 0 && !verifiers.every((verifier) => verifier.containsQuorum(rest))
+    const rest = new Set([...inTouch].filter((sid) => !this.with('ahead').has(sid)))
+    return this.with('ahead').size > 0 && !verifiers.every((verifier) => verifier.containsQuorum(rest))
   }
 }

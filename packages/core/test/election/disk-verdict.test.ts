@@ -20,7 +20,7 @@ const FOUND: DiskFindings = {
   unloggedCommit: 0,
   acceptedEpoch: 2,
   currentEpoch: 2,
-  isOwn: true,
+  use: 'whole',
 }
 
 test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
@@ -36,7 +36,7 @@ test.each<[string, DiskRecord | null, Partial<DiskFindings>, string]>([
   ['a heartbeat that is ahead of the record', RECORD, { unloggedCommit: EPOCH + 10 }, 'whole'],
   ['an epoch without data', null, { lastZxid: null, namedZxid: 0 }, 'incomplete'],
   ['a new disk', null, { lastZxid: null, namedZxid: 0, currentEpoch: 0 }, 'whole'],
-  ["another member's disk", RECORD, { isOwn: false }, 'foreign'],
+  ["another member's disk", RECORD, { use: 'foreign' as const }, 'foreign'],
 ])('the verdict for %s (rule floor-is-required)', (_, record, findings, kind) => {
   expect(judgeDisk(record, { ...FOUND, ...findings }).kind).toBe(kind)
 })
@@ -52,7 +52,7 @@ test('only a disk that has kept its own promises makes a claim', () => {
 
   expect(judgeDisk(SETTLED, short)).toMatchObject({ claim: { epoch: 2, zxid: EPOCH + 9, isExact: true } })
   expect(judgeDisk(RECORD, short)).toMatchObject({ claim: { isExact: false } })
-  expect(judgeDisk(SETTLED, { ...short, isOwn: false })).toMatchObject({ claim: null })
+  expect(judgeDisk(SETTLED, { ...short, use: 'foreign' as const })).toMatchObject({ claim: null })
   expect(judgeDisk(null, { ...short, damage: 'a bit', acceptedEpoch: 0 })).toMatchObject({ claim: null })
 })
 

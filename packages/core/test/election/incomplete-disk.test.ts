@@ -1,6 +1,7 @@
-import { PeerState } from '@tskeeper/protocol/server'
+import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import { expect, test } from 'vitest'
-import { NewDisk } from '../../src/election/new-disk.ts'
+import { DiskPolicy } from '../../src/election/disk-policy.ts'
+import { INTACT_DISK } from '../../src/election/disk-status.ts'
 import { parseMembershipText } from '../../src/membership/membership.ts'
 import { makeQuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import { PromisedDisks } from '../../src/zab/promised-disks.ts'
@@ -10,6 +11,20 @@ const FLOOR = 2 ** 32 + 9
 function votersOf(count: number) {
   const lines = Array.from({ length: count }, (_, index) => `server.${index + 1}=10.0.0.${index + 1}:2888:3888`)
   return makeQuorumVerifier(parseMembershipText(lines.join('\n'), false))
+}
+
+function policyOf(claim: DiskClaim, hasOracle = false) {
+  const own = { leader: 1, zxid: -2, peerEpoch: 0 }
+  const disk = {
+    kind: 'incomplete',
+    standing: 'trusted',
+    lastZxid: 0,
+    missingZxid: FLOOR,
+    isExact: claim.isExact,
+    cause: '',
+    claim,
+  } as const
+  return new DiskPolicy(own, own, { isElectorOnly: false, isApproved: false, disk }, { serverId: 1, hasOracle })
 }
 
 // Server 1 is incomplete, and server 2 is the candidate.
@@ -26,13 +41,20 @@ test.each([
     const verifier = votersOf(3)
     const claim = { epoch: 1, zxid: FLOOR, isExact }
     const vote = { leader: 2, zxid, peerEpoch: 1, round: 1, state: PeerState.looking, version: 0 }
-    const own = new NewDisk(1, true, claim)
+    const own = policyOf(claim)
     own.heard(2, vote, verifier)
     if (third !== 'absent')
       own.heard(3, { ...vote, leader: 3, ...(third === 'new' ? { zxid: 0, peerEpoch: 0 } : { zxid: 1 }) }, verifier)
-    const promised = new PromisedDisks()
-    promised.addIncomplete(1, claim, 1, zxid)
-    if (third === 'new') promised.newcomers.add(3)
+    const promised = new PromisedDisks({ sid: 2, disk: INTACT_DISK, currentEpoch: 1, lastZxid: zxid, hasTransactions: true })
+    const empty = {
+      zxid: 0,
+      relation: 'unknown',
+      knowsFingerprints: true,
+      isFromElsewhere: false,
+      isNewDiskApproved: false,
+    } as const
+    promised.promised(1, 0, { ...empty, zxid: -3, claim })
+    if (third === 'new') promised.promised(3, 0, empty)
 
     const isCovered = promised.isCovered([verifier], new Set(third === 'absent' ? [1, 2] : [1, 2, 3]))
 
@@ -45,7 +67,7 @@ test('the partner of an incomplete server has all commits only if no oracle lets
   const vote = { leader: 2, zxid: FLOOR - 1, peerEpoch: 1, round: 1, state: PeerState.looking, version: 0 }
 
   const supports = [false, true].map((hasOracle) => {
-    const own = new NewDisk(1, true, { epoch: 1, zxid: FLOOR, isExact: true }, hasOracle)
+    const own = policyOf({ epoch: 1, zxid: FLOOR, isExact: true }, hasOracle)
     own.heard(2, vote, verifier)
     return own.maySupport(vote, verifier)
   })

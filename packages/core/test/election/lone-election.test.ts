@@ -69,7 +69,11 @@ test('without an oracle, a leader is not followed on its own claim alone', () =>
 
 test('a server whose data were set aside leads alone only if an operator allows its new disk', () => {
   const subject = makeElection(1, majorityOf(2), { hasOracle: true })
-  subject.election.lookForLeader(0, 0, 0, { isElectorOnly: false, isNewDiskApproved: false, hadHistory: true })
+  subject.election.lookForLeader(0, 0, 0, {
+    isElectorOnly: false,
+    isApproved: false,
+    disk: { kind: 'whole', standing: 'emptied' },
+  })
   consult(subject, true, 500, 5000)
   expect(subject.election.state).toBe(PeerState.looking)
   subject.election.approveNewDisk(5000)

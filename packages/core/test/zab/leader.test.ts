@@ -18,8 +18,7 @@ interface Start {
   readonly isReconfigEnabled?: boolean
   readonly acceptedEpoch?: number
   readonly hasTransactions?: boolean
-  readonly hasServedAlone?: boolean
-  readonly isDiskFromElsewhere?: boolean
+  readonly use?: 'foreign' | 'standalone'
   readonly snapshotSyncsMax?: number
   readonly replacements?: Replacements
 }
@@ -39,8 +38,7 @@ class Bench {
         currentEpoch: 1,
         lastZxid: zxidOf(1, 5),
         hasTransactions: start.hasTransactions ?? true,
-        hasServedAlone: start.hasServedAlone ?? false,
-        isDiskFromElsewhere: start.isDiskFromElsewhere ?? start.hasServedAlone ?? false,
+        disk: { kind: start.use ?? 'whole', standing: 'trusted' },
         committed,
         lastSeen: start.lastSeen ?? committed,
         isReconfigEnabled: start.isReconfigEnabled ?? false,
@@ -1194,7 +1192,7 @@ test('if two voters have contradicting histories, neither gives way until an ope
 })
 
 test('a member that has run standalone leads only if all voters have promised, or at least one from every possible quorum', () => {
-  const bench = new Bench({ hasServedAlone: true })
+  const bench = new Bench({ use: 'standalone' })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('promises')
   expect(bench.leader.obstacle).toContain("since this server's disk is from elsewhere")
@@ -1229,7 +1227,7 @@ test('a disk with neither the history id nor any transaction of the ensemble is 
 })
 
 test('a leader that has run standalone resigns if any member has continued the history without it', () => {
-  const bench = new Bench({ hasServedAlone: true })
+  const bench = new Bench({ use: 'standalone' })
   bench.effects.fingerprints.set(zxidOf(1, 3), 17)
   bench.promise(bench.greet(2), 1, zxidOf(1, 2))
   bench.take()
@@ -1247,7 +1245,7 @@ test('an observer does not count for the quorum of a new configuration, because 
 })
 
 test("a leader with a copy of another member's disk waits for the voter that may have later writes (rule copied-disk-is-new)", () => {
-  const bench = new Bench({ isDiskFromElsewhere: true })
+  const bench = new Bench({ use: 'foreign' })
 
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   expect(bench.leader.phase).toBe('promises')

@@ -16,7 +16,7 @@ import {
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
-import { claimDisk, disownDisk, isFromElsewhere } from '@tskeeper/storage/directory/disk-owner'
+import { claimDisk, disownDisk, useOf } from '@tskeeper/storage/directory/disk-owner'
 import { recordPaths } from '@tskeeper/storage/directory/disk-record'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
@@ -104,11 +104,6 @@ export class DiskKeeper implements LogWatcher {
     return this.verdict.kind === 'incomplete' ? this.verdict : null
   }
 
-  /** Whether the disk may lack promises that this member has given. */
-  get isForeign(): boolean {
-    return this.verdict.kind === 'foreign' || this.loss?.claim === null
-  }
-
   /** Why the files are damaged although the tree is complete, or null. */
   get damage(): string | null {
     return this.repair?.problem ?? null
@@ -185,7 +180,7 @@ export class DiskKeeper implements LogWatcher {
     const { disk, directories, member } = this.inspected
     const { snapshotDirectory } = directories
     const known = this.record.current
-    this.verdict = { kind: member !== null && isFromElsewhere(disk, snapshotDirectory, member.id) ? 'foreign' : 'whole' }
+    this.verdict = { kind: member === null ? 'whole' : useOf(disk, snapshotDirectory, member.id) }
     this.writtenZxid = zxid
     this.record.follow(zxid, {
       logEnds: [...new Set([...(known?.logEnds ?? []), ...epochEnds])].sort((a, b) => a - b),
@@ -229,7 +224,7 @@ export class DiskKeeper implements LogWatcher {
   /** Records durably that the disk belongs to this member, which now has its leader's history. */
   claim(serverId: number): void {
     claimDisk(this.store.disk, this.store.directories.snapshotDirectory, serverId)
-    if (this.verdict.kind === 'foreign') this.verdict = { kind: 'whole' }
+    if (this.loss === null) this.verdict = { kind: 'whole' }
   }
 
   // --- what the server writes ------------------------------------------------------------------
@@ -359,7 +354,7 @@ export class DiskKeeper implements LogWatcher {
         this.record.writeNow()
         repairEpochs(disk, snapshotDirectory, record, 0, () => {})
         repairLineageId(disk, snapshotDirectory, record.historyId)
-        if (this.isForeign) disownDisk(disk, snapshotDirectory)
+        if (this.verdict.kind !== 'whole') disownDisk(disk, snapshotDirectory)
         else claimDisk(disk, snapshotDirectory, member.id)
       })
     })

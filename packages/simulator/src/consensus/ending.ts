@@ -133,7 +133,7 @@ function keepOneHistory(ensemble: Ensemble): void {
   const { committed } = servers.reduce((best, server) => (server.committed.version > best.committed.version ? server : best))
   const suspects = servers.filter(({ id }) => ledger.isVoid || ledger.doubtful.has(id))
   const candidates = servers.filter(({ id, disk, member }) => {
-    const mayLead = committed.voters.has(id) && committed.weightOf(id) > 0 && member?.joinState.isTrusted === true
+    const mayLead = committed.voters.has(id) && committed.weightOf(id) > 0 && member?.isOutvoted === false
     return mayLead && disk.currentEpoch > 0 && (ledger.isVoid || !ledger.doubtful.has(id))
   })
   if (candidates.length === 0 && !ledger.isVoid) return
@@ -142,7 +142,7 @@ function keepOneHistory(ensemble: Ensemble): void {
     const { historyId, currentEpoch, last } = server.disk
     const isSame = [0, kept.historyId].includes(historyId) && currentEpoch <= kept.currentEpoch && contains(kept.last, last)
     const isBound = ensemble.leader !== null && server.disk.acceptedEpoch > kept.acceptedEpoch
-    if (!isSame || isBound || server.member?.joinState.isTrusted === false) {
+    if (!isSame || isBound || server.member?.isOutvoted === true) {
       ensemble.tell?.(`OPERATOR empties the disk of ${server.id}`)
       server.mount(new Disk())
       server.start()

@@ -146,7 +146,7 @@ export class Ensemble implements Shared {
     const isEmpty = winner.disk.currentEpoch === 0 && winner.disk.last === EMPTY && !winner.disk.isApproved
     check(!isEmpty || !winner.disk.isEmptied, 'new disk', 'a server that knows that its data are gone must not win')
     for (const { id, member, servedAtMs, committed, disk } of this.servers) {
-      if (member === null || member.port.problem !== null || !member.joinState.isTrusted || disk.loss !== null) continue
+      if (member === null || member.port.problem !== null || member.isOutvoted || disk.loss !== null) continue
       if (![committed, winner.committed].every((config) => config.voters.has(id) && config.weightOf(id) > 0)) continue
       // This holds however many disks are lost.
       const isHeard = winner.member?.election.machine.silentVoters.includes(id) === false

@@ -1,6 +1,6 @@
 // Carries out the effects of `Learner`, as the server's `LearnerRole` does.
 
-import { type Joining, Learner, type LearnerEffects, REPLACEMENT_REQUEST_ZXID, reportedZxidOf } from '@tskeeper/core'
+import { type Admission, hasRefusedTruncation, type Joining, Learner, type LearnerEffects, promiseOf } from '@tskeeper/core'
 import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   EPOCH_ALREADY_ACKED,
@@ -27,7 +27,7 @@ export class Following implements LearnerEffects, WireHost {
   private readonly liveness: LeaderLivenessCheck
   private readonly joining: Joining
   private readonly isObserver: boolean
-  private readonly isDiskCounted: boolean
+  private readonly admission: Admission
   private readonly received = new Map<number, Transaction>()
   private wire: Wire | null = null
   private hasClients: boolean
@@ -40,7 +40,7 @@ export class Following implements LearnerEffects, WireHost {
     this.host = host
     this.isObserver = isObserver
     this.joining = { leaderId, currentEpoch: disk.currentEpoch }
-    this.isDiskCounted = host.joinState.isTrusted && host.election.machine.isDiskCounted
+    this.admission = host.election.machine.admission
     this.hasClients = host.replica.tree === host.shownTree && shared.random.isLikely(shared.settings.clientShare)
     this.configs = new ProposedConfigs({
       config,
@@ -176,25 +176,26 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    const { disk, replica, joinState, refusedTruncation, isForeign, loss } = this.host
+    const { disk, replica, joinState, refusedTruncation } = this.host
     const mark = this.wire?.greeting?.enclosure.lastMark
     const own = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
     const agreement = typeof own !== 'number' ? 'unknown' : own === mark?.fingerprint ? 'same' : 'other'
     if (agreement === 'other') joinState.foreignData({ kind: 'contradicted' })
-    const bytes = encode((out) => {
-      out.writeInt(loss === null || epoch === EPOCH_ALREADY_ACKED ? epoch : 0)
-      writeHistoryFacts(out, {
-        agreement,
-        historyId: disk.historyId,
-        isNewDiskApproved: disk.isApproved,
-        isFromElsewhere: isForeign || loss !== null,
-        claim: loss?.claim ?? undefined,
-        marks: replica.latestMarks(),
-      })
+    const promise = promiseOf(joinState.disk, {
+      ...this.admission,
+      lastZxid,
+      currentEpoch: this.joining.currentEpoch,
+      isRepeated: epoch === EPOCH_ALREADY_ACKED,
+      comparesHistories: true,
+      mayKeepOtherRoot: false,
+      wantsReplacement: hasRefusedTruncation(this.joining, refusedTruncation),
     })
-    const ownZxid = loss === null ? lastZxid : REPLACEMENT_REQUEST_ZXID
-    const zxid = this.isDiskCounted ? reportedZxidOf(ownZxid, this.joining, refusedTruncation) : -1
-    this.wire?.send(QuorumPacketType.ackEpoch, zxid, bytes)
+    const facts = { historyId: disk.historyId, isNewDiskApproved: disk.isApproved, marks: replica.latestMarks() }
+    const bytes = encode((out) => {
+      out.writeInt(promise.currentEpoch)
+      writeHistoryFacts(out, { ...promise, ...facts, agreement })
+    })
+    this.wire?.send(QuorumPacketType.ackEpoch, promise.lastZxid, bytes)
   }
 
   sendAck(zxid: number): void {

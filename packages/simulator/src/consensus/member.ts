@@ -3,14 +3,17 @@
 import {
   type CurrentVote,
   type DiskLoss,
+  type DiskVerdict,
   type ElectionConfiguration,
-  INCOMPLETE_ZXID,
   type Joining,
   type Membership,
   makeQuorumVerifier,
+  mayVote,
   type QuorumVerifier,
   type ReconfigOutcome,
   Replacements,
+  standingOf,
+  voteOf,
 } from '@tskeeper/core'
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
@@ -99,19 +102,25 @@ export class Member implements RoleHost {
       onLossAccepted: () => this.acceptLoss(),
       onTrusted: standAgain,
     }
-    this.joinState = new JoinState(joinParts, true, disk.isEmptied)
+    this.joinState = new JoinState(joinParts, standingOf(true, disk.isEmptied))
     this.election = this.makeElection()
     this.lookAfter(0)
   }
 
-  get isForeign(): boolean {
-    return (this.disk.ownerId ?? this.id) !== this.id
+  /** A disk from elsewhere cannot tell what this server has acknowledged. */
+  get verdict(): DiskVerdict {
+    const { loss, ownerId } = this.disk
+    const isOwn = (ownerId ?? this.id) === this.id
+    if (loss === null) return { kind: isOwn ? 'whole' : 'foreign' }
+    return { kind: 'incomplete', ...loss, claim: isOwn ? loss.claim : null }
   }
 
-  /** A disk from elsewhere cannot tell what this server has acknowledged. */
   get loss(): DiskLoss | null {
-    const { loss } = this.disk
-    return loss !== null && this.isForeign ? { ...loss, claim: null } : loss
+    return this.disk.loss
+  }
+
+  get isOutvoted(): boolean {
+    return !mayVote(this.joinState.disk)
   }
 
   get isFavouredByOracle(): boolean {
@@ -123,12 +132,11 @@ export class Member implements RoleHost {
   }
 
   private get votedZxid(): number {
-    if (!this.joinState.isTrusted) return -1
-    return this.disk.loss === null ? this.replica.lastZxid : INCOMPLETE_ZXID
+    return voteOf(this.joinState.disk, { lastZxid: this.replica.lastZxid, currentEpoch: this.disk.currentEpoch }).lastZxid
   }
 
   private get votedEpoch(): number {
-    return this.disk.loss === null ? this.disk.currentEpoch : 0
+    return voteOf(this.joinState.disk, { lastZxid: this.replica.lastZxid, currentEpoch: this.disk.currentEpoch }).currentEpoch
   }
 
   private get configuration(): ElectionConfiguration {
@@ -300,8 +308,7 @@ export class Member implements RoleHost {
       this.election.beginLooking(role.heartbeats.lastDelayMs())
       if (repair === 'set aside') {
         disk.setAside()
-        this.joinState.isTrusted = true
-        this.joinState.isEmptied = true
+        this.joinState.standing = 'emptied'
       }
       if (repair === 'set aside' || (role instanceof Following && role.isUnstored)) replica.reload()
       if (disk.unsyncedCount > 0) this.afterDisk(() => this.goOn())

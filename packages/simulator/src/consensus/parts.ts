@@ -1,6 +1,6 @@
 // What the members of a schedule share, and what a role needs of its member.
 
-import type { DiskLoss, Joining, Replacement, Replacements } from '@tskeeper/core'
+import type { Joining, Replacement, Replacements } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
 import type { ElectionService, EnsembleMembership, JoinState, LeadingPort, SearchPause } from '@tskeeper/server/internals'
@@ -55,8 +55,6 @@ export interface RoleHost {
   readonly joinState: JoinState
   readonly searchPause: SearchPause
   readonly port: LeadingPort
-  readonly isForeign: boolean
-  readonly loss: DiskLoss | null
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
   readonly shownTree: Transaction | null

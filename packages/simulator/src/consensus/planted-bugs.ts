@@ -2,12 +2,12 @@
 
 import {
   Broadcast,
-  type DiskLoss,
+  DiskPolicy,
+  type DiskVerdict,
   FastLeaderElection,
   Leader,
   Learner,
   LearnerSync,
-  NewDisk,
   PromisedDisks,
   type QuorumVerifier,
   Replacements,
@@ -69,23 +69,24 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'sync-without-confirmation': always(Broadcast, 'isConfirmed', true),
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),
   'evicted-are-skipped': always(LearnerSync, 'isBehindWindow', false),
-  'new-disk-supports-anyone': always(NewDisk, 'maySupport', true),
-  'new-disk-joins-replaced-leader': always(FastLeaderElection, 'mayHavePromisedAfter', false),
-  'new-disk-never-forgets': always(NewDisk, 'forgetsBest', false),
+  'new-disk-supports-anyone': always(DiskPolicy, 'maySupport', true),
+  'new-disk-joins-replaced-leader': always(DiskPolicy, 'mayHavePromisedAfter', false),
+  'new-disk-never-forgets': always(DiskPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
     insteadOf(
       Member,
-      'loss',
+      'verdict',
       (own) =>
-        function (this: Member): DiskLoss | null {
-          const loss = own.call(this) as DiskLoss | null
-          return loss && { ...loss, claim: loss.claim && { ...loss.claim, epoch: 0, zxid: 0 } }
+        function (this: Member): DiskVerdict {
+          const verdict = own.call(this) as DiskVerdict
+          if (verdict.kind !== 'incomplete') return verdict
+          return { ...verdict, claim: verdict.claim && { ...verdict.claim, epoch: 0, zxid: 0 } }
         },
     ),
   'copied-disk-promises': always(PromisedDisks, 'coversWithout', true),
   'copied-disk-confirms': always(PromisedDisks, 'isConfirmed', true),
   'lost-promise-awaited': always(PromisedDisks, 'lostPromises', []),
-  'copied-disk-joins-anyone': always(FastLeaderElection, 'mayLackPromises', false),
+  'copied-disk-joins-anyone': always(DiskPolicy, 'mayLackPromises', false),
   'no-late-supporters': always(FastLeaderElection, 'lateSupporters', null),
   'nobody-is-passed-over': always(FastLeaderElection, 'passOver'),
   'replaced-machine-is-answered': always(Replacements, 'whyFormerMachine', null),

@@ -1,6 +1,6 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
-import { beginSnapshot, type Database, EphemeralMarks, FastLeaderElection, Leader } from '@tskeeper/core'
+import { beginSnapshot, type Database, DiskPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
 import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { insteadOf } from '../probe/instead-of.ts'
@@ -31,8 +31,8 @@ export const OPERATORS: readonly Mutant[] = [
   mutant(
     'new-disk-never-forgets',
     'a member with an empty disk waits for a foreign history that the operator has removed',
-    FastLeaderElection,
-    'forgetsBestCandidate',
+    DiskPolicy,
+    'forgetsBest',
     () => () => false,
   ),
   mutant(

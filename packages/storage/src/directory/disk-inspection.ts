@@ -7,7 +7,7 @@ import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
 import { CorruptLogError } from '../log/corrupt-log-error.ts'
 import { ANY_ENTRY_LENGTH, LogCursor } from '../log/log-cursor.ts'
 import type { DataDirectories } from './data-directories.ts'
-import { isFromElsewhere } from './disk-owner.ts'
+import { useOf } from './disk-owner.ts'
 import { readRecord, recordPaths } from './disk-record.ts'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile } from './epoch-files.ts'
 import { readHeartbeat } from './heartbeat.ts'
@@ -65,7 +65,7 @@ export function findingsOf(inspected: InspectedDisk, recovery: Recovery<unknown>
     unloggedCommit: isEpochStart(commit) ? 0 : commit,
     acceptedEpoch: epochIn(ACCEPTED_EPOCH_FILE),
     currentEpoch: epochIn(CURRENT_EPOCH_FILE),
-    isOwn: member === null || !isFromElsewhere(disk, snapshotDirectory, member.id),
+    use: member === null ? 'whole' : useOf(disk, snapshotDirectory, member.id),
   }
 }
 

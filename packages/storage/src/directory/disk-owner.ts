@@ -4,6 +4,7 @@
 // member (a copied or swapped volume), or if a standalone server has used it since. Zxids cannot reveal either case, so marker
 // files record them, and such a directory is treated like a new disk.
 
+import type { DiskUse } from '@tskeeper/core'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
@@ -27,13 +28,10 @@ export function hasServedAlone(disk: Disk, snapshotDirectory: string): boolean {
   return disk.exists(`${snapshotDirectory}/${ALONE_FILE}`)
 }
 
-/**
- * Whether another member or a standalone server has used this disk, so that it may lack transactions that this member has
- * acknowledged.
- */
-export function isFromElsewhere(disk: Disk, snapshotDirectory: string, serverId: number): boolean {
-  const owner = ownerOf(disk, snapshotDirectory)
-  return hasServedAlone(disk, snapshotDirectory) || (owner !== null && owner !== serverId)
+export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): DiskUse {
+  const owner = ownerOf(disk, snapshotDirectory) ?? serverId
+  if (hasServedAlone(disk, snapshotDirectory)) return 'standalone'
+  return owner === serverId ? 'whole' : 'foreign'
 }
 
 /** Durably records that the directory belongs to this member and holds the ensemble's data. */

@@ -1,7 +1,17 @@
 // Tracks why a member cannot join its ensemble, and tells the operator what to do. The causes are data of another lineage, a new or
 // incomplete disk in an established ensemble, or a port that cannot be bound.
 
-import { type DiskLoss, type ElectionPart, serverNames } from '@tskeeper/core'
+import {
+  type DiskLoss,
+  type DiskStanding,
+  type DiskStatus,
+  type ElectionPart,
+  mayLead,
+  mayServeReadOnly,
+  mayVote,
+  serverNames,
+  withTrust,
+} from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
@@ -31,17 +41,14 @@ export interface JoinStateParts {
   readonly permission: Pick<NewDiskPermission, 'isGranted' | 'path'>
   readonly port: LeadingPort
   readonly election: () => ElectionService
-  readonly disk: Pick<DiskKeeper, 'loss' | 'isForeign'>
+  readonly disk: Pick<DiskKeeper, 'loss' | 'verdict'>
   readonly onLossAccepted: () => void
   /** Called when an operator has allowed this server's data to count towards a quorum. */
   readonly onTrusted: () => void
 }
 
 export class JoinState {
-  /** False if the database was lost or is of another lineage, until a leader has synchronised it. */
-  isTrusted: boolean
-  /** True if this server has lost its data or has set it aside. */
-  isEmptied: boolean
+  standing: DiskStanding
   private readonly parts: JoinStateParts
   /** The epoch of the quorum that has refused this server, or null. */
   private outsideOf: number | null = null
@@ -51,27 +58,22 @@ export class JoinState {
   private toldWaiting = ''
   private isWatching = false
 
-  constructor(parts: JoinStateParts, isTrusted: boolean, isEmptied: boolean) {
+  constructor(parts: JoinStateParts, standing: DiskStanding) {
     this.parts = parts
-    this.isTrusted = isTrusted
-    this.isEmptied = isEmptied
+    this.standing = standing
+  }
+
+  get disk(): DiskStatus {
+    return { ...this.parts.disk.verdict, standing: this.standing }
   }
 
   get electionPart(): ElectionPart {
-    const { port, permission, disk } = this.parts
-    return {
-      isElectorOnly: port.problem !== null,
-      // An incomplete disk uses the permission first to become whole.
-      isNewDiskApproved: disk.loss === null && permission.isGranted(),
-      hadHistory: this.isEmptied || disk.loss !== null,
-      claim: disk.loss?.claim ?? null,
-      isDiskFromElsewhere: disk.isForeign,
-    }
+    const { port, permission } = this.parts
+    return { isElectorOnly: port.problem !== null, disk: this.disk, isApproved: mayLead(this.disk) && permission.isGranted() }
   }
 
-  /** Whether the tree may be served without a leader. */
   get hasData(): boolean {
-    return this.isTrusted && !this.isEmptied && this.parts.disk.loss === null
+    return mayServeReadOnly(this.disk)
   }
 
   /** The delay before the next election. */
@@ -96,7 +98,7 @@ export class JoinState {
       )
       if (this.contradictedPauseMs === FIRST_CONTRADICTED_PAUSE_MS) logger.warn(CONTRADICTION)
     } else if (data.kind === 'outvoted') {
-      this.isTrusted = false
+      this.standing = withTrust(this.standing, false)
       logger.warn(
         `The data of this server contradict the ensemble's data on ${serverNames(data.sids)}. This server will not lead, and sets its data aside when it gets a copy from the leader`,
       )
@@ -105,8 +107,7 @@ export class JoinState {
 
   /** Resets the state. Call when this server begins to serve. */
   synchronised(): void {
-    this.isTrusted = true
-    this.isEmptied = false
+    this.standing = 'trusted'
     this.outsideOf = null
     this.outsidePauseMs = 0
     this.contradictedPauseMs = 0
@@ -138,8 +139,8 @@ export class JoinState {
     if (disk.loss !== null) {
       if (permission.isGranted()) this.parts.onLossAccepted()
       else this.tellWaiting(this.lossText(disk.loss))
-    } else if (!this.isTrusted && permission.isGranted()) {
-      this.isTrusted = true
+    } else if (!mayVote(this.disk) && permission.isGranted()) {
+      this.standing = withTrust(this.standing, true)
       this.parts.onTrusted()
     } else if (election.machine.awaitedVoters !== null) {
       if (permission.isGranted()) election.approveNewDisk()
@@ -163,7 +164,7 @@ export class JoinState {
     }
     if (role !== null) return role.obstacle
     if (this.parts.disk.loss !== null) return this.lossText(this.parts.disk.loss)
-    if (!this.isTrusted) {
+    if (!mayVote(this.disk)) {
       return (
         "the other members to elect a leader: this server's data is incomplete or does not belong to the ensemble. " +
         'If the others are no quorum and have the right data, stop it, move its version-2 directory away and start it. ' +

@@ -4,14 +4,14 @@ import {
   type CurrentVote,
   type Database,
   type ElectionConfiguration,
-  INCOMPLETE_ZXID,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
   Replacements,
+  standingOf,
+  voteOf,
 } from '@tskeeper/core'
 import type { PeerState } from '@tskeeper/protocol/server'
-import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { MembershipStore } from '../../config/membership-store.ts'
@@ -41,8 +41,6 @@ import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
 import type { Role, RoleEvents, RoleParts } from './role-parts.ts'
 
-/** The last zxid that a server votes with if it may have lost acknowledged data. */
-const UNTRUSTED_ZXID = -1
 /**
  * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
  * ticks instead, because the other server may be starting too.
@@ -167,13 +165,12 @@ export class PeerParts {
 
   /** The last zxid that this server votes with. */
   get votedZxid(): number {
-    if (!this.joinState.isTrusted) return UNTRUSTED_ZXID
-    return this.start.replica.disk.loss === null ? this.skip.votedZxid : INCOMPLETE_ZXID
+    return voteOf(this.joinState.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.epochs.current }).lastZxid
   }
 
   /** An incomplete disk votes like a new one. */
   get votedEpoch(): number {
-    return this.start.replica.disk.loss === null ? this.epochs.current : 0
+    return voteOf(this.joinState.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.epochs.current }).currentEpoch
   }
 
   /** The current configurations, for the election. */
@@ -203,8 +200,6 @@ export class PeerParts {
   /** Returns the dependencies of a new role. */
   makeRoleParts(): RoleParts {
     const { host, election, joinState } = this
-    const { runtime } = this.start.options
-    const { snapshotDirectory } = this.start.replica.directories
     return {
       ...this.makeMemberParts(),
       endpoints: this.endpoints,
@@ -216,10 +211,8 @@ export class PeerParts {
       epochs: this.epochs,
       skip: this.skip,
       lineage: this.lineage,
-      hasServedAlone: hasServedAlone(runtime.disk, snapshotDirectory),
-      isDiskFromElsewhere: this.start.replica.disk.isForeign,
-      hasHeardAllVoters: election.machine.silentVoters.length === 0,
-      isDiskCounted: joinState.isTrusted && election.machine.isDiskCounted,
+      disk: joinState.disk,
+      admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,
       joinLimitMs: host.joinLimitMs,
       adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
@@ -290,7 +283,7 @@ export class PeerParts {
       onLossAccepted: () => this.host.acceptLoss(),
       onTrusted: () => this.standAgain(),
     }
-    return new JoinState(parts, recovery.lastZxid >= 0 || (isEmptied && config.dbAutocreate), isEmptied)
+    return new JoinState(parts, standingOf(recovery.lastZxid >= 0 || (isEmptied && config.dbAutocreate), isEmptied))
   }
 
   /** Makes this server an election candidate again, once it is able to lead. */

@@ -6,7 +6,7 @@
 // The data and the clients stay when a role ends. Before the next election the log is synced, so the server's vote names the last zxid
 // that a restart would find.
 
-import { assert, type CurrentVote, type Membership, makeQuorumVerifier, type ReconfigOutcome } from '@tskeeper/core'
+import { assert, type CurrentVote, type Membership, makeQuorumVerifier, type ReconfigOutcome, standingOf } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
@@ -341,8 +341,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.foreignHistory = null
     this.replica.setHistoryAside(reason).then(
       () => {
-        joinState.isTrusted = this.config.dbAutocreate
-        joinState.isEmptied = true
+        joinState.standing = standingOf(this.config.dbAutocreate, true)
         epochs.forgetHistory()
         lineage.adoptId(0)
         if (this.isStopping) this.settleStopped()

@@ -1,4 +1,4 @@
-import type { SyncKind } from '@tskeeper/core'
+import type { Admission, DiskStatus, SyncKind } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -62,13 +62,8 @@ export interface RoleParts extends MemberParts {
   readonly skip: EpochSkip
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage
-  /** False if this server's disk is new or untrusted. It counts towards a quorum only after a leader has synchronised it. */
-  readonly isDiskCounted: boolean
-  /** See `LeaderOptions` for this field and the next. */
-  readonly hasServedAlone: boolean
-  readonly isDiskFromElsewhere: boolean
-  /** Every voter has sent something since this server began to look for a leader. */
-  readonly hasHeardAllVoters: boolean
+  readonly disk: DiskStatus
+  readonly admission: Admission
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */
   readonly joinLimitMs: number

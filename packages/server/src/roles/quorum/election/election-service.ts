@@ -5,6 +5,7 @@ import {
   type ElectionEffects,
   type ElectionPart,
   FastLeaderElection,
+  knowsOfLostData,
   type Member,
   type Membership,
   mayPrecedeSuccessor,
@@ -145,7 +146,7 @@ export class ElectionService {
   /** Begins a round; `decided` reports its end. */
   lookForLeader(lastZxid: number, currentEpoch: number, part?: ElectionPart): void {
     this.logger.info(`Looking for a leader, with last zxid 0x${lastZxid.toString(16)} and epoch ${currentEpoch}`)
-    this.mayBeSuccessor = part?.hadHistory === true
+    this.mayBeSuccessor = part !== undefined && knowsOfLostData(part.disk)
     this.machine.lookForLeader(lastZxid, currentEpoch, this.nowMs(), part)
     if (this.settings.oracle !== null) this.consult(this.settings.oracle)
   }

@@ -1,11 +1,10 @@
 import { epochStart } from '@tskeeper/protocol/basics'
 import { type DiskClaim, PeerState } from '@tskeeper/protocol/server'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
+import { claimOf, isBorrowed, knowsOfLostData, VotedZxid } from './disk-status.ts'
 import { meetsClaim } from './disk-verdict.ts'
+import type { ElectionPart } from './election-effects.ts'
 import { beats, type CastVote, type Vote } from './vote.ts'
-
-/** The zxid in the vote of an incomplete disk. Every release ranks it below a new disk, and this one learns that there is a history. */
-export const INCOMPLETE_ZXID = -2
 
 /** Whether the vote has neither a transaction nor an epoch, as on a server with a new disk. */
 export function isOfNewDisk({ zxid, peerEpoch }: Vote): boolean {
@@ -21,7 +20,9 @@ function isAhead(best: Vote, vote: Vote): boolean {
 }
 
 /**
- * Decides how a server with a new disk votes. If the whole ensemble is new, it votes as usual. Otherwise the server may have lost
+ * Decides which candidates and leaders a server's disk lets it support, in one search for a leader.
+ *
+ * A server with a new disk votes as usual if the whole ensemble is new. Otherwise it may have lost
  * acknowledged writes with its old disk. Together with a server that missed those writes, it could form a quorum that lacks them.
  * So it supports only the best candidate that it has heard of. It also waits until it has heard from all voters, or from a server
  * with data in every possible quorum.
@@ -29,34 +30,76 @@ function isAhead(best: Vote, vote: Vote): boolean {
  * An incomplete disk votes in the same way, but knows what it has lost. A candidate that has all of that needs no other voter, and
  * for one that lacks it, even all voters are not enough.
  */
-export class NewDisk {
+export class DiskPolicy {
+  /**
+   * Rule copied-disk-is-new. This server may have accepted a later epoch with its own disk. So it must not complete the quorum of a
+   * leader that has begun without it: that leader collects no more promises, and may have been replaced.
+   */
+  private readonly isCopy: boolean
+  private isNew: boolean
   private readonly serverId: number
   private readonly claim: DiskClaim | null
   private readonly hasOracle: boolean
-  private hadHistory: boolean
+  private isEnsembleOld: boolean
   private readonly heardIds = new Set<number>()
   private readonly withHistory = new Set<number>()
   private best: Vote | null = null
   /** The last candidate that this server has forgotten. Servers that still follow it repeat its lost history. */
   private forgottenId: number | null = null
 
-  /** `hadHistory`: the server knows that it has lost its data, so its ensemble cannot be new. */
-  constructor(serverId: number, hadHistory: boolean, claim: DiskClaim | null = null, hasOracle = false) {
-    this.serverId = serverId
-    this.claim = claim
-    this.hasOracle = hasOracle
-    this.hadHistory = hadHistory
+  /** `own` is the server's vote for itself, and `last` the outcome of its last election. */
+  constructor(own: Vote, last: Vote, { disk, isApproved }: ElectionPart, options: { serverId: number; hasOracle: boolean }) {
+    this.serverId = options.serverId
+    this.hasOracle = options.hasOracle
+    this.claim = claimOf(disk)
+    this.isCopy = isBorrowed(disk) && !isApproved
+    this.isNew = isOfNewDisk(own) && [0, VotedZxid.incomplete].includes(own.zxid) && !isApproved
+    // The last leader may have the only copy of the data. Servers with new disks must not start an empty history while that
+    // leader is silent or passed over.
+    this.isEnsembleOld = knowsOfLostData(disk) || !isOfNewDisk(last)
   }
 
-  /** A voter has sent a vote in this search for a leader. A candidate without weight belongs to no quorum, so its history does not count. */
-  heard(from: number, vote: CastVote, verifier: QuorumVerifier): void {
+  /** The new disk counts from now on: an operator has approved it, or a leader has synchronised it. */
+  trust(): void {
+    this.isNew = false
+  }
+
+  get mayLackPromises(): boolean {
+    return this.isCopy
+  }
+
+  /**
+   * Rule new-disk-follows-quorum. Like `mayLackPromises`, for a new disk and a leader with a history. To have heard from all voters is
+   * not enough: a winner's votes do not show the epoch for which it has collected promises.
+   */
+  mayHavePromisedAfter(leader: Vote, isListedByLeader: () => boolean): boolean {
+    // A leader that does not list this server yet gets no quorum from it.
+    return this.isNew && !isOfNewDisk(leader) && isListedByLeader()
+  }
+
+  /** Whether the vote makes this server withdraw its proposal. A new round must then make all voters speak again. */
+  withdraws(proposal: Vote, from: number, vote: CastVote): boolean {
+    // The proposed server has led since it sent its vote. A new link repeats the last vote, however old it is.
+    const hasLed = vote.state === PeerState.leading && vote.leader === from && vote.peerEpoch > proposal.peerEpoch
+    return this.forgetsBest(from, vote) || (this.mayLackPromises && from === proposal.leader && hasLed)
+  }
+
+  /** Returns true if the vote may let this server support a candidate that it had to refuse before. */
+  heard(from: number, vote: CastVote, verifier: QuorumVerifier): boolean {
+    const isRelevant = this.isNew && from !== this.serverId && verifier.voters.has(from) && vote.zxid !== VotedZxid.abstains
+    if (isRelevant) this.record(from, vote, verifier)
+    return isRelevant
+  }
+
+  /** A candidate without weight belongs to no quorum, so its history does not count. */
+  private record(from: number, vote: CastVote, verifier: QuorumVerifier): void {
     if (vote.state === PeerState.following && vote.leader === this.forgottenId) return
     this.heardIds.add(from)
-    if (vote.zxid === INCOMPLETE_ZXID) this.hadHistory = true
+    if (vote.zxid === VotedZxid.incomplete) this.isEnsembleOld = true
     if (isOfNewDisk(vote) || verifier.weightOf(vote.leader) === 0) return
     if (vote.leader === this.serverId) {
       // The vote is from before this server lost its disk.
-      this.hadHistory = true
+      this.isEnsembleOld = true
       return
     }
     this.withHistory.add(vote.leader)
@@ -67,11 +110,12 @@ export class NewDisk {
    * The best candidate may itself vote for a worse history, as after an operator has emptied its foreign disk. This server would
    * wait forever for the history that is gone. So it forgets what it has heard, as a restart would, and returns true.
    */
-  forgetsBest(from: number, vote: CastVote): boolean {
+  private forgetsBest(from: number, vote: CastVote): boolean {
+    if (!this.isNew || vote.zxid === VotedZxid.abstains) return false
     if (vote.state !== PeerState.looking || this.best?.leader !== from) return false
     if (!isAhead(this.best, { ...vote, leader: from })) return false
     this.forgottenId = from
-    this.hadHistory = true
+    this.isEnsembleOld = true
     this.best = null
     this.heardIds.clear()
     this.withHistory.clear()
@@ -80,7 +124,8 @@ export class NewDisk {
 
   /** Whether a vote for this candidate counts. */
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
-    if (this.best === null && isOfNewDisk(vote)) return !this.hadHistory
+    if (!this.isNew) return true
+    if (this.best === null && isOfNewDisk(vote)) return !this.isEnsembleOld
     // Rule new-disk-supports-best.
     if (this.best !== null && isAhead(this.best, vote)) return false
     const { claim } = this
@@ -100,10 +145,11 @@ export class NewDisk {
   }
 
   /** The voters that this server waits for, since it knows that the ensemble has a history. Null if it does not wait. */
-  awaited(verifier: QuorumVerifier, supportsNobody: boolean): readonly number[] | null {
-    if (this.best === null) return this.hadHistory ? this.missing(verifier) : null
+  awaited(verifier: QuorumVerifier, proposal: Vote | null): readonly number[] | null {
+    if (!this.isNew) return null
+    if (this.best === null) return this.isEnsembleOld ? this.missing(verifier) : null
     if (!this.maySupport(this.best, verifier)) return this.missing(verifier)
     // The best candidate may have failed since its vote, and still rules out all others.
-    return supportsNobody ? [this.best.leader] : null
+    return proposal !== null && isOfNewDisk(proposal) ? [this.best.leader] : null
   }
 }

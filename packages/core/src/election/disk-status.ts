@@ -1,0 +1,124 @@
+// What a member may do with its disk: how it votes, what it tells a leader, and whether it may lead. Zab assumes that a disk has all
+// transactions and epochs that its server has acknowledged. `DiskStatus` names each way in which that can be false.
+
+import { type DiskClaim, EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
+import type { DiskVerdict } from './disk-verdict.ts'
+
+/**
+ * What a member knows of its data beyond the files. Serving under a leader makes it `trusted`.
+ *
+ * - `emptied`: it has lost or quarantined its data, so its ensemble is not new;
+ * - `untrusted`: it was outvoted, or has no data and may create none. Its votes do not count;
+ * - `awaiting`: it is both.
+ */
+export type DiskStanding = 'trusted' | 'emptied' | 'untrusted' | 'awaiting'
+
+export type DiskStatus = DiskVerdict & { readonly standing: DiskStanding }
+
+export const INTACT_DISK: DiskStatus = { kind: 'whole', standing: 'trusted' }
+
+/** Stand-ins for the last zxid in a vote. */
+export const VotedZxid = {
+  /** The server is no candidate, and does not reveal its disk. */
+  abstains: -1,
+  /** Every release ranks this below a new disk, and this one learns that there is a history. */
+  incomplete: -2,
+} as const
+
+/** Stand-ins for the last zxid in ACKEPOCH. A leader finds them in no log, so it sends a snapshot. */
+export const PromisedZxid = {
+  /** The promise does not count. */
+  uncounted: -1,
+  /** The learner has no transactions, and the leader may not compare roots. */
+  wantsRoot: -2,
+  /** The learner has transactions. */
+  wantsReplacement: -3,
+} as const
+
+export function standingOf(isCounted: boolean, hasLostData: boolean): DiskStanding {
+  if (isCounted) return hasLostData ? 'emptied' : 'trusted'
+  return hasLostData ? 'awaiting' : 'untrusted'
+}
+
+/** The standing after an operator's approval, or after being outvoted. */
+export function withTrust(standing: DiskStanding, isCounted: boolean): DiskStanding {
+  return standingOf(isCounted, standing === 'emptied' || standing === 'awaiting')
+}
+
+export function mayVote({ standing }: DiskStatus): boolean {
+  return standing === 'trusted' || standing === 'emptied'
+}
+
+export function mayLead({ kind }: DiskStatus): boolean {
+  return kind !== 'incomplete'
+}
+
+export function mayServeReadOnly(disk: DiskStatus): boolean {
+  return disk.standing === 'trusted' && mayLead(disk)
+}
+
+/** Such a member must not help to start an empty history. */
+export function knowsOfLostData(disk: DiskStatus): boolean {
+  return withTrust(disk.standing, true) === 'emptied' || disk.kind === 'incomplete'
+}
+
+/** Whether the disk cannot tell what its member has accepted and acknowledged, although it has data. */
+export function isBorrowed(disk: DiskVerdict): boolean {
+  return disk.kind === 'incomplete' ? disk.claim === null : disk.kind !== 'whole'
+}
+
+/** What an incomplete disk once had, if it knows. */
+export function claimOf(disk: DiskStatus): DiskClaim | null {
+  return disk.kind === 'incomplete' ? disk.claim : null
+}
+
+export interface DiskPosition {
+  readonly lastZxid: number
+  readonly currentEpoch: number
+}
+
+/** An incomplete disk votes like a new one. */
+export function voteOf(disk: DiskStatus, held: DiskPosition): DiskPosition {
+  const vote = disk.kind === 'incomplete' ? { lastZxid: VotedZxid.incomplete, currentEpoch: 0 } : held
+  return mayVote(disk) ? vote : { ...vote, lastZxid: VotedZxid.abstains }
+}
+
+/** What the last election has shown about this member's disk. */
+export interface Admission {
+  /** False if the disk is new, and the winner may lack writes that the old one had. */
+  readonly supportsWinner: boolean
+  readonly hasHeardAllVoters: boolean
+}
+
+/** A learner's situation when it answers LEADERINFO. */
+export interface Greeting extends DiskPosition, Admission {
+  /** The learner had accepted the leader's epoch before. */
+  readonly isRepeated: boolean
+  /** False for Apache's leaders, which count every disk. The learner must then decide about a borrowed one. */
+  readonly comparesHistories: boolean
+  /** The leader might send an empty DIFF although its root differs. */
+  readonly mayKeepOtherRoot: boolean
+  readonly wantsReplacement: boolean
+}
+
+/** The fields of ACKEPOCH that depend on the disk. */
+export interface DiskPromise extends DiskPosition {
+  readonly isFromElsewhere: boolean
+  readonly claim: DiskClaim | undefined
+}
+
+export function promiseOf(disk: DiskStatus, greeting: Greeting): DiskPromise {
+  const { lastZxid, currentEpoch, supportsWinner, comparesHistories, hasHeardAllVoters } = greeting
+  const isIncomplete = disk.kind === 'incomplete'
+  const isCounted = mayVote(disk) && supportsWinner && (!isBorrowed(disk) || comparesHistories || hasHeardAllVoters)
+  const wantsRoot = disk.kind === 'whole' && lastZxid === 0 && greeting.mayKeepOtherRoot
+  const heldZxid = isIncomplete || greeting.wantsReplacement ? PromisedZxid.wantsReplacement : lastZxid
+  return {
+    lastZxid: !isCounted ? PromisedZxid.uncounted : wantsRoot ? PromisedZxid.wantsRoot : heldZxid,
+    // An incomplete disk lacks the history of its epoch, so it must not seem to be ahead of the leader.
+    currentEpoch: greeting.isRepeated ? EPOCH_ALREADY_ACKED : voteOf(disk, greeting).currentEpoch,
+    // Earlier releases recognise a new disk only by the zxid 0, and treat one from elsewhere alike.
+    isFromElsewhere: disk.kind !== 'whole' || (wantsRoot && currentEpoch === 0),
+    claim: claimOf(disk) ?? undefined,
+  }
+}
