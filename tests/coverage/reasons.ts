@@ -16,10 +16,15 @@ function safety(subject: string): string {
 
 const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string[]>>>> = {
   'core/src/election': {
+    'disk-status': [PEERS, SETTINGS],
     'disk-verdict': [PEERS, 'a standalone server with damage'],
     electorate: [INPUT],
     'fast-leader-election': [VIEWS, LATE, INPUT, SIZES],
     outsiders: ["an ensemble that reaches an outsider's epoch"],
+  },
+  'core/src/member': {
+    'member-lifecycle': [SETTINGS, LATE, 'violated invariants'],
+    'search-pause': [SETTINGS, IO],
   },
   'core/src/session': {
     'session-id': ['ids that wrap around or collide'],
@@ -68,7 +73,6 @@ const BY_FOLDER: Readonly<Record<string, Readonly<Record<string, readonly string
     'election/election-listener': [SETTINGS, IO, LATE],
     'election/election-service': [SETTINGS, INPUT, 'a member that changes its address'],
     'election/oracle': [VIEWS, 'the read with a timeout of real disks'],
-    'election/search-pause': [SETTINGS, IO],
     'feeding/follow-up': [IO, LATE, safety('a gap in the log; the schedules reach the decision in the core')],
     'feeding/limit-probe': [PEERS],
     'feeding/member-limits': [PEERS],

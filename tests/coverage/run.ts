@@ -1,7 +1,7 @@
 // Lists the branches of consensus, sessions and recovery that no seed reaches. V8 counts the blocks, and c8 maps them to the sources.
 
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, relative, sep } from 'node:path'
@@ -9,7 +9,14 @@ import { checkNumbers, parseOptions } from '../../packages/simulator/src/cli/com
 import { REASONS } from './reasons.ts'
 
 const require = createRequire(import.meta.url)
-const FOLDERS = ['core/src/zab', 'core/src/election', 'core/src/session', 'storage/src/directory', 'server/src/roles']
+const FOLDERS = [
+  'core/src/member',
+  'core/src/zab',
+  'core/src/election',
+  'core/src/session',
+  'storage/src/directory',
+  'server/src/roles',
+]
 const USAGE = `usage: sim:coverage [options]
 
 Lists the branches that no seed reaches in ${FOLDERS.join(', ')}.

@@ -43,18 +43,13 @@ export { WriteOutcomes } from './database/write-outcomes.ts'
 export { DiskPolicy } from './election/disk-policy.ts'
 export {
   type Admission,
-  type DiskPosition,
-  type DiskStanding,
-  type DiskStatus,
   knowsOfLostData,
   mayLead,
   mayServeReadOnly,
   mayVote,
   PromisedZxid,
   promiseOf,
-  standingOf,
-  voteOf,
-  withTrust,
+  remainingEpoch,
 } from './election/disk-status.ts'
 export {
   changedRecord,
@@ -81,6 +76,9 @@ export { nearestExistingPath } from './lib/nearest-path.ts'
 export { NodeSet } from './lib/node-set.ts'
 export type { StructureChange } from './lib/page-memory.ts'
 export { finishSteps, OTHERS_FIRST, type Steps } from './lib/steps.ts'
+export { EpochSkip } from './member/epoch-skip.ts'
+export type { Duty, ForeignData, MemberEffects, MemberFacts } from './member/member-effects.ts'
+export { MemberLifecycle } from './member/member-lifecycle.ts'
 export { ConfigError, INTEGER_MAX, INTEGER_MIN, parseWholeNumber } from './membership/config-error.ts'
 export { bracketedHost, expandIpv6, isAnyAddress, isIpv4, remoteAddressText } from './membership/ip-literal.ts'
 export {

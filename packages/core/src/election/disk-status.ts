@@ -1,6 +1,7 @@
 // What a member may do with its disk: how it votes, what it tells a leader, and whether it may lead. Zab assumes that a disk has all
 // transactions and epochs that its server has acknowledged. `DiskStatus` names each way in which that can be false.
 
+import { epochOf } from '@tskeeper/protocol/basics'
 import { type DiskClaim, EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import type { DiskVerdict } from './disk-verdict.ts'
 
@@ -81,6 +82,14 @@ export interface DiskPosition {
 export function voteOf(disk: DiskStatus, held: DiskPosition): DiskPosition {
   const vote = disk.kind === 'incomplete' ? { lastZxid: VotedZxid.incomplete, currentEpoch: 0 } : held
   return mayVote(disk) ? vote : { ...vote, lastZxid: VotedZxid.abstains }
+}
+
+/**
+ * Rule lost-logs-forget-epoch. The current epoch claims the whole history of its leader. A disk that goes on with less could win an
+ * election against disks that have more. Epoch 0 would let such disks start a new ensemble.
+ */
+export function remainingEpoch(lastZxid: number): number {
+  return Math.max(epochOf(lastZxid), 1)
 }
 
 /** What the last election has shown about this member's disk. */

@@ -712,7 +712,7 @@ export class FastLeaderElection {
     this.effects.decided(this.peerState, this.outcome, supporters)
   }
 
-  private stateUnder(leader: number): PeerState {
+  stateUnder(leader: number): PeerState {
     if (leader === this.serverId) return PeerState.leading
     return this.electorate.role === 'participant' ? PeerState.following : PeerState.observing
   }

@@ -156,7 +156,7 @@ export class Ensemble implements Shared {
         'an empty server must not win after a vote of one with data',
       )
       const { state, zxid, peerEpoch, electionEpoch } = member.election.machine.leaderMissedNotification
-      if (!member.isLooking || state !== PeerState.looking || electionEpoch === 0) continue
+      if (member.lifecycle.phase !== 'looking' || state !== PeerState.looking || electionEpoch === 0) continue
       const isBehind = peerEpoch === disk.currentEpoch ? zxid < disk.last.zxid : peerEpoch < disk.currentEpoch
       check(!isBehind, 'election', 'a voter must not support a candidate that is behind it')
     }

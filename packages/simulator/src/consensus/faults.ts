@@ -65,7 +65,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
   'stale-vote'({ ensemble, server, other }) {
     const { member: sender } = server
     const { member: receiver } = other
-    if (!sender?.isLooking) return null
+    if (sender?.lifecycle.phase !== 'looking') return null
     const vote = { ...sender.election.machine.leaderMissedNotification, isLeaderMissed: false }
     return () =>
       other.act((member) => {
@@ -108,7 +108,7 @@ export const FAULTS: Readonly<Record<FaultName, (strike: Strike) => Undo>> = {
       server.act((member) => {
         const { committed } = member.membership
         if (member.role === null || !committed.voters.has(id) || committed.weightOf(id) === 0) return
-        member.successorNamed(id)
+        member.lifecycle.successorNamed(id)
         member.end(`server ${id} is declared the winner`)
       })
     return null

@@ -1,6 +1,14 @@
 // Carries out the effects of `Learner`, as the server's `LearnerRole` does.
 
-import { type Admission, hasRefusedTruncation, type Joining, Learner, type LearnerEffects, promiseOf } from '@tskeeper/core'
+import {
+  type Admission,
+  hasRefusedTruncation,
+  type Joining,
+  Learner,
+  type LearnerEffects,
+  mayLead,
+  promiseOf,
+} from '@tskeeper/core'
 import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   EPOCH_ALREADY_ACKED,
@@ -52,7 +60,7 @@ export class Following implements LearnerEffects, WireHost {
     this.search = new MasterSearch({ config, runtime, logger, membership, leaderId, isObserver }, 'LEARNING', {
       found: (connection) => this.connected(connection),
       failed: (reason) => {
-        host.searchPause.joinFailed(leaderId)
+        host.lifecycle.joinFailed()
         host.end(reason)
       },
     })
@@ -71,7 +79,7 @@ export class Following implements LearnerEffects, WireHost {
         acceptedEpoch: disk.acceptedEpoch,
         currentEpoch: disk.currentEpoch,
         lastZxid: disk.last.zxid,
-        isFirstSnapshotNeeded: disk.loss !== null,
+        isFirstSnapshotNeeded: !mayLead(host.lifecycle.disk),
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
@@ -86,7 +94,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   start(): void {
-    this.liveness.awaitLeader(this.host.searchPause.joinLimitMs(this.joining.leaderId))
+    this.liveness.awaitLeader(this.host.lifecycle.pause.joinLimitMs(this.joining.leaderId))
     this.search.start()
   }
 
@@ -108,8 +116,7 @@ export class Following implements LearnerEffects, WireHost {
 
   private giveLeaderUp(): void {
     this.liveness.stop()
-    this.host.givenUpLeaderId = this.joining.leaderId
-    this.host.searchPause.leaderGivenUp(this.joining.leaderId)
+    this.host.lifecycle.leaderGivenUp()
     this.host.end('a quorum misses the leader')
   }
 
@@ -123,7 +130,7 @@ export class Following implements LearnerEffects, WireHost {
       this.liveness.signed(sign.isFailoverAllowed, sign.isUnheard)
       if (sign.isUnheard) this.sendPingReply(zxid)
     } else if (successorId !== undefined) {
-      this.host.successorNamed(successorId)
+      this.host.lifecycle.successorNamed(successorId)
       this.host.end('the leader hands over')
     } else {
       this.leadersHistory = history ?? this.leadersHistory
@@ -134,7 +141,7 @@ export class Following implements LearnerEffects, WireHost {
 
   closed(wire: Wire): void {
     if (wire.greeting === null && this.search.retry()) return this.heartbeats.stop()
-    if (!this.hasJoined) this.host.searchPause.joinFailed(this.joining.leaderId)
+    if (!this.hasJoined) this.host.lifecycle.joinFailed()
     this.learner.linkClosed()
   }
 
@@ -176,12 +183,12 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    const { disk, replica, joinState, refusedTruncation } = this.host
+    const { disk, replica, lifecycle, refusedTruncation } = this.host
     const mark = this.wire?.greeting?.enclosure.lastMark
     const own = mark === undefined ? 'unknown' : replica.transactionAt(mark.zxid)
     const agreement = typeof own !== 'number' ? 'unknown' : own === mark?.fingerprint ? 'same' : 'other'
-    if (agreement === 'other') joinState.foreignData({ kind: 'contradicted' })
-    const promise = promiseOf(joinState.disk, {
+    if (agreement === 'other') lifecycle.foreignData({ kind: 'contradicted' })
+    const promise = promiseOf(lifecycle.disk, {
       ...this.admission,
       lastZxid,
       currentEpoch: this.joining.currentEpoch,
@@ -221,7 +228,11 @@ export class Following implements LearnerEffects, WireHost {
   truncateLog(zxid: number, fingerprint: number | null): void {
     const { host } = this
     const own = fingerprint === null ? 'unknown' : host.replica.transactionAt(zxid)
-    if (own !== 'unknown' && own !== fingerprint) return host.end('the leader has another transaction', 'set aside')
+    if (own !== 'unknown' && own !== fingerprint) {
+      const reason = 'the leader has another transaction'
+      host.lifecycle.foreignData({ kind: 'replaced', reason })
+      return host.end(reason)
+    }
     this.afterDisk(() => {
       // A server also refuses if it cannot tell where its snapshots end, as with compressed ones.
       if (host.shared.random.isLikely(host.shared.settings.snapshotShare) || !host.replica.truncate(zxid)) {
@@ -253,7 +264,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   reportOutsider(leaderEpoch: number): void {
-    this.host.joinState.foreignData({ kind: 'outside', leaderEpoch })
+    this.host.lifecycle.foreignData({ kind: 'outside', leaderEpoch })
   }
 
   beginSync(): readonly number[] {
@@ -305,7 +316,7 @@ export class Following implements LearnerEffects, WireHost {
   serve(): void {
     this.hasJoined = true
     this.liveness.stop()
-    this.host.synchronised(this.learner.leaderEpoch)
+    this.host.lifecycle.synchronised(this.learner.leaderEpoch, false)
     this.host.note('serves')
   }
 

@@ -115,10 +115,4 @@ export class Disk {
     this.log.length -= count
     this.loss = { lastZxid: this.last.zxid, missingZxid: zxid, isExact: claim.isExact, cause: 'the log has lost its end', claim }
   }
-
-  /** Rule lost-logs-forget-epoch. */
-  acceptLoss(): void {
-    this.replace(this.last)
-    this.currentEpoch = Math.min(this.currentEpoch, Math.max(epochOf(this.last.zxid), 1))
-  }
 }

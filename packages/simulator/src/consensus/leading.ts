@@ -47,11 +47,11 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     this.leader = new Leader<Wire>(
       {
         sid: id,
-        acceptedEpoch: disk.acceptedEpoch,
+        acceptedEpoch: host.lifecycle.skip.epochToExceed,
         currentEpoch: disk.currentEpoch,
         lastZxid: replica.lastZxid,
         hasTransactions: disk.last !== EMPTY,
-        disk: host.joinState.disk,
+        disk: host.lifecycle.disk,
         committed: membership.committed,
         lastSeen: membership.lastSeen,
         isReconfigEnabled: config.reconfigEnabled,
@@ -68,7 +68,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       if (this.leader.phase === 'promises' && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    this.disloyalVoters = new DisloyalVoters(runtime.clock, host.searchPause.joinLimitMs(id) || config.quorum.epochWaitMs)
+    this.disloyalVoters = new DisloyalVoters(runtime.clock, host.lifecycle.pause.joinLimitMs(id) || config.quorum.epochWaitMs)
     this.signs = this.makeSigns()
     this.handover = this.makeHandover()
   }
@@ -115,7 +115,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       awaitDrain: () => {},
       nameSuccessor: (successorId, wires) => {
         for (const wire of wires) wire.send(QuorumPacketType.ping, 0, EMPTY.bytes, { successorId })
-        this.host.successorNamed(successorId)
+        this.host.lifecycle.successorNamed(successorId)
       },
       resign: (reason) => this.resign(reason),
       ...this.timerFor(() => this.handover.timedOut()),
@@ -243,7 +243,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   outvoted(sids: readonly number[]): void {
-    this.host.joinState.foreignData({ kind: 'outvoted', sids })
+    this.host.lifecycle.foreignData({ kind: 'outvoted', sids })
   }
 
   sendNewLeader(wire: Wire, zxid: number, config: QuorumVerifier): void {
@@ -282,7 +282,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     disk.historyId ||= this.learnersHistoryId || 1 + shared.random.next32()
     shared.ledger.historyIds.add(disk.historyId)
     this.acceptsWrites = true
-    this.host.synchronised(this.leader.epoch)
+    this.host.lifecycle.synchronised(this.leader.epoch, false)
     this.signs.start()
     this.host.note('establishes')
   }
@@ -334,7 +334,8 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     wire.close(false)
   }
 
-  resign(reason: string): void {
+  resign(reason: string, promisedEpoch = 0): void {
+    this.host.lifecycle.skip.heardPromise(promisedEpoch)
     this.acceptsWrites = false
     this.host.end(reason)
   }

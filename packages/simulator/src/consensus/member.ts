@@ -1,24 +1,23 @@
-// One process of a server. It connects the server's own parts as `QuorumPeer` and `PeerParts` do, but without clients, trees or files.
+// One process of a server. It carries out the effects of `MemberLifecycle`, as `QuorumPeer` does, but without clients, trees or files.
 
 import {
-  type CurrentVote,
-  type DiskLoss,
   type DiskVerdict,
   type ElectionConfiguration,
+  type ForeignData,
   type Joining,
+  type MemberEffects,
+  type MemberFacts,
+  MemberLifecycle,
   type Membership,
   makeQuorumVerifier,
   mayVote,
   type QuorumVerifier,
-  type ReconfigOutcome,
   Replacements,
-  standingOf,
-  voteOf,
 } from '@tskeeper/core'
 import type { Logger, TimerHandle } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import { ElectionService, EnsembleMembership, JoinState, LeadingPort, SearchPause } from '@tskeeper/server/internals'
+import { ElectionService, EnsembleMembership, electionSettingsOf, JoinState, LeadingPort } from '@tskeeper/server/internals'
 import { Following } from './following.ts'
 import { contains, type Disk, type Transaction } from './history.ts'
 import { Leading } from './leading.ts'
@@ -40,7 +39,7 @@ export interface Home {
   note(event: EventName): void
 }
 
-export class Member implements RoleHost {
+export class Member implements RoleHost, MemberFacts, MemberEffects {
   readonly id: number
   readonly shared: Shared
   readonly config: ServerConfig
@@ -52,20 +51,15 @@ export class Member implements RoleHost {
   readonly election: ElectionService
   readonly replacements: Replacements = new Replacements((id) => this.shared.replacementIn(this.replica.tree, id))
   readonly joinState: JoinState
-  readonly searchPause: SearchPause
+  readonly lifecycle: MemberLifecycle
+  readonly restore: MemberFacts['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
+  readonly pauseMs = 0
   readonly port: LeadingPort
   refusedTruncation: Joining | null = null
-  givenUpLeaderId: number | null = null
   shownTree: Transaction | null = null
   role: Leading | Following | null = null
   isServing = false
-  isLooking = false
   private readonly home: Home
-  private readonly formerLeaderIds = new Set<number>()
-  private leaderId: number | null = null
-  private isObserving = false
-  private skipsElection = false
-  private isElectionRestartDue = false
   private isSyncing = false
   private pause: TimerHandle | null = null
 
@@ -78,33 +72,29 @@ export class Member implements RoleHost {
     this.runtime = runtime
     this.logger = logger
     this.disk = disk
-    if (disk.loss !== null && disk.isApproved) disk.acceptLoss()
     this.replica = new Replica(disk, shared.settings.windowEntries, shared.ledger)
-    this.searchPause = new SearchPause(this.config, runtime.random)
+    const found = { hasDatabase: true, awaitsLeader: disk.isEmptied, hasReplayed: false }
+    this.lifecycle = new MemberLifecycle({ serverId: id, config: this.config, random: runtime.random, found }, this, this)
     this.membership = this.makeMembership()
-    const standAgain = (): void => this.election.standForElection(this.votedZxid, this.votedEpoch)
     this.port = new LeadingPort({
       runtime,
       logger,
       serverId: id,
       listensOnAllAddresses: false,
       configuration: () => this.membership.committed,
-      onFree: standAgain,
+      onFree: () => this.lifecycle.standForElection(),
     })
-    const joinParts = {
+    this.joinState = new JoinState({
       timers: runtime.timers,
       logger,
       dataDir: this.config.dataDir,
       permission: { path: 'initialize', isGranted: () => disk.isApproved },
       port: this.port,
       election: () => this.election,
-      disk: this,
-      onLossAccepted: () => this.acceptLoss(),
-      onTrusted: standAgain,
-    }
-    this.joinState = new JoinState(joinParts, standingOf(true, disk.isEmptied))
+      member: this.lifecycle,
+    })
     this.election = this.makeElection()
-    this.lookAfter(0)
+    this.lifecycle.start()
   }
 
   /** A disk from elsewhere cannot tell what this server has acknowledged. */
@@ -115,12 +105,8 @@ export class Member implements RoleHost {
     return { kind: 'incomplete', ...loss, claim: isOwn ? loss.claim : null }
   }
 
-  get loss(): DiskLoss | null {
-    return this.disk.loss
-  }
-
   get isOutvoted(): boolean {
-    return !mayVote(this.joinState.disk)
+    return !mayVote(this.lifecycle.disk)
   }
 
   get isFavouredByOracle(): boolean {
@@ -131,15 +117,19 @@ export class Member implements RoleHost {
     return this.role instanceof Leading ? this.role : null
   }
 
-  private get votedZxid(): number {
-    return voteOf(this.joinState.disk, { lastZxid: this.replica.lastZxid, currentEpoch: this.disk.currentEpoch }).lastZxid
+  get epochs(): MemberFacts['epochs'] {
+    return { accepted: this.disk.acceptedEpoch, current: this.disk.currentEpoch }
   }
 
-  private get votedEpoch(): number {
-    return voteOf(this.joinState.disk, { lastZxid: this.replica.lastZxid, currentEpoch: this.disk.currentEpoch }).currentEpoch
+  get isApproved(): boolean {
+    return this.disk.isApproved
   }
 
-  private get configuration(): ElectionConfiguration {
+  get isElectorOnly(): boolean {
+    return this.port.problem !== null
+  }
+
+  get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
     return { role, committed, lastSeen }
   }
@@ -152,8 +142,8 @@ export class Member implements RoleHost {
       replica: { database: { setConfig: () => {} } },
       changeTree: () => {},
       clock: this.runtime.clock,
-      currentLeader: () => this.leaderId,
-      onChanged: (outcome) => this.configurationChanged(outcome),
+      currentLeader: () => this.lifecycle.leaderId,
+      onChanged: (outcome) => this.lifecycle.configurationChanged(outcome),
       onProposed: () => this.election.configure(this.configuration),
       files: {
         proposed: (config) => {
@@ -174,31 +164,21 @@ export class Member implements RoleHost {
   }
 
   private makeElection(): ElectionService {
-    const { quorum, tickTimeMs, syncLimit } = this.config
-    const { timers } = this.runtime
+    const { tickTimeMs } = this.config
     const oracle = { isAllowed: () => this.isFavouredByOracle, intervalMs: tickTimeMs / 2, patienceMs: () => 2 * tickTimeMs }
     const settings = {
-      connectTimeoutMs: quorum.electionConnectTimeoutMs,
-      handshakeTimeoutMs: tickTimeMs * syncLimit,
-      minIntervalMs: quorum.notificationIntervalMinMs,
-      maxIntervalMs: quorum.notificationIntervalMaxMs,
+      ...electionSettingsOf(this.config),
       bindAttemptsMax: 0,
-      keepAlive: false,
-      listensOnAllAddresses: false,
-      isMultiAddressEnabled: false,
-      reachabilityTimeoutMs: quorum.reachabilityCheckTimeoutMs,
       authentication: null,
       oracle: this.shared.settings.features.has('oracle') ? oracle : null,
       formerAddresses: [{ host: addressOf(this.id), port: ELECTION_PORT }],
       replacements: this.replacements,
-      quorumProofMs: 2 * tickTimeMs * (syncLimit + 1),
     }
-    const recovered = { lastZxid: this.votedZxid, currentEpoch: this.votedEpoch }
-    return new ElectionService(this.id, this.configuration, recovered, settings, this.runtime, this.logger, {
+    return new ElectionService(this.id, this.configuration, this.lifecycle.vote, settings, this.runtime, this.logger, {
       decided: (state, vote, supporters) => {
         const isQuorum = this.shared.ledger.isQuorum(this.membership.committed, supporters)
         check(settings.oracle !== null || isQuorum, 'election', 'the supporters must be a quorum')
-        timers.soon(() => this.begin(state, vote))
+        this.beginSoon(state, vote.leader)
         this.note(state === PeerState.leading ? 'wins' : 'follows')
       },
       voterLooking: (id) => this.leading?.voterLooks(id),
@@ -236,44 +216,56 @@ export class Member implements RoleHost {
     })
   }
 
-  private lookAfter(delayMs: number): void {
-    this.pause?.cancel()
-    this.pause = this.runtime.timers.after(delayMs, () => this.look())
+  listen(): void {
+    this.lookAfter(0)
   }
 
-  private look(): void {
-    this.isLooking = true
-    this.election.lookForLeader(this.votedZxid, this.votedEpoch, this.joinState.electionPart)
-    if (this.givenUpLeaderId !== null) this.election.machine.unreachable(this.givenUpLeaderId)
-    this.givenUpLeaderId = null
+  lookAfter(delayMs: number): void {
+    this.pause?.cancel()
+    this.pause = this.runtime.timers.after(delayMs, () => this.lifecycle.look())
+  }
+
+  looking(): void {
     this.joinState.watch()
     this.note('looks')
   }
 
-  private acceptLoss(): void {
-    if (!this.isLooking || this.election.machine.state !== PeerState.looking) return
-    this.disk.acceptLoss()
-    this.election.restart(this.configuration)
-    this.lookAfter(0)
+  storeCurrentEpoch(epoch: number): void {
+    this.afterDisk(() => {
+      this.disk.currentEpoch = epoch
+      this.lifecycle.epochStored()
+    })
   }
 
-  private begin(state: PeerState, { leader }: CurrentVote): void {
-    check(this.role === null, 'roles', 'a server must have only one role at a time')
-    check(state !== PeerState.leading || this.loss === null, 'roles', 'an incomplete disk must not lead')
-    this.isLooking = false
-    this.pause?.cancel()
+  acceptLoss(): void {
+    this.disk.replace(this.disk.last)
+  }
+
+  quarantine(): void {
+    this.disk.setAside()
+    this.reload()
+  }
+
+  reload(): void {
+    this.replica.reload()
+    this.afterDisk(() => this.lifecycle.reloaded())
+  }
+
+  /** The observers of a schedule have logs. */
+  setUnlogged(): void {}
+
+  beginSoon(state: PeerState, leaderId: number): void {
+    this.runtime.timers.soon(() => this.lifecycle.begin(state, leaderId))
+  }
+
+  startRole(state: PeerState, leaderId: number): void {
     this.joinState.unwatch()
-    this.leaderId = leader
-    this.formerLeaderIds.add(leader)
-    this.skipsElection = false
-    this.isObserving = state === PeerState.observing
-    this.role = state === PeerState.leading ? new Leading(this) : new Following(this, leader, this.isObserving)
-    this.searchPause.roleBegun()
+    this.role = state === PeerState.leading ? new Leading(this) : new Following(this, leaderId, state === PeerState.observing)
     this.role.start()
   }
 
-  synchronised(epoch: number): void {
-    const { disk, election, formerLeaderIds } = this
+  serve(): void {
+    const { disk } = this
     this.shared.ledger.shown(this.replica.tree)
     this.shared.ledger.doubtful.delete(this.id)
     this.isServing = true
@@ -281,21 +273,25 @@ export class Member implements RoleHost {
     disk.isEmptied = false
     disk.ownerId = this.id
     if (this.shared.settings.features.has('purge')) this.replica.purge(this.shared.random.pick([0, 1, 5]))
-    this.joinState.synchronised()
-    this.searchPause.served()
-    election.synchronised(epoch)
-    if (this.leading !== null) election.announceLeadership(formerLeaderIds)
-    for (const id of formerLeaderIds) if (id !== this.leaderId) formerLeaderIds.delete(id)
   }
 
-  successorNamed(leader: number): void {
-    const { machine } = this.election
-    this.leaderId = leader
-    this.skipsElection = true
-    machine.designate({ leader, zxid: this.votedZxid, round: machine.currentVote.round, peerEpoch: this.disk.currentEpoch })
+  restartElectionSoon(): void {
+    this.runtime.timers.soon(() => this.lifecycle.restartElection())
   }
 
-  end(reason: string, repair?: 'set aside'): void {
+  reportConflict(data: ForeignData): void {
+    this.joinState.reportConflict(data)
+  }
+
+  report(text: string): void {
+    this.logger.warn(text)
+  }
+
+  violated(invariant: string): void {
+    check(false, 'roles', invariant)
+  }
+
+  end(reason: string): void {
     const { role, disk, replica } = this
     this.runtime.timers.soon(() => {
       if (role === null || this.role !== role) return
@@ -306,62 +302,24 @@ export class Member implements RoleHost {
       this.isSyncing = false
       role.stop()
       this.election.beginLooking(role.heartbeats.lastDelayMs())
-      if (repair === 'set aside') {
-        disk.setAside()
-        this.joinState.standing = 'emptied'
-      }
-      if (repair === 'set aside' || (role instanceof Following && role.isUnstored)) replica.reload()
-      if (disk.unsyncedCount > 0) this.afterDisk(() => this.goOn())
-      else this.goOn()
+      if (role instanceof Following && role.isUnstored) replica.reload()
+      if (disk.unsyncedCount > 0) this.afterDisk(() => this.settled())
+      else this.settled()
     })
   }
 
-  private goOn(): void {
-    const { disk, replica, leaderId, joinState, searchPause } = this
+  private settled(): void {
+    const { disk, replica } = this
     disk.unsyncedCount = 0
     check(contains(disk.last, replica.tree), 'I10', 'the tree must be a prefix of the history on disk')
     replica.window.truncate(disk.last.zxid)
     replica.window.commit(Number.POSITIVE_INFINITY, replica.tree.zxid)
-    this.restartElection()
-    const { machine } = this.election
-    if (this.skipsElection && !machine.isOutcomeOvertaken && disk.loss === null) {
-      const vote = machine.currentVote
-      const learning = this.membership.role === 'observer' ? PeerState.observing : PeerState.following
-      const state = vote.leader === this.id ? PeerState.leading : learning
-      machine.assume(state)
-      return this.runtime.timers.soon(() => this.begin(state, vote))
-    }
-    const wasFollowing = leaderId !== null && leaderId !== this.id && !this.isObserving
-    if (wasFollowing && joinState.pauseMs === 0 && searchPause.hasFailed(leaderId)) machine.passOver(leaderId)
-    this.lookAfter(Math.max(searchPause.after(this.isObserving), joinState.pauseMs))
+    this.lifecycle.roleEnded()
   }
 
   private adoptConfiguration(membership: Membership): boolean {
     if (!this.config.reconfigEnabled || !this.membership.adopt(makeQuorumVerifier(membership))) return false
-    this.election.restart(this.configuration)
-    if (this.isLooking) this.lookAfter(0)
+    this.lifecycle.configurationAdopted()
     return true
-  }
-
-  private configurationChanged({ vote, skipsElection, restartsElection }: ReconfigOutcome): void {
-    this.election.configure(this.configuration)
-    if (vote !== null) {
-      this.leaderId = vote.leader
-      this.election.machine.designate({
-        leader: vote.leader,
-        zxid: vote.zxid,
-        round: vote.electionEpoch,
-        peerEpoch: vote.peerEpoch,
-      })
-    }
-    this.skipsElection = skipsElection ?? this.skipsElection
-    if (!restartsElection) return
-    this.isElectionRestartDue = true
-    this.runtime.timers.soon(() => this.restartElection())
-  }
-
-  private restartElection(): void {
-    if (this.isElectionRestartDue) this.election.restart(this.configuration)
-    this.isElectionRestartDue = false
   }
 }

@@ -1,9 +1,9 @@
 // What the members of a schedule share, and what a role needs of its member.
 
-import type { Joining, Replacement, Replacements } from '@tskeeper/core'
+import type { Joining, MemberLifecycle, Replacement, Replacements } from '@tskeeper/core'
 import type { Logger, SeededRandom } from '@tskeeper/protocol/basics'
 import type { Runtime, ServerConfig } from '@tskeeper/server'
-import type { ElectionService, EnsembleMembership, JoinState, LeadingPort, SearchPause } from '@tskeeper/server/internals'
+import type { ElectionService, EnsembleMembership, LeadingPort } from '@tskeeper/server/internals'
 import type { Disk, Transaction, Transactions } from './history.ts'
 import type { Ledger } from './ledger.ts'
 import type { Replica } from './replica.ts'
@@ -52,21 +52,17 @@ export interface RoleHost {
   readonly membership: EnsembleMembership
   readonly election: ElectionService
   readonly replacements: Replacements
-  readonly joinState: JoinState
-  readonly searchPause: SearchPause
+  readonly lifecycle: MemberLifecycle
   readonly port: LeadingPort
   readonly isFavouredByOracle: boolean
   /** The tree when the member last served. Clients can have stayed only if it is unchanged. */
   readonly shownTree: Transaction | null
   refusedTruncation: Joining | null
-  givenUpLeaderId: number | null
   /** Does not return if a fault kills the process. */
   note(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */
   afterDisk(action: () => void): void
   syncLog(): void
-  synchronised(epoch: number): void
-  successorNamed(id: number): void
   /** Ends the role in a later turn. */
-  end(reason: string, repair?: 'set aside'): void
+  end(reason: string): void
 }

@@ -31,6 +31,10 @@ export class Replica implements OwnLineageView {
     return Math.max(this.disk.last.zxid, this.epochZxid)
   }
 
+  get lastTransactionZxid(): number {
+    return this.disk.last.zxid
+  }
+
   /** The end of the log that the tree lacks. */
   get unapplied(): Transaction[] {
     return this.disk.log.filter(({ zxid }) => zxid > this.tree.zxid)

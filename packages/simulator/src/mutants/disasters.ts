@@ -1,13 +1,8 @@
 // Bugs that show when a backup is restored after the loss of an ensemble.
 
-import { Database, epochToSkip, Leader, restoreMarkOf } from '@tskeeper/core'
-import { EpochSkip, Handshake, type Replica } from '@tskeeper/server/internals'
+import { Database, EpochSkip, epochToSkip, Leader, type MemberFacts } from '@tskeeper/core'
+import { Handshake } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
-
-interface SkipFields {
-  readonly replica: Replica
-  readonly epochs: { readonly accepted: number }
-}
 
 export const DISASTERS: readonly Mutant[] = [
   mutant(
@@ -23,8 +18,8 @@ export const DISASTERS: readonly Mutant[] = [
     EpochSkip,
     'epochToExceed',
     () =>
-      function (this: SkipFields): number {
-        return epochToSkip(restoreMarkOf(this.replica.database), this.epochs.accepted) ?? this.epochs.accepted
+      function (this: { readonly facts: MemberFacts }): number {
+        return epochToSkip(this.facts.restore, this.facts.epochs.accepted) ?? this.facts.epochs.accepted
       },
   ),
   mutant(

@@ -1,35 +1,17 @@
-// Tracks why a member cannot join its ensemble, and tells the operator what to do. The causes are data of another lineage, a new or
+// Tells the operator why a member cannot join its ensemble, and polls for an approval. The causes are data of another lineage, a new or
 // incomplete disk in an established ensemble, or a port that cannot be bound.
 
-import {
-  type DiskLoss,
-  type DiskStanding,
-  type DiskStatus,
-  type ElectionPart,
-  mayLead,
-  mayServeReadOnly,
-  mayVote,
-  serverNames,
-  withTrust,
-} from '@tskeeper/core'
+import { type DiskLoss, type ForeignData, type MemberLifecycle, mayLead, mayVote, serverNames } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import type { Timers } from '../../runtime/runtime.ts'
-import type { DiskKeeper } from '../../serving/disk-keeper.ts'
 import type { ElectionService } from './election/election-service.ts'
 import type { LeadingPort } from './leader/leading-port.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
-import type { ForeignData, Role } from './role-parts.ts'
+import type { Role } from './role-parts.ts'
 
 /** How often a waiting server checks whether the situation has changed, for example because of an operator's permission. */
 const CHECK_INTERVAL_MS = 1000
-/** The backoff of a server that the ensemble has refused. It grows long, because only an operator can fix the cause. */
-const FIRST_OUTSIDE_PAUSE_MS = 500
-const LONGEST_OUTSIDE_PAUSE_MS = 30_000
-
-/** The backoff between elections while two lineages conflict and neither has a quorum. */
-const FIRST_CONTRADICTED_PAUSE_MS = 25
-const LONGEST_CONTRADICTED_PAUSE_MS = 2000
 const CONTRADICTION =
   'The history of this server contradicts that of the elected server. If a quorum follows the elected server, this server sets its data aside and gets a copy from the leader. ' +
   'If the members are evenly divided, no server serves clients until an operator decides: stop the server with the wrong data, move its version-2 directory away and start it'
@@ -41,84 +23,45 @@ export interface JoinStateParts {
   readonly permission: Pick<NewDiskPermission, 'isGranted' | 'path'>
   readonly port: LeadingPort
   readonly election: () => ElectionService
-  readonly disk: Pick<DiskKeeper, 'loss' | 'verdict'>
-  readonly onLossAccepted: () => void
-  /** Called when an operator has allowed this server's data to count towards a quorum. */
-  readonly onTrusted: () => void
+  readonly member: MemberLifecycle
 }
 
 export class JoinState {
-  standing: DiskStanding
   private readonly parts: JoinStateParts
-  /** The epoch of the quorum that has refused this server, or null. */
-  private outsideOf: number | null = null
-  private outsidePauseMs = 0
-  private contradictedPauseMs = 0
   /** The last warning about a new disk. An operator may give up the servers that it names, so each change is logged. */
   private toldWaiting = ''
   private isWatching = false
 
-  constructor(parts: JoinStateParts, standing: DiskStanding) {
+  constructor(parts: JoinStateParts) {
     this.parts = parts
-    this.standing = standing
   }
 
-  get disk(): DiskStatus {
-    return { ...this.parts.disk.verdict, standing: this.standing }
-  }
-
-  get electionPart(): ElectionPart {
-    const { port, permission } = this.parts
-    return { isElectorOnly: port.problem !== null, disk: this.disk, isApproved: mayLead(this.disk) && permission.isGranted() }
-  }
-
-  get hasData(): boolean {
-    return mayServeReadOnly(this.disk)
-  }
-
-  /** The delay before the next election. */
-  get pauseMs(): number {
-    return this.outsideOf === null ? this.contradictedPauseMs : this.outsidePauseMs
-  }
-
-  /** Records that this server's data conflicts with the ensemble's, and logs advice for the operator. */
-  foreignData(data: ForeignData): void {
+  reportConflict(data: ForeignData): void {
     const { logger, dataDir } = this.parts
     if (data.kind === 'outside') {
-      this.outsidePauseMs = Math.min(Math.max(this.outsidePauseMs * 2, FIRST_OUTSIDE_PAUSE_MS), LONGEST_OUTSIDE_PAUSE_MS)
-      this.outsideOf = data.leaderEpoch
       logger.warn(
         `This server stays outside the ensemble: its data are of another history than that of the quorum in epoch ${data.leaderEpoch}. Nothing was changed. ` +
           `To join with a copy of the ensemble's data, stop this server, move ${dataDir}/version-2 away and start it. If this server has the correct data, restore the ensemble from it instead`,
       )
     } else if (data.kind === 'contradicted') {
-      this.contradictedPauseMs = Math.min(
-        Math.max(this.contradictedPauseMs * 2, FIRST_CONTRADICTED_PAUSE_MS),
-        LONGEST_CONTRADICTED_PAUSE_MS,
-      )
-      if (this.contradictedPauseMs === FIRST_CONTRADICTED_PAUSE_MS) logger.warn(CONTRADICTION)
+      logger.warn(CONTRADICTION)
     } else if (data.kind === 'outvoted') {
-      this.standing = withTrust(this.standing, false)
       logger.warn(
         `The data of this server contradict the ensemble's data on ${serverNames(data.sids)}. This server will not lead, and sets its data aside when it gets a copy from the leader`,
       )
     }
   }
 
-  /** Resets the state. Call when this server begins to serve. */
+  /** Call when this server begins to serve. */
   synchronised(): void {
-    this.standing = 'trusted'
-    this.outsideOf = null
-    this.outsidePauseMs = 0
-    this.contradictedPauseMs = 0
     this.toldWaiting = ''
   }
 
   /** Starts polling for an operator's permission, and logging what the server waits for. Call when an election begins. */
   watch(): void {
-    const { disk, permission } = this.parts
+    const { member, permission } = this.parts
     // Only a search can accept a loss, and each may end before the interval with a winner that cannot lead without this disk.
-    this.checkAfter(disk.loss !== null && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
+    this.checkAfter(!mayLead(member.disk) && permission.isGranted() ? 0 : CHECK_INTERVAL_MS)
   }
 
   private checkAfter(delayMs: number): void {
@@ -134,17 +77,12 @@ export class JoinState {
   private check(): void {
     if (!this.isWatching) return
     this.isWatching = false
-    const { permission, disk } = this.parts
-    const election = this.parts.election()
-    if (disk.loss !== null) {
-      if (permission.isGranted()) this.parts.onLossAccepted()
-      else this.tellWaiting(this.lossText(disk.loss))
-    } else if (!mayVote(this.disk) && permission.isGranted()) {
-      this.standing = withTrust(this.standing, true)
-      this.parts.onTrusted()
-    } else if (election.machine.awaitedVoters !== null) {
-      if (permission.isGranted()) election.approveNewDisk()
-      else this.tellWaiting(this.newDiskText(election.machine.awaitedVoters))
+    const { member, election } = this.parts
+    if (!member.takeApproval()) {
+      const { disk } = member
+      const { awaitedVoters } = election().machine
+      if (disk.kind === 'incomplete') this.tellWaiting(this.lossText(disk))
+      else if (awaitedVoters !== null) this.tellWaiting(this.newDiskText(awaitedVoters))
     }
     this.checkAfter(CHECK_INTERVAL_MS)
   }
@@ -156,15 +94,16 @@ export class JoinState {
 
   /** Explains to operators what this server waits for. Returns null if it serves or the reason is unknown. */
   waitingFor(role: Role | null): string | null {
-    if (this.outsideOf !== null) {
+    const { disk, pause } = this.parts.member
+    if (pause.outsideOf !== null) {
       return (
-        `an operator: its data are of another history than those of the quorum that serves in epoch ${this.outsideOf}. ` +
+        `an operator: its data are of another history than those of the quorum that serves in epoch ${pause.outsideOf}. ` +
         'To let it join with a copy of the data of the ensemble, stop it, move its version-2 directory away and start it'
       )
     }
     if (role !== null) return role.obstacle
-    if (this.parts.disk.loss !== null) return this.lossText(this.parts.disk.loss)
-    if (!mayVote(this.disk)) {
+    if (disk.kind === 'incomplete') return this.lossText(disk)
+    if (!mayVote(disk)) {
       return (
         "the other members to elect a leader: this server's data is incomplete or does not belong to the ensemble. " +
         'If the others are no quorum and have the right data, stop it, move its version-2 directory away and start it. ' +

@@ -1,5 +1,4 @@
-import { assert } from '@tskeeper/core'
-import { epochOf } from '@tskeeper/protocol/basics'
+import { assert, remainingEpoch } from '@tskeeper/core'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import {
   ACCEPTED_EPOCH_FILE,
@@ -26,7 +25,9 @@ export class KeptEpochs {
     this.record = record
     if (hasServedAlone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
     this.load(lastZxid)
-    if (record.current?.isUnlogged === true) this.forgetObserved(lastZxid)
+    if (record.current?.isUnlogged !== true) return
+    if (remainingEpoch(lastZxid) < this.current) this.adopt(remainingEpoch(lastZxid))
+    record.setUnlogged(false)
   }
 
   private load(lastZxid: number): void {
@@ -42,21 +43,6 @@ export class KeptEpochs {
    */
   forgetHistory(): void {
     this.load(0)
-  }
-
-  /**
-   * Rule lost-logs-forget-epoch. The current epoch claims the whole history of its leader, and could win an election against disks
-   * that have more than this one, which ends at `lastZxid`. Epoch 0 would let such disks start a new ensemble.
-   */
-  fallBackTo(lastZxid: number): void {
-    const epoch = Math.max(epochOf(lastZxid), 1)
-    if (epoch < this.current) this.adopt(epoch)
-  }
-
-  /** Call when an observer without a log continues from its disk. */
-  forgetObserved(lastZxid: number): void {
-    this.fallBackTo(lastZxid)
-    this.record.setUnlogged(false)
   }
 
   accept(epoch: number): void {

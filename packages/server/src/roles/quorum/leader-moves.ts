@@ -10,23 +10,24 @@ const PATIENCE_MS = 15_000
 export interface MovingMember {
   /** The current role if it serves clients, or else null. */
   readonly servingRole: Role | null
-  readonly leaderId: number | null
+  readonly member: { readonly leaderId: number | null }
 }
 
 export class LeaderMoves {
-  private readonly member: MovingMember
+  private readonly host: MovingMember
   private readonly timers: Timers
   /** Settles the request in progress, with the next leader's id or with an error. */
   private settle: ((outcome: number | LeaderMoveError) => void) | null = null
 
-  constructor(member: MovingMember, timers: Timers) {
-    this.member = member
+  constructor(host: MovingMember, timers: Timers) {
+    this.host = host
     this.timers = timers
   }
 
   /** See `MoveLeader`. */
   move(targetId: number | null): Promise<LeaderMove> {
-    const { servingRole, leaderId: previousLeaderId } = this.member
+    const { servingRole, member } = this.host
+    const previousLeaderId = member.leaderId
     return new Promise((resolve, reject) => {
       if (this.settle !== null) throw new LeaderMoveError(409, 'another change of leader is in progress')
       if (servingRole === null || previousLeaderId === null)

@@ -1,17 +1,18 @@
-// Creates and wires the components of an ensemble member. `quorum-peer.ts` decides when each of them acts.
+// Creates and wires the components of an ensemble member. `MemberLifecycle` decides when each of them acts.
 
 import {
-  type CurrentVote,
   type Database,
+  type DiskVerdict,
   type ElectionConfiguration,
+  type MemberEffects,
+  type MemberFacts,
+  MemberLifecycle,
   type Membership,
   makeQuorumVerifier,
   type ReconfigOutcome,
   Replacements,
-  standingOf,
-  voteOf,
+  restoreMarkOf,
 } from '@tskeeper/core'
-import type { PeerState } from '@tskeeper/protocol/server'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { MembershipStore } from '../../config/membership-store.ts'
@@ -24,22 +25,21 @@ import type { ServerParts } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { Archive } from './archive.ts'
 import { ClientSide } from './client-side.ts'
-import { type ElectionOracle, ElectionService, electionAddressesOf } from './election/election-service.ts'
+import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
-import { EpochSkip } from './epoch-skip.ts'
 import { MemberLimits } from './feeding/member-limits.ts'
 import { JoinState } from './join-state.ts'
 import { KeptEpochs } from './kept-epochs.ts'
 import { LeadingPort } from './leader/leading-port.ts'
-import { LeaderMoves } from './leader-moves.ts'
+import { LeaderMoves, type MovingMember } from './leader-moves.ts'
 import { AuthenticatedNetwork } from './link/authenticated-network.ts'
 import { MemberAddresses } from './link/member-addresses.ts'
 import type { MemberParts } from './member-parts.ts'
 import { NewDiskPermission } from './new-disk-permission.ts'
 import { OwnLineage } from './own-lineage.ts'
 import { DataReplacement } from './restore/data-replacement.ts'
-import type { Role, RoleEvents, RoleParts } from './role-parts.ts'
+import type { Role, RoleParts } from './role-parts.ts'
 
 /**
  * The oracle's permission must last this many ticks before a server leads alone. Right after startup the wait is `initLimit`
@@ -59,28 +59,18 @@ export interface PeerStart {
 }
 
 /** The interface through which the components call the member. */
-export interface PeerHost extends RoleEvents {
+export interface PeerHost extends MemberEffects, MovingMember {
   readonly role: Role | null
-  /** The leader of the last election, or the leader that a reconfiguration named. */
-  readonly leaderId: number | null
-  /** True if this server has been synchronised with a quorum since its process started. */
-  readonly hasServed: boolean
-  /** The current role if it serves clients, or else null. */
-  readonly servingRole: Role | null
-  /** Starts the role that the election has decided on. */
-  begin(state: PeerState, vote: CurrentVote): void
   /** Called when another member has sent a newer configuration. Returns true if this server adopts it. */
   adoptConfiguration(membership: Membership): boolean
   configurationChanged(outcome: ReconfigOutcome): void
-  /** Called during an election, when an operator has allowed this server to continue with its incomplete data. */
-  acceptLoss(): void
-  /** See `RoleParts`. */
-  readonly joinLimitMs: number
   ended(): void
   fail(error: Error): void
 }
 
-export class PeerParts {
+export class PeerParts implements MemberFacts {
+  readonly member: MemberLifecycle
+  readonly replica: Replica
   readonly serverId: number
   readonly endpoints: Endpoints
   readonly clients: ClientSide
@@ -96,7 +86,6 @@ export class PeerParts {
   readonly election: ElectionService
   /** Replaces the data of the ensemble with a backup. */
   readonly replacement: DataReplacement
-  private readonly skip: EpochSkip
   private readonly start: PeerStart
   private readonly host: PeerHost
   private readonly limits: MemberLimits
@@ -110,7 +99,8 @@ export class PeerParts {
   constructor(start: PeerStart, host: PeerHost) {
     this.start = start
     this.host = host
-    const { config, options, metrics, replica } = start
+    const { config, options, metrics, replica, recovery } = start
+    this.replica = replica
     const { runtime, logger, peerTls } = options
     const { directories } = replica
     const member = ownMember(config)
@@ -143,10 +133,20 @@ export class PeerParts {
       serverId: this.serverId,
       listensOnAllAddresses: config.quorum.listensOnAllAddresses,
       configuration: () => this.membership.committed,
-      onFree: () => this.standAgain(),
+      onFree: () => this.member.standForElection(),
     })
-    this.skip = new EpochSkip(replica, this.epochs)
-    this.joinState = this.makeJoinState()
+    const awaitsLeader = isAwaitingLeader(runtime.disk, directories)
+    const found = { hasDatabase: recovery.lastZxid >= 0, awaitsLeader, hasReplayed: recovery.replayedCount > 0 }
+    this.member = new MemberLifecycle({ serverId: member.id, config, random: runtime.random, found }, this, host)
+    this.joinState = new JoinState({
+      timers: runtime.timers,
+      logger,
+      dataDir: directories.dataDir,
+      permission: this.newDiskPermission,
+      port: this.leadingPort,
+      election: () => this.election,
+      member: this.member,
+    })
     this.replacement = this.makeReplacement()
     this.moves = new LeaderMoves(host, runtime.timers)
     this.endpoints = new Endpoints({
@@ -163,17 +163,27 @@ export class PeerParts {
     this.election = this.makeElection()
   }
 
-  /** The last zxid that this server votes with. */
-  get votedZxid(): number {
-    return voteOf(this.joinState.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.epochs.current }).lastZxid
+  get verdict(): DiskVerdict {
+    return this.replica.disk.verdict
   }
 
-  /** An incomplete disk votes like a new one. */
-  get votedEpoch(): number {
-    return voteOf(this.joinState.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.epochs.current }).currentEpoch
+  get restore(): MemberFacts['restore'] {
+    return restoreMarkOf(this.replica.database)
   }
 
-  /** The current configurations, for the election. */
+  get isApproved(): boolean {
+    return this.newDiskPermission.isGranted()
+  }
+
+  get isElectorOnly(): boolean {
+    return this.leadingPort.problem !== null
+  }
+
+  get pauseMs(): number {
+    const isDiskFull = this.start.metrics.sideJobs.failures.has("leader's snapshot")
+    return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.archive?.pauseMs ?? 0)
+  }
+
   get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
     return { role, committed, lastSeen, isArchive: this.archive !== null }
@@ -199,22 +209,20 @@ export class PeerParts {
 
   /** Returns the dependencies of a new role. */
   makeRoleParts(): RoleParts {
-    const { host, election, joinState } = this
+    const { host, election, member } = this
     return {
       ...this.makeMemberParts(),
       endpoints: this.endpoints,
-      member: host,
+      member,
       clients: this.clients,
       archive: this.archive,
       oracle: this.oracle,
       limits: this.limits,
       epochs: this.epochs,
-      skip: this.skip,
       lineage: this.lineage,
-      disk: joinState.disk,
       admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,
-      joinLimitMs: host.joinLimitMs,
+      joinLimitMs: member.pause.joinLimitMs(member.leaderId ?? this.serverId),
       adoptedEpochOf: (id) => election.machine.adoptedEpochOf(id),
       heardIds: election.heardIds,
       onPortProblem: (problem) => this.leadingPort.failed(problem),
@@ -244,7 +252,7 @@ export class PeerParts {
       isArchive: config.quorum.isArchive,
       replica,
       clock: options.runtime.clock,
-      currentLeader: () => host.leaderId,
+      currentLeader: () => this.member.leaderId,
       changeTree: (change) => this.clients.changeTree(change),
       onChanged: (outcome) => {
         this.followMembers()
@@ -267,30 +275,6 @@ export class PeerParts {
     })
   }
 
-  private makeJoinState(): JoinState {
-    const { config, options, replica, recovery } = this.start
-    const { runtime, logger } = options
-    const { directories } = replica
-    const isEmptied = isAwaitingLeader(runtime.disk, directories)
-    const parts = {
-      timers: runtime.timers,
-      logger,
-      dataDir: directories.dataDir,
-      permission: this.newDiskPermission,
-      port: this.leadingPort,
-      election: () => this.election,
-      disk: replica.disk,
-      onLossAccepted: () => this.host.acceptLoss(),
-      onTrusted: () => this.standAgain(),
-    }
-    return new JoinState(parts, standingOf(recovery.lastZxid >= 0 || (isEmptied && config.dbAutocreate), isEmptied))
-  }
-
-  /** Makes this server an election candidate again, once it is able to lead. */
-  private standAgain(): void {
-    this.election.standForElection(this.votedZxid, this.votedEpoch)
-  }
-
   private makeReplacement(): DataReplacement {
     const { host } = this
     const { config } = this.start
@@ -301,7 +285,7 @@ export class PeerParts {
       initLimitMs: config.tickTimeMs * config.initLimit,
       servingRole: () => host.servingRole,
       isSynchronising: () => host.role?.progress === 'synchronization',
-      leaderId: () => host.leaderId,
+      leaderId: () => this.member.leaderId,
     })
   }
 
@@ -309,33 +293,23 @@ export class PeerParts {
     const { host } = this
     const { config, options } = this.start
     const { runtime, logger, sasl } = options
-    const { quorum, tickTimeMs, syncLimit } = config
     return new ElectionService(
       this.serverId,
       this.configuration,
-      { lastZxid: this.votedZxid, currentEpoch: this.votedEpoch },
+      this.member.vote,
       {
-        connectTimeoutMs: quorum.electionConnectTimeoutMs,
-        handshakeTimeoutMs: quorum.electionHandshakeTimeoutMs > 0 ? quorum.electionHandshakeTimeoutMs : tickTimeMs * syncLimit,
-        minIntervalMs: quorum.notificationIntervalMinMs,
-        maxIntervalMs: quorum.notificationIntervalMaxMs,
-        bindAttemptsMax: quorum.electionBindAttemptsMax,
-        keepAlive: quorum.isPeerKeepAliveOn,
-        listensOnAllAddresses: quorum.listensOnAllAddresses,
-        isMultiAddressEnabled: quorum.isMultiAddressEnabled,
-        reachabilityTimeoutMs: quorum.reachabilityCheckTimeoutMs,
+        ...electionSettingsOf(config),
         authentication: sasl?.peers ?? null,
         oracle: this.makeElectionOracle(),
         learnAddress: (name) => this.addresses.learn(name),
         formerAddresses: electionAddressesOf(config.formerMember),
-        replacements: Replacements.inTree(() => this.start.replica.database),
-        quorumProofMs: 2 * tickTimeMs * (syncLimit + 1),
+        replacements: Replacements.inTree(() => this.replica.database),
       },
       this.peerRuntime,
       logger,
       {
         // The next three callbacks are deferred, because a role may end at once and re-enter the election.
-        decided: (state, vote) => runtime.timers.soon(() => host.begin(state, vote)),
+        decided: (state, vote) => runtime.timers.soon(() => this.member.begin(state, vote.leader)),
         voterLooking: (serverId) => runtime.timers.soon(() => host.role?.leadership?.voterLooks(serverId)),
         leaderReplaced: (serverId) => {
           runtime.timers.soon(() => host.role?.end(`server ${serverId} leads in a later epoch`))
@@ -348,13 +322,13 @@ export class PeerParts {
   }
 
   private makeElectionOracle(): ElectionOracle | null {
-    const { oracle, host } = this
+    const { oracle, member } = this
     const { tickTimeMs, initLimit } = this.start.config
     if (oracle === null) return null
     return {
       isAllowed: () => oracle.isAllowed(),
       intervalMs: tickTimeMs / 2,
-      patienceMs: () => tickTimeMs * (host.hasServed ? LONE_PATIENCE_TICKS : Math.max(initLimit, LONE_PATIENCE_TICKS)),
+      patienceMs: () => tickTimeMs * (member.servedEpoch > 0 ? LONE_PATIENCE_TICKS : Math.max(initLimit, LONE_PATIENCE_TICKS)),
     }
   }
 }

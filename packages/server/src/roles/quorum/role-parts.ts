@@ -1,4 +1,4 @@
-import type { Admission, DiskStatus, SyncKind } from '@tskeeper/core'
+import type { Admission, MemberLifecycle, SyncKind } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -6,7 +6,6 @@ import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
 import type { Archive } from './archive.ts'
 import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
-import type { EpochSkip } from './epoch-skip.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
 import type { KeptEpochs } from './kept-epochs.ts'
@@ -15,42 +14,9 @@ import type { MemberParts } from './member-parts.ts'
 import type { NewDiskPermission } from './new-disk-permission.ts'
 import type { OwnLineage } from './own-lineage.ts'
 
-/** The ways in which this server's data can conflict with its ensemble. */
-export type ForeignData =
-  /**
-   * A quorum serves in an earlier epoch than the one on this server's disk. The server cannot join until an operator intervenes.
-   */
-  | { readonly kind: 'outside'; readonly leaderEpoch: number }
-  /** The elected server has another lineage, and no quorum follows it yet. */
-  | { readonly kind: 'contradicted' }
-  /**
-   * This server was elected, but the members `sids` have the ensemble's lineage and this server does not. It must let one of them
-   * lead.
-   */
-  | { readonly kind: 'outvoted'; readonly sids: readonly number[] }
-  /**
-   * The leader has a different transaction under this server's last zxid. This server sets all its data aside before it joins
-   * again.
-   */
-  | { readonly kind: 'replaced'; readonly reason: string }
-
-/** The events that a role reports to its member while it runs. */
-export interface RoleEvents {
-  /** Called when this server's data conflicts with the ensemble's. The role ends next. */
-  foreignData(data: ForeignData): void
-  /** Called when the leader could not be reached, or closed the link before this server served. The role ends next. */
-  joinFailed(): void
-  /** Called when a quorum has lost the leader. The role ends next. */
-  leaderGivenUp(): void
-  /** Called when the leader has named its successor. The role ends next, and the next one needs no election. */
-  successorNamed(serverId: number): void
-  /** Called when the role begins to serve in this epoch. `hasSnapshot` is true if it has just written a snapshot. */
-  synchronised(epoch: number, hasSnapshot: boolean): void
-}
-
 /** The dependencies of a role. */
 export interface RoleParts extends MemberParts {
-  readonly member: RoleEvents
+  readonly member: MemberLifecycle
   readonly clients: ClientSide
   /** Null unless this server is an archive. */
   readonly archive: Archive | null
@@ -59,10 +25,8 @@ export interface RoleParts extends MemberParts {
   /** The packet size limits of the other members. */
   readonly limits: MemberLimits
   readonly epochs: KeptEpochs
-  readonly skip: EpochSkip
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage
-  readonly disk: DiskStatus
   readonly admission: Admission
   readonly newDiskPermission: NewDiskPermission
   /** How long followers wait for an elected server that makes no progress. With 0, only `initLimit` applies. */
@@ -148,6 +112,14 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
 /** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
 export function store(parts: Pick<RoleParts, 'onFailure'>, write: () => void): boolean {
   return orFail(parts, write, null) !== null
+}
+
+/** Reports a bug that was caught before it could harm stored data. The caller ends the role. */
+export function reportViolation({ metrics, logger }: Pick<RoleParts, 'metrics' | 'logger'>, invariant: string): void {
+  metrics.stateObserver?.assume(false, invariant)
+  logger.error(
+    `An invariant does not hold: ${invariant}. This server leaves its role to protect its data. Please report this bug`,
+  )
 }
 
 /** Creates the queue metrics for the link to the learner `sid`. */

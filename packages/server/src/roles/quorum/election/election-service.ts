@@ -23,6 +23,7 @@ import {
   writeElectionNotification,
 } from '@tskeeper/protocol/server'
 import type { StartupError } from '@tskeeper/storage/disk/startup-error'
+import type { ServerConfig } from '../../../config/server-config.ts'
 import type { Runtime, TimerHandle } from '../../../runtime/runtime.ts'
 import { ElectionLinks, type LinkSettings } from './election-links.ts'
 import { ElectionListener } from './election-listener.ts'
@@ -44,6 +45,24 @@ export interface ElectionSettings extends LinkSettings {
   readonly replacements?: Replacements
   /** See `ElectionOptions`. */
   readonly quorumProofMs: number
+}
+
+export function electionSettingsOf(
+  config: ServerConfig,
+): Omit<ElectionSettings, 'authentication' | 'oracle' | 'formerAddresses'> {
+  const { quorum, tickTimeMs, syncLimit } = config
+  return {
+    connectTimeoutMs: quorum.electionConnectTimeoutMs,
+    handshakeTimeoutMs: quorum.electionHandshakeTimeoutMs > 0 ? quorum.electionHandshakeTimeoutMs : tickTimeMs * syncLimit,
+    minIntervalMs: quorum.notificationIntervalMinMs,
+    maxIntervalMs: quorum.notificationIntervalMaxMs,
+    bindAttemptsMax: quorum.electionBindAttemptsMax,
+    keepAlive: quorum.isPeerKeepAliveOn,
+    listensOnAllAddresses: quorum.listensOnAllAddresses,
+    isMultiAddressEnabled: quorum.isMultiAddressEnabled,
+    reachabilityTimeoutMs: quorum.reachabilityCheckTimeoutMs,
+    quorumProofMs: 2 * tickTimeMs * (syncLimit + 1),
+  }
 }
 
 /** How the server asks the oracle while it looks for a leader. */
@@ -145,6 +164,7 @@ export class ElectionService {
 
   /** Begins a round; `decided` reports its end. */
   lookForLeader(lastZxid: number, currentEpoch: number, part?: ElectionPart): void {
+    this.logger.info('LOOKING')
     this.logger.info(`Looking for a leader, with last zxid 0x${lastZxid.toString(16)} and epoch ${currentEpoch}`)
     this.mayBeSuccessor = part !== undefined && knowsOfLostData(part.disk)
     this.machine.lookForLeader(lastZxid, currentEpoch, this.nowMs(), part)

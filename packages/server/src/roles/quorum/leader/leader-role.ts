@@ -72,11 +72,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     this.leader = new Leader<QuorumLink>(
       {
         sid: parts.serverId,
-        acceptedEpoch: parts.skip.epochToExceed,
+        acceptedEpoch: parts.member.skip.epochToExceed,
         currentEpoch: epochs.current,
         lastZxid: replica.lastZxid,
         hasTransactions: replica.lastTransactionZxid > 0,
-        disk: parts.disk,
+        disk: parts.member.disk,
         restore: restoreMarkOf(replica.database),
         committed: membership.committed,
         lastSeen: membership.lastSeen,
@@ -400,7 +400,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   established(zxid: number): void {
     const { config, replica, clients, runtime, logger, lineage } = this.parts
     this.parts.metrics.stateObserver?.established(replica, this.leader.epoch)
-    if (this.parts.skip.begins(this.leader.epoch)) {
+    if (this.parts.member.skip.begins(this.leader.epoch)) {
       this.end('a quorum has the restored data, and the ensemble now skips the epochs that their clients may have seen')
       return
     }
@@ -491,7 +491,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   resign(reason: string, promisedEpoch: number): void {
-    this.parts.skip.heardPromise(promisedEpoch)
+    this.parts.member.skip.heardPromise(promisedEpoch)
     // Deferred, because ending the role may call back into the state machine.
     this.parts.runtime.timers.soon(() => this.end(reason))
   }

@@ -43,10 +43,10 @@ export class LearnerIntroduction {
   }
 
   writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
-    const { newDiskPermission, lineage, disk, admission, archive } = this.parts
+    const { newDiskPermission, lineage, member, admission, archive } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
-    if (agreement === 'other') this.parts.member.foreignData({ kind: 'contradicted' })
-    const promise = promiseOf(disk, {
+    if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
+    const promise = promiseOf(member.disk, {
       ...admission,
       lastZxid,
       currentEpoch: this.joining.currentEpoch,

@@ -2,26 +2,23 @@
 // resigns, wins the next election, and begins an epoch after the skipped ones. If another member wins, that one does the same.
 // A voter's late promise is passed in the same way.
 
-import { epochToSkip, restoreMarkOf } from '@tskeeper/core'
 import { epochEnd } from '@tskeeper/protocol/basics'
-import type { Replica } from '../../serving/replica.ts'
-import type { KeptEpochs } from './kept-epochs.ts'
+import { epochToSkip } from '../zab/restore-mark.ts'
+import type { MemberFacts } from './member-effects.ts'
 
 export class EpochSkip {
-  private readonly replica: Replica
-  private readonly epochs: KeptEpochs
+  private readonly facts: MemberFacts
   /** The restore that this server has seen committed as the leader of `epoch`. */
   private committed: { readonly restoredAt: number; readonly epoch: number } | null = null
   private heardEpoch = 0
 
-  constructor(replica: Replica, epochs: KeptEpochs) {
-    this.replica = replica
-    this.epochs = epochs
+  constructor(facts: MemberFacts) {
+    this.facts = facts
   }
 
   /** Call when a quorum has this leader's history. Returns true if the leader must resign instead of serving. */
   begins(epoch: number): boolean {
-    const mark = restoreMarkOf(this.replica.database)
+    const mark = this.facts.restore
     this.committed = epochToSkip(mark, epoch) === null ? null : { restoredAt: mark.zxid, epoch }
     return this.committed !== null
   }
@@ -33,15 +30,15 @@ export class EpochSkip {
 
   /** The epoch that this server must exceed as a leader. It is not stored, so this server can still follow one of Apache's. */
   get epochToExceed(): number {
-    const accepted = Math.max(this.epochs.accepted, this.heardEpoch)
-    const mark = restoreMarkOf(this.replica.database)
+    const accepted = Math.max(this.facts.epochs.accepted, this.heardEpoch)
+    const mark = this.facts.restore
     // Rule skip-after-commit.
     return (mark.zxid === this.committed?.restoredAt ? epochToSkip(mark, accepted) : null) ?? accepted
   }
 
   /** No server has more of an epoch than its leader, so that one may claim all of it. */
   get votedZxid(): number {
-    const { current } = this.epochs
-    return current === this.committed?.epoch ? epochEnd(current) : this.replica.lastZxid
+    const { current } = this.facts.epochs
+    return current === this.committed?.epoch ? epochEnd(current) : this.facts.replica.lastZxid
   }
 }

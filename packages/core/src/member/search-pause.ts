@@ -1,10 +1,23 @@
-import type { ServerConfig } from '../../../config/server-config.ts'
-import type { Random } from '../../../runtime/runtime.ts'
-
 /** The first backoff before a new election. It doubles each time, up to `leaderConnectDelayMs`. */
 const FIRST_JOIN_PAUSE_MS = 5
 const FIRST_SNAPSHOT_PAUSE_MS = 100
 const SNAPSHOT_PAUSE_TICKS_MAX = 5
+/** The backoff of a server that the ensemble has refused. It grows long, because only an operator can fix the cause. */
+const FIRST_OUTSIDE_PAUSE_MS = 500
+const LONGEST_OUTSIDE_PAUSE_MS = 30_000
+
+/** The backoff between elections while two lineages conflict and neither has a quorum. */
+const FIRST_CONTRADICTED_PAUSE_MS = 25
+const LONGEST_CONTRADICTED_PAUSE_MS = 2000
+
+export interface PauseSettings {
+  readonly tickTimeMs: number
+  readonly quorum: Readonly<Record<'leaderSilenceLimitMs' | 'leaderConnectDelayMs' | 'observerElectionDelayMs', number>>
+}
+
+export interface PauseRandom {
+  below(limit: number): number
+}
 
 /**
  * The backoff between the end of a role and the next election. After one failure to join, the member looks for a leader again at
@@ -14,8 +27,12 @@ const SNAPSHOT_PAUSE_TICKS_MAX = 5
  * The same failure counts decide which election winners the member skips, and how long it waits for a winner.
  */
 export class SearchPause {
-  private readonly config: ServerConfig
-  private readonly random: Random
+  /** The epoch of the quorum that has refused this server's data, or null. */
+  outsideOf: number | null = null
+  private outsideMs = 0
+  private contradictedMs = 0
+  private readonly config: PauseSettings
+  private readonly random: PauseRandom
   /** The number of consecutive roles that have not served clients, including the current one. */
   private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
@@ -23,7 +40,7 @@ export class SearchPause {
   /** For each leader, how often a quorum has abandoned it since this server last served. */
   private readonly givenUp = new Map<number, number>()
 
-  constructor(config: ServerConfig, random: Random) {
+  constructor(config: PauseSettings, random: PauseRandom) {
     this.config = config
     this.random = random
   }
@@ -36,7 +53,21 @@ export class SearchPause {
     this.attempts.set(leaderId, (this.attempts.get(leaderId) ?? 0) + 1)
   }
 
+  keptOutside(leaderEpoch: number): void {
+    this.outsideOf = leaderEpoch
+    this.outsideMs = Math.min(this.outsideMs * 2 || FIRST_OUTSIDE_PAUSE_MS, LONGEST_OUTSIDE_PAUSE_MS)
+  }
+
+  /** Returns true the first time. */
+  contradicted(): boolean {
+    this.contradictedMs = Math.min(this.contradictedMs * 2 || FIRST_CONTRADICTED_PAUSE_MS, LONGEST_CONTRADICTED_PAUSE_MS)
+    return this.contradictedMs === FIRST_CONTRADICTED_PAUSE_MS
+  }
+
   served(): void {
+    this.outsideOf = null
+    this.outsideMs = 0
+    this.contradictedMs = 0
     this.failedJoins = 0
     this.attempts.clear()
     this.givenUp.clear()
@@ -51,6 +82,8 @@ export class SearchPause {
    * happens in normal elections.
    */
   hasFailed(leaderId: number): boolean {
+    // The members resolve a conflict of histories by majority, and must connect to the leader to do so.
+    if (this.outsideMs + this.contradictedMs > 0) return false
     return this.givenUp.has(leaderId) || (this.attempts.get(leaderId) ?? 0) >= 2
   }
 
@@ -64,7 +97,7 @@ export class SearchPause {
 
   /** Returns the backoff in milliseconds. */
   after(wasObserving: boolean): number {
-    return Math.max(this.joinPauseMs(), wasObserving ? this.observerPauseMs() : 0)
+    return Math.max(this.joinPauseMs(), this.outsideMs || this.contradictedMs, wasObserving ? this.observerPauseMs() : 0)
   }
 
   /** The longer backoff of a member that cannot store a snapshot, because each attempt makes the leader send all its data. */

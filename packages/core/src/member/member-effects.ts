@@ -1,0 +1,93 @@
+import type { PeerState } from '@tskeeper/protocol/server'
+import type { RestoreMark } from '../database/stored-restore-mark.ts'
+import type { DiskVerdict } from '../election/disk-verdict.ts'
+import type { ElectionPart } from '../election/election-effects.ts'
+import type { ElectionConfiguration } from '../election/electorate.ts'
+import type { FastLeaderElection } from '../election/fast-leader-election.ts'
+
+/** The ways in which this server's data can conflict with its ensemble. */
+export type ForeignData =
+  /**
+   * A quorum serves in an earlier epoch than the one on this server's disk. The server cannot join until an operator intervenes.
+   */
+  | { readonly kind: 'outside'; readonly leaderEpoch: number }
+  /** The elected server has another lineage, and no quorum follows it yet. */
+  | { readonly kind: 'contradicted' }
+  /**
+   * This server was elected, but the members `sids` have the ensemble's lineage and this server does not. It must let one of them
+   * lead.
+   */
+  | { readonly kind: 'outvoted'; readonly sids: readonly number[] }
+  /**
+   * The leader has a different transaction under this server's last zxid. This server sets all its data aside before it joins
+   * again.
+   */
+  | { readonly kind: 'replaced'; readonly reason: string }
+
+/** The present state of a member's shell, on which its lifecycle decides. */
+export interface MemberFacts {
+  readonly election: RunningElection
+  readonly configuration: ElectionConfiguration
+  readonly verdict: DiskVerdict
+  readonly epochs: { readonly accepted: number; readonly current: number }
+  /** `lastZxid` may be the start of an epoch. */
+  readonly replica: { readonly lastZxid: number; readonly lastTransactionZxid: number }
+  readonly restore: RestoreMark
+  /** An operator has allowed the disk to count. */
+  readonly isApproved: boolean
+  /** The member cannot listen for learners. */
+  readonly isElectorOnly: boolean
+  /** A backoff that the shell needs before the next election, in milliseconds. */
+  readonly pauseMs: number
+}
+
+/** An election with its links and its clock. */
+export interface RunningElection {
+  readonly machine: FastLeaderElection
+  lookForLeader(lastZxid: number, currentEpoch: number, part: ElectionPart): void
+  standForElection(lastZxid: number, currentEpoch: number): void
+  approveNewDisk(): void
+  synchronised(epoch: number): void
+  announceLeadership(formerLeaderIds: Iterable<number>): void
+  configure(configuration: ElectionConfiguration): void
+  restart(configuration: ElectionConfiguration): void
+}
+
+/** What a member owes when it begins to serve: a snapshot that spares the next start a replay, or the expiry of all sessions. */
+export type Duty = 'snapshot' | 'end sessions' | null
+
+/**
+ * What a member asks of its shell, in the order of the calls. An effect that WAITS is the last of its input, so the shell may answer
+ * it at once or in a later turn. If an effect fails, the shell calls `stop`.
+ */
+export interface MemberEffects {
+  /** WAITS for `look`: open the ports. */
+  listen(): void
+  /** WAITS for `look`. Replaces an earlier timer. */
+  lookAfter(delayMs: number): void
+  /** WAITS for `epochStored`: lower the current epoch durably. */
+  storeCurrentEpoch(epoch: number): void
+  /** WAITS for `reloaded`: load the tree from the disk. */
+  reload(): void
+  /** WAITS for `reloaded`: set all data aside, with the current epoch and the cluster ID. */
+  quarantine(reason: string): void
+  /** WAITS for `begin`, in a later turn. */
+  beginSoon(state: PeerState, leaderId: number): void
+  /** WAITS for `roleEnded`. */
+  startRole(state: PeerState, leaderId: number): void
+  /** Makes the incomplete disk whole with the data that could be loaded. Durable on return. */
+  acceptLoss(): void
+  /** Records whether the disk may lack the history of its epoch. */
+  setUnlogged(isUnlogged: boolean): void
+  /** An election has begun. */
+  looking(): void
+  /** The member serves. Consume the operator's approval, and record that the disk belongs to this member. */
+  serve(epoch: number, duty: Duty): void
+  /** The shell must call `restartElection` in a later turn, because the role is the caller. */
+  restartElectionSoon(): void
+  /** Tells the operator what to do. */
+  reportConflict(data: ForeignData): void
+  report(text: string): void
+  /** Logs a bug, because of which the member has not begun a role. */
+  violated(invariant: string): void
+}

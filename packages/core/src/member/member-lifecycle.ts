@@ -1,0 +1,360 @@
+// The life of a member as a state machine: it looks for a leader, takes the role that the election gives it, and looks again when that
+// role ends. A vote or a role begins only when tree, log and epochs are as a restart would find them.
+//
+//     starting -> looking -> role -+-> (reloading) -> (storing) -> (pausing) -> looking ...
+//                                  +-> pausing -> role, after a handover or a reconfiguration
+//
+// Every phase can end in `stopping`.
+
+import { assert } from '@tskeeper/protocol/basics'
+import { PeerState } from '@tskeeper/protocol/server'
+import {
+  type DiskPosition,
+  type DiskStanding,
+  type DiskStatus,
+  mayLead,
+  mayVote,
+  remainingEpoch,
+  standingOf,
+  voteOf,
+  withTrust,
+} from '../election/disk-status.ts'
+import { noEffects } from '../zab/no-effects.ts'
+import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
+import { EpochSkip } from './epoch-skip.ts'
+import type { Duty, ForeignData, MemberEffects, MemberFacts } from './member-effects.ts'
+import { type PauseRandom, type PauseSettings, SearchPause } from './search-pause.ts'
+
+export interface MemberOptions {
+  readonly serverId: number
+  readonly config: PauseSettings & { readonly dbAutocreate: boolean; readonly quorum: { readonly isObserverLogging: boolean } }
+  readonly random: PauseRandom
+  /** What the start has found: whether there is a database, the mark of one that awaits a leader, and a log to replay. */
+  readonly found: Readonly<Record<'hasDatabase' | 'awaitsLeader' | 'hasReplayed', boolean>>
+}
+
+/** A role, and what it leaves for the next step. */
+interface Term {
+  readonly state: PeerState
+  /** A reconfiguration or a handover has decided the next role. */
+  skipsElection: boolean
+  /** Why the leader cannot synchronise this member's data, or null. */
+  conflict: string | null
+}
+
+/** After a role, `term` is the one that has ended. */
+type Phase =
+  | { readonly name: 'starting' | 'looking' | 'pausing' | 'stopping'; readonly term?: never }
+  | { readonly name: 'role'; readonly term: Term }
+  /** `observedZxid` is the end of an unlogged tree; null if the data is being quarantined. */
+  | { readonly name: 'reloading'; readonly term: Term | undefined; readonly observedZxid: number | null }
+  | Storing
+
+interface Storing {
+  readonly name: 'storing'
+  readonly term?: Term | undefined
+  readonly cause: 'loss at start' | 'loss' | 'unlogged vote' | 'reload'
+}
+
+export class MemberLifecycle {
+  readonly skip: EpochSkip
+  readonly pause: SearchPause
+  /** The leader of the last election, or the one that a reconfiguration or a handover has named. */
+  leaderId: number | null = null
+  /** The last epoch in which this process has served; 0 before the first. */
+  servedEpoch = 0
+  private readonly options: MemberOptions
+  private readonly facts: MemberFacts
+  private effects: MemberEffects
+  private state: Phase = { name: 'starting' }
+  private standing: DiskStanding
+  private duty: Duty
+  /** This server has observed without a log, so its tree may have transactions that its disk lacks. */
+  private isAheadOfDisk = false
+  /** The members have changed, and the election has yet to be restarted. */
+  private isElectionOutdated = false
+  /** The leader under which this server has last served, and those that it has tried to follow since. */
+  private readonly formerLeaderIds = new Set<number>()
+  /** The leader that a quorum has abandoned since the last election. */
+  private givenUpLeaderId: number | null = null
+
+  constructor(options: MemberOptions, facts: MemberFacts, effects: MemberEffects) {
+    const { config, random, found } = options
+    this.options = options
+    this.facts = facts
+    this.effects = effects
+    this.skip = new EpochSkip(facts)
+    this.pause = new SearchPause(config, random)
+    this.standing = standingOf(found.hasDatabase || (found.awaitsLeader && config.dbAutocreate), found.awaitsLeader)
+    this.duty = found.hasReplayed ? 'snapshot' : null
+  }
+
+  get phase(): Phase['name'] {
+    return this.state.name
+  }
+
+  /** True until the ports are open. */
+  get isStarting(): boolean {
+    return this.state.name === 'starting' || (this.state.name === 'storing' && this.state.cause === 'loss at start')
+  }
+
+  get disk(): DiskStatus {
+    return { ...this.facts.verdict, standing: this.standing }
+  }
+
+  get vote(): DiskPosition {
+    return voteOf(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.facts.epochs.current })
+  }
+
+  private get isObserver(): boolean {
+    return this.facts.configuration.committed.observers.has(this.options.serverId)
+  }
+
+  start(): void {
+    if (!mayLead(this.disk) && this.facts.isApproved) this.forgetEpoch('loss at start')
+    else this.effects.listen()
+  }
+
+  /** No effect follows, not even of the current input. The shell ends a running role. */
+  stop(): void {
+    this.state = { name: 'stopping' }
+    this.effects = noEffects({})
+  }
+
+  /** Returns false if the member stops, which is final. */
+  private enter(phase: Phase): boolean {
+    if (this.state.name !== 'stopping') this.state = phase
+    return this.state === phase
+  }
+
+  // --- looking ---------------------------------------------------------------------------------
+
+  look(): void {
+    if (this.reloadsToVote(undefined)) return
+    // An observer without a log loses what it has observed when it restarts or reloads. It may become a voter in this election, and
+    // must not outvote a complete disk with the epoch of the lost data.
+    const isUnlogged = this.isObserver && !this.options.config.quorum.isObserverLogging
+    if (isUnlogged && this.lowerEpoch !== null) return this.forgetEpoch('unlogged vote')
+    if (!this.enter({ name: 'looking' })) return
+    const { disk, vote, facts } = this
+    // An incomplete disk uses the approval first to become whole.
+    const part = { disk, isElectorOnly: facts.isElectorOnly, isApproved: mayLead(disk) && facts.isApproved }
+    facts.election.lookForLeader(vote.lastZxid, vote.currentEpoch, part)
+    // The election must not wait for the vote of a leader that has been silent for so long.
+    if (this.givenUpLeaderId !== null) facts.election.machine.unreachable(this.givenUpLeaderId)
+    this.givenUpLeaderId = null
+    this.effects.looking()
+  }
+
+  private lookAfter(delayMs: number): void {
+    this.enter({ name: 'pausing' })
+    this.effects.lookAfter(delayMs)
+  }
+
+  /** This server has become able to lead. */
+  standForElection(): void {
+    this.facts.election.standForElection(this.vote.lastZxid, this.vote.currentEpoch)
+  }
+
+  /** Call regularly while the member looks. Returns true if its disk needs an operator's approval, and has it. */
+  takeApproval(): boolean {
+    const { disk, facts } = this
+    const { election } = facts
+    if ((mayLead(disk) && mayVote(disk) && election.machine.awaitedVoters === null) || !facts.isApproved) return false
+    if (!mayLead(disk)) {
+      if (this.state.name !== 'looking' || election.machine.state !== PeerState.looking) return true
+      // The round must not end with a role while the disk changes.
+      election.restart(facts.configuration)
+      this.forgetEpoch('loss')
+    } else if (mayVote(disk)) election.approveNewDisk()
+    else {
+      this.standing = withTrust(this.standing, true)
+      this.standForElection()
+    }
+    return true
+  }
+
+  // --- the disk between roles ------------------------------------------------------------------
+
+  private get lowerEpoch(): number | null {
+    const epoch = remainingEpoch(this.facts.replica.lastZxid)
+    return epoch < this.facts.epochs.current ? epoch : null
+  }
+
+  private forgetEpoch(cause: Storing['cause'], term?: Term): void {
+    const epoch = this.lowerEpoch
+    this.enter({ name: 'storing', cause, term })
+    if (epoch === null) this.epochStored()
+    else this.effects.storeCurrentEpoch(epoch)
+  }
+
+  epochStored(): void {
+    if (this.state.name !== 'storing') return
+    const { cause, term } = this.state
+    if (cause === 'unlogged vote') return this.look()
+    if (cause === 'reload') return this.resumeLogging(term)
+    this.effects.acceptLoss()
+    // Their clients may rely on ephemeral nodes that were lost.
+    this.duty = 'end sessions'
+    if (cause === 'loss') return this.lookAfter(0)
+    this.enter({ name: 'starting' })
+    this.effects.listen()
+  }
+
+  /**
+   * An observer without a log may have become a voter, in its role or in an election. It must continue from its disk, or its vote
+   * would claim transactions that exist only in memory, and its log would have a gap.
+   */
+  private reloadsToVote(term: Term | undefined): boolean {
+    if (!this.isAheadOfDisk || this.isObserver) return false
+    this.isAheadOfDisk = false
+    this.enter({ name: 'reloading', term, observedZxid: this.facts.replica.lastTransactionZxid })
+    this.effects.reload()
+    return true
+  }
+
+  reloaded(): void {
+    if (this.state.name !== 'reloading') return
+    const { term, observedZxid } = this.state
+    if (observedZxid === null) {
+      this.standing = standingOf(this.options.config.dbAutocreate, true)
+      this.continueAfter(term)
+    } else if (this.facts.replica.lastZxid < observedZxid) this.forgetEpoch('reload', term)
+    else this.resumeLogging(term)
+  }
+
+  private resumeLogging(term: Term | undefined): void {
+    this.effects.setUnlogged(false)
+    this.continueAfter(term)
+  }
+
+  // --- roles -----------------------------------------------------------------------------------
+
+  /** Call in a later turn than the election's decision, because a role may end at once and re-enter the election. */
+  begin(state: PeerState, leaderId: number): void {
+    const { config } = this.options
+    assert(this.state.name !== 'role', 'a server must have only one role at a time')
+    if (!this.enter({ name: 'role', term: { state, skipsElection: false, conflict: null } })) return
+    if (state === PeerState.leading && !mayLead(this.disk)) return this.refuseRole('no incomplete disk leads')
+    if (state !== PeerState.observing && this.isAheadOfDisk) return this.refuseRole('a voter has logged all that its tree has')
+    this.leaderId = leaderId
+    this.formerLeaderIds.add(leaderId)
+    if (state === PeerState.observing && !config.quorum.isObserverLogging) {
+      this.isAheadOfDisk = true
+      this.effects.setUnlogged(true)
+    }
+    this.pause.roleBegun()
+    this.effects.startRole(state, leaderId)
+  }
+
+  private refuseRole(invariant: string): void {
+    this.effects.violated(invariant)
+    this.facts.election.machine.assume(PeerState.looking)
+    this.lookAfter(this.options.config.tickTimeMs)
+  }
+
+  /** This server's data conflicts with the ensemble's. The role ends next. */
+  foreignData(data: ForeignData): void {
+    if (data.kind === 'outside') this.pause.keptOutside(data.leaderEpoch)
+    if (data.kind === 'outvoted') this.standing = withTrust(this.standing, false)
+    if (data.kind === 'replaced' && this.state.name === 'role') this.state.term.conflict = data.reason
+    if (data.kind !== 'contradicted' || this.pause.contradicted()) this.effects.reportConflict(data)
+  }
+
+  /** The leader could not be reached, or closed the link before this server served. The role ends next. */
+  joinFailed(): void {
+    if (this.leaderId !== null) this.pause.joinFailed(this.leaderId)
+  }
+
+  /** A quorum has lost the leader. The role ends next. */
+  leaderGivenUp(): void {
+    this.givenUpLeaderId = this.leaderId
+    if (this.leaderId !== null) this.pause.leaderGivenUp(this.leaderId)
+  }
+
+  /** The role ends next, and the following one needs no election. */
+  successorNamed(leader: number): void {
+    const { machine } = this.facts.election
+    this.leaderId = leader
+    if (this.state.term !== undefined) this.state.term.skipsElection = true
+    machine.designate({
+      leader,
+      zxid: this.vote.lastZxid,
+      round: machine.currentVote.round,
+      peerEpoch: this.facts.epochs.current,
+    })
+  }
+
+  /** The role begins to serve. `hasSnapshot` is true if it has just written a snapshot. */
+  synchronised(epoch: number, hasSnapshot: boolean): void {
+    const { formerLeaderIds, duty } = this
+    const isLeading = this.state.term?.state === PeerState.leading
+    this.standing = 'trusted'
+    this.servedEpoch = epoch
+    this.duty = null
+    this.pause.served()
+    this.effects.serve(epoch, (duty === 'snapshot' ? !hasSnapshot : isLeading) ? duty : null)
+    if (this.state.name !== 'role') return
+    this.facts.election.synchronised(epoch)
+    if (isLeading) this.facts.election.announceLeadership(formerLeaderIds)
+    for (const id of formerLeaderIds) if (id !== this.leaderId) formerLeaderIds.delete(id)
+  }
+
+  /** The role has ended, and its log is synced. */
+  roleEnded(): void {
+    if (this.state.name !== 'role') return
+    const { term } = this.state
+    if (term.conflict === null) return this.continueAfter(term)
+    this.enter({ name: 'reloading', term, observedZxid: null })
+    this.effects.quarantine(term.conflict)
+  }
+
+  /** Starts the next election, or the role that is already assigned. */
+  private continueAfter(term: Term | undefined): void {
+    if (term === undefined) return this.look()
+    if (this.reloadsToVote(term) || !this.enter({ name: 'pausing' })) return
+    this.restartElection()
+    const { leaderId, facts, pause } = this
+    const { machine } = facts.election
+    if (term.skipsElection && !machine.isOutcomeOvertaken && mayLead(this.disk)) {
+      const { leader } = machine.currentVote
+      machine.assume(machine.stateUnder(leader))
+      return this.effects.beginSoon(machine.state, leader)
+    }
+    const wasObserving = term.state === PeerState.observing
+    if (leaderId !== null && leaderId !== this.options.serverId && !wasObserving && pause.hasFailed(leaderId)) {
+      this.effects.report(`This server could not follow server ${leaderId}, and now prefers any other leader`)
+      machine.passOver(leaderId)
+    }
+    const delayMs = Math.max(pause.after(wasObserving), facts.pauseMs)
+    if (delayMs <= 0) this.look()
+    else this.lookAfter(delayMs)
+  }
+
+  // --- configurations --------------------------------------------------------------------------
+
+  /** Another member's vote has brought a list with other members. */
+  configurationAdopted(): void {
+    this.facts.election.restart(this.facts.configuration)
+    // Every other phase leads to an election by itself, and two elections would start two roles on the same data.
+    if (this.state.name === 'looking') this.lookAfter(0)
+  }
+
+  configurationChanged({ vote, skipsElection, restartsElection }: ReconfigOutcome): void {
+    const { election, configuration } = this.facts
+    election.configure(configuration)
+    if (vote !== null) {
+      this.leaderId = vote.leader
+      election.machine.designate({ ...vote, round: vote.electionEpoch })
+    }
+    if (skipsElection !== null && this.state.term !== undefined) this.state.term.skipsElection = skipsElection
+    if (!restartsElection) return
+    this.isElectionOutdated = true
+    this.effects.restartElectionSoon()
+  }
+
+  restartElection(): void {
+    if (this.isElectionOutdated && this.state.name !== 'stopping') this.facts.election.restart(this.facts.configuration)
+    this.isElectionOutdated = false
+  }
+}
