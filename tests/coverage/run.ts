@@ -1,7 +1,7 @@
 // Lists the branches of consensus, sessions and recovery that no seed reaches. V8 counts the blocks, and c8 maps them to the sources.
 
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join, relative, sep } from 'node:path'

@@ -7,7 +7,7 @@ import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
 
 /**
  * What a leader asks of its shell, in the order of the calls. During these calls, the shell must not call the leader, except for
- * `stop`, `beginSync` and `handedOver` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
+ * `stop`, `epochStored`, `beginSync` and `handedOver` during `synchronise`, and `syncRequested` and `requestRound` for its own clients.
  *
  * - "Durable on return" means: on disk when the call returns. So "persist, then send" is the order of two calls.
  * - Packets to one link leave in the order of the calls, and after all packets that the shell queued for that link before.
@@ -15,9 +15,9 @@ import type { LearnerLineage, OwnLineageView } from './lineage-marks.ts'
  */
 export interface LeaderEffects<Link extends object> {
   readonly lineage: OwnLineageView
-  /** The new epoch is decided. Durable on return. */
+  /** The new epoch is decided. The shell calls `epochStored` when it is durable: at once, or in a later turn. */
   persistAcceptedEpoch(epoch: number): void
-  /** A quorum has promised to follow. Durable on return. */
+  /** A quorum has promised to follow. `epochStored` must follow in the same way. */
   persistCurrentEpoch(epoch: number): void
   /**
    * Stores `config` as the last proposed configuration, durable on return. From now on its members receive election

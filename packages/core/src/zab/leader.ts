@@ -20,7 +20,7 @@ import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effec
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
-import { type PromisedLineage, readLearnerLineage } from './lineage-marks.ts'
+import { type LearnerLineage, type PromisedLineage, readLearnerLineage } from './lineage-marks.ts'
 import { noEffects } from './no-effects.ts'
 import { readerOf } from './packet-data.ts'
 import { PromisedDisks } from './promised-disks.ts'
@@ -51,6 +51,11 @@ export interface Checkpoint {
  * tick, so it does not take a pause of its own process for silence of its learners.
  */
 export class Leader<Link extends object> {
+  /**
+   * The history id of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
+   * With a new id, it would take the absent members for those of another installation.
+   */
+  learnersHistoryId = 0
   private readonly options: LeaderOptions
   private effects: LeaderEffects<Link>
   private readonly learners: LearnerLinks<Link>
@@ -183,6 +188,11 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([, { sid, phase }]) => (sid === null || phase === 'broadcast' ? [] : [sid]))
   }
 
+  /** Whether this server does not lead yet, and lacks the connection of this voter. */
+  awaitsVoter(sid: number): boolean {
+    return this.broadcast === null && this.configs.committed.voters.has(sid) && !this.synchronisingSids().includes(sid)
+  }
+
   /** Whether the joining servers may yet establish the epoch. They cannot if too few of their disks count. */
   get isQuorumJoining(): boolean {
     if (this.state === 'epoch') return false
@@ -218,6 +228,13 @@ export class Leader<Link extends object> {
   stop(): void {
     this.effects = noEffects({ askOracle: () => false, adoptedEpochOf: () => -1, lineage: this.effects.lineage })
     this.broadcast?.redirect(this.effects)
+  }
+
+  /** The epoch of the last `persistAcceptedEpoch` or `persistCurrentEpoch` is durable. */
+  epochStored(): void {
+    if (this.state === 'promises') return this.announceEpoch()
+    for (const [link, learner] of this.learners) if (learner.phase === 'quorum') this.beginSynchronisation(link, learner)
+    this.countNewLeader(this.options.sid)
   }
 
   /** A learner has connected. */
@@ -418,7 +435,7 @@ export class Leader<Link extends object> {
         // An outsider's epoch must not be overtaken. A number that is probably wrong is not remembered, so an operator can remove it.
         adoptedEpoch > this.proposedEpoch || epochOf(zxid) >= ADOPTED_EPOCH_MAX ? 0 : epochOf(zxid),
       )
-    } else this.tellEpoch(link, learner)
+    } else if (this.state !== 'promises' || this.isEpochStored) this.tellEpoch(link, learner)
   }
 
   /**
@@ -486,12 +503,21 @@ export class Leader<Link extends object> {
       return
     }
     assert(epoch > this.options.acceptedEpoch, 'a new epoch must be greater than the accepted epoch')
-    this.effects.persistAcceptedEpoch(epoch)
-    if (this.options.isReconfigEnabled && this.configs.committed.version === 0 && this.configs.lastSeen.version === 0) {
-      this.configs.lastSeen = withVersion(this.configs.committed, epochStart(epoch))
-      this.effects.adoptLastSeen(this.configs.lastSeen)
-    }
     this.enter('promises')
+    this.effects.persistAcceptedEpoch(epoch)
+  }
+
+  /** The leader counts for the quorum of a phase when its own epoch for that phase is durable. Its learners wait until then. */
+  private get isEpochStored(): boolean {
+    return this.quorum.acks.has(this.options.sid)
+  }
+
+  private announceEpoch(): void {
+    if (this.options.isReconfigEnabled && this.configs.committed.version === 0 && this.configs.lastSeen.version === 0) {
+      this.configs.lastSeen = withVersion(this.configs.committed, epochStart(this.proposedEpoch))
+      this.effects.adoptLastSeen(this.configs.lastSeen)
+      this.quorum = this.newQuorum()
+    }
     for (const [link, learner] of this.learners) if (learner.phase === 'epoch') this.tellEpoch(link, learner)
     this.countPromise(this.options.sid)
   }
@@ -516,6 +542,7 @@ export class Leader<Link extends object> {
     }
     this.disks.answered(sid, currentEpoch, lineage, this.state !== 'promises')
     learner.phase = 'quorum'
+    if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.beginSynchronisation(link, learner)
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
     else if (this.isAhead(sid, currentEpoch, lastZxid)) this.refuseAhead(link, learner, currentEpoch)
@@ -576,15 +603,13 @@ export class Leader<Link extends object> {
 
   private checkPromises(): void {
     const { acks, verifiers } = this.quorum
-    if (!acks.has(this.options.sid) || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
+    if (!this.isEpochStored || !this.quorum.hasAllQuorums() || !this.disks.isCovered(verifiers, acks)) return
     assert(this.state === 'promises', 'a leader must adopt its epoch only in the phase "promises"')
     // Before its first epoch, no client has seen this server's tree, so the safer root can still win.
     if (!this.disks.hasHistory && [...this.learners].some(([, { lineage }]) => lineage.firstRoot === 'closed'))
       this.effects.closeRoot()
-    this.effects.persistCurrentEpoch(this.proposedEpoch)
     this.enter('newLeader')
-    for (const [link, learner] of this.learners) if (learner.phase === 'quorum') this.beginSynchronisation(link, learner)
-    this.countNewLeader(this.options.sid)
+    this.effects.persistCurrentEpoch(this.proposedEpoch)
   }
 
   private enter(state: LeaderPhase): void {
@@ -609,7 +634,16 @@ export class Leader<Link extends object> {
     learner.silentBeats = 0
     // The learner may now truncate transactions that it has acknowledged. They count when it acknowledges them again.
     if (learner.sid !== null) this.broadcast?.retract(learner.sid)
+    this.noteHistoryId(learner.lineage)
     this.effects.synchronise(link, learner.lineage)
+  }
+
+  private noteHistoryId({ relation, zxid, historyId = 0 }: LearnerLineage): void {
+    const { lastZxid } = this.options
+    if (relation === 'other' || historyId === 0) return
+    if (relation === 'same' || zxid === lastZxid) this.learnersHistoryId = historyId
+    // After a snapshot, this leader has no transaction to compare with a learner that is behind.
+    else if (zxid >= 0 && zxid < lastZxid) this.learnersHistoryId ||= historyId
   }
 
   private newLeaderAcknowledged(link: Link, learner: LearnerState, zxid: number): void {
@@ -626,7 +660,7 @@ export class Leader<Link extends object> {
 
   private countNewLeader(sid: number): void {
     this.quorum.addAck(sid)
-    if (this.state !== 'newLeader' || !this.quorum.hasAllQuorums()) return
+    if (this.state !== 'newLeader' || !this.isEpochStored || !this.quorum.hasAllQuorums()) return
     // Rule copied-disk-is-new.
     if (this.disks.isConfirmed(this.quorum.verifiers, this.quorum.acks)) this.establish()
   }

@@ -6,11 +6,11 @@ export interface Revalidation {
 }
 
 /**
- * What a learner asks of its shell, in the order of the calls. During these calls, the shell's only input may be `stop`.
+ * What a learner asks of its shell, in the order of the calls. During these calls, the shell's only input may be `stop`, or `epochStored` as the last step of its effect.
  *
  * - "Durable on return" means: on disk when the call returns.
  * - Packets leave in the order of the calls.
- * - The four effects marked WAITS take time. Until the shell calls the named input, the learner `isWaiting` and must get no packets: they
+ * - The effects marked WAITS take time. Until the shell calls the named input, the learner `isWaiting` and must get no packets: they
  *   stay in the link.
  * - After `leave` the learner ignores all inputs.
  */
@@ -20,9 +20,9 @@ export interface LearnerEffects {
    * version.
    */
   sendLearnerInfo(zxid: number, hasAdoptedEpoch: boolean): void
-  /** Durable on return. */
+  /** WAITS for `epochStored`. */
   persistAcceptedEpoch(epoch: number): void
-  /** Durable on return. Before this call, the disk has all transactions that the learner has logged. */
+  /** WAITS for `epochStored`. Before this call, the disk has all transactions that the learner has logged. */
   persistCurrentEpoch(epoch: number): void
   /** ACKEPOCH; `epoch` is -1 if the leader must not count this server's promise. */
   sendAckEpoch(lastZxid: number, epoch: number): void

@@ -19,7 +19,7 @@ import { ZxidQueue } from './zxid-queue.ts'
 export type LearnerStage = 'discovery' | 'operation' | 'syncing' | 'adopting' | 'adopted' | 'broadcast' | 'over'
 
 /** The asynchronous effect that the learner is waiting for. */
-type Wait = 'snapshotLoaded' | 'truncated' | 'snapshotWritten' | 'logFlushed'
+type Wait = 'epochStored' | 'snapshotLoaded' | 'truncated' | 'snapshotWritten' | 'logFlushed'
 
 /** Exit code: a commit does not match the oldest proposal. */
 const EXIT_COMMIT_OUT_OF_ORDER = 12
@@ -43,7 +43,6 @@ export class Learner {
   private effects: LearnerEffects
   private state: LearnerStage = 'discovery'
   private waitingFor: Wait | null = null
-  private acceptedEpoch: number
   private epoch = -1
   /** The zxid of DIFF, TRUNC or SNAP, after which the next transactions follow. */
   private operationZxid = 0
@@ -79,7 +78,6 @@ export class Learner {
   constructor(options: LearnerOptions, effects: LearnerEffects) {
     this.options = options
     this.effects = effects
-    this.acceptedEpoch = options.acceptedEpoch
     this.lastAcknowledged = options.lastZxid
     this.needsSnapshot = options.isFirstSnapshotNeeded
   }
@@ -117,7 +115,7 @@ export class Learner {
 
   /** The connection with the leader is established. */
   start(): void {
-    this.effects.sendLearnerInfo(epochStart(this.acceptedEpoch), this.options.currentEpoch === this.acceptedEpoch)
+    this.effects.sendLearnerInfo(epochStart(this.options.acceptedEpoch), this.options.currentEpoch === this.options.acceptedEpoch)
   }
 
   /** The role has ended. No effect follows, not even of the current input. */
@@ -139,6 +137,14 @@ export class Learner {
     else if (this.state === 'discovery') this.leaderInfo(type, zxid)
     else if (this.state === 'operation') this.operation(type, zxid, bytes, start, end)
     else this.syncPacket(type, zxid, bytes, start, end)
+  }
+
+  /** The accepted or the current epoch is durable. */
+  epochStored(): void {
+    if (!this.endWait('epochStored')) return
+    if (this.state === 'operation') return this.effects.sendAckEpoch(this.options.lastZxid, this.options.currentEpoch)
+    this.state = 'adopted'
+    this.effects.sendAck(epochStart(this.epoch))
   }
 
   /** The snapshot is in the tree, and its signature was correct. */
@@ -209,8 +215,10 @@ export class Learner {
       )
       return
     }
-    if (epoch < this.acceptedEpoch) {
-      this.leave(`the leader's epoch ${epoch} is less than ${this.acceptedEpoch}, which this server has promised to follow`)
+    if (epoch < this.options.acceptedEpoch) {
+      this.leave(
+        `the leader's epoch ${epoch} is less than ${this.options.acceptedEpoch}, which this server has promised to follow`,
+      )
       return
     }
     if (epoch > EPOCH_MAX) {
@@ -219,10 +227,9 @@ export class Learner {
     }
     this.epoch = epoch
     this.state = 'operation'
-    if (epoch > this.acceptedEpoch) {
+    if (epoch > this.options.acceptedEpoch) {
+      this.waitingFor = 'epochStored'
       this.effects.persistAcceptedEpoch(epoch)
-      this.acceptedEpoch = epoch
-      this.effects.sendAckEpoch(this.options.lastZxid, this.options.currentEpoch)
     } else this.effects.sendAckEpoch(this.options.lastZxid, -1)
   }
 
@@ -400,10 +407,8 @@ export class Learner {
       !this.isDatabaseBroken && this.committedCount === 0,
       "the leader's history must be on disk before NEWLEADER is acknowledged",
     )
+    this.waitingFor = 'epochStored'
     this.effects.persistCurrentEpoch(this.epoch)
-    this.state = 'adopted'
-    this.silentBeats = 0
-    this.effects.sendAck(epochStart(this.epoch))
   }
 
   private upToDate(bytes: Uint8Array, start: number, end: number): void {

@@ -51,6 +51,7 @@ class Bench {
       },
       this.effects,
     )
+    this.effects.onEpoch = () => this.leader.epochStored()
     this.leader.start()
   }
 
@@ -1256,7 +1257,10 @@ test("a leader with a copy of another member's disk waits for the voter that may
 
 test('a leader that is stopped while it stores its epoch does not announce it', () => {
   const bench = new Bench()
-  bench.effects.persistAcceptedEpoch = () => bench.leader.stop()
+  bench.effects.persistAcceptedEpoch = () => {
+    bench.leader.stop()
+    bench.leader.epochStored()
+  }
   bench.greet(2)
   expect(bench.take()).toEqual([])
 })
@@ -1283,4 +1287,19 @@ test('a late new disk is also doubtful on its second connection, when it has alr
   bench.synchronise(two)
   bench.ack(two, 2, 0)
   expect(bench.leader.phase).toBe('newLeader')
+})
+
+test('learners that arrive while the leader stores an epoch get nothing before it is durable', () => {
+  const bench = new Bench()
+  bench.effects.onEpoch = () => {}
+  const [second, third] = [bench.greet(2), bench.greet(3)]
+  bench.beat(1)
+  expect(bench.take()).toEqual(['persist acceptedEpoch 2'])
+  bench.leader.epochStored()
+  expect(bench.take()).toEqual(['s2 leaderInfo 2.0', 's3 leaderInfo 2.0'])
+
+  for (const link of [second, third]) bench.promise(link, 1, zxidOf(1, 5))
+  expect(bench.take()).toEqual(['persist currentEpoch 2'])
+  bench.leader.epochStored()
+  expect(bench.take()).toEqual([expect.stringMatching(/^s2 sync/), expect.stringMatching(/^s3 sync/)])
 })

@@ -35,6 +35,7 @@ class Bench {
       },
       this.effects,
     )
+    this.effects.onEpoch = () => this.learner.epochStored()
     this.learner.start()
   }
 
@@ -645,7 +646,10 @@ test('a backlog after NEWLEADER costs no connection, waits for no sync, and is a
 test('a learner that is stopped while it stores its promise does not send it', () => {
   const bench = new Bench()
   bench.take()
-  bench.effects.persistAcceptedEpoch = () => bench.learner.stop()
+  bench.effects.persistAcceptedEpoch = () => {
+    bench.learner.stop()
+    bench.learner.epochStored()
+  }
   bench.discover()
   expect(bench.take()).toEqual([])
 })

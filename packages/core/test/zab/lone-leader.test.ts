@@ -35,6 +35,7 @@ class Bench {
       },
       this.effects,
     )
+    this.effects.onEpoch = () => this.leader.epochStored()
     this.leader.start()
   }
 

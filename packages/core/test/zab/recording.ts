@@ -4,7 +4,7 @@ import type { QuorumVerifier } from '../../src/membership/quorum-verifier.ts'
 import type { LeaderEffects } from '../../src/zab/leader-effects.ts'
 import type { ConfigEffects, LearnerEffects, Revalidation } from '../../src/zab/learner-effects.ts'
 import type { SyncSink } from '../../src/zab/learner-sync.ts'
-import { type LearnerLineage, type OwnLineageView, type OwnTransaction } from '../../src/zab/lineage-marks.ts'
+import type { LearnerLineage, OwnLineageView, OwnTransaction } from '../../src/zab/lineage-marks.ts'
 
 /** A link for tests of the leader. Its name appears in the recorded lines. */
 export interface NamedLink {
@@ -19,6 +19,7 @@ export function zxidText(zxid: number): string {
 
 /** Records the effects of a learner. `isMajor` is the result of activating a configuration. */
 export class LearnerRecorder implements LearnerEffects {
+  onEpoch: () => void = () => {}
   readonly configs: ConfigEffects = this
   backlogLimit: number = Number.POSITIVE_INFINITY
   areClientsKept = false
@@ -38,9 +39,11 @@ export class LearnerRecorder implements LearnerEffects {
   }
   persistAcceptedEpoch(epoch: number): void {
     this.lines.push(`persist acceptedEpoch ${epoch}`)
+    this.onEpoch()
   }
   persistCurrentEpoch(epoch: number): void {
     this.lines.push(`persist currentEpoch ${epoch}`)
+    this.onEpoch()
   }
   sendAckEpoch(lastZxid: number, epoch: number): void {
     this.lines.push(`send ackEpoch ${zxidText(lastZxid)} epoch ${epoch}`)
@@ -135,6 +138,7 @@ export class LearnerRecorder implements LearnerEffects {
 
 /** The effects of a leader, in order. */
 export class LeaderRecorder implements LeaderEffects<NamedLink> {
+  onEpoch: () => void = () => {}
   lines: string[] = []
   /** The leader's own history, and the epochs in the votes of other servers. */
   readonly fingerprints: Map<number, number> = new Map()
@@ -157,9 +161,11 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
 
   persistAcceptedEpoch(epoch: number): void {
     this.lines.push(`persist acceptedEpoch ${epoch}`)
+    this.onEpoch()
   }
   persistCurrentEpoch(epoch: number): void {
     this.lines.push(`persist currentEpoch ${epoch}`)
+    this.onEpoch()
   }
   adoptLastSeen(config: QuorumVerifier): void {
     this.lines.push(`adopt last seen ${zxidText(config.version)}`)
@@ -241,6 +247,7 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
 
 /** The packets of a synchronisation, in order. */
 export class SyncRecorder implements SyncSink {
+  onEpoch: () => void = () => {}
   lines: string[] = []
 
   begin(kind: string, zxid: number): void {

@@ -37,7 +37,7 @@ export class Following implements LearnerEffects, WireHost {
   private readonly isObserver: boolean
   private readonly admission: Admission
   private readonly received = new Map<number, Transaction>()
-  private wire: Wire | null = null
+  wire: Wire | null = null
   private hasClients: boolean
   private hasJoined = false
   /** The enclosure of the last SNAP or NEWLEADER. */
@@ -145,13 +145,6 @@ export class Following implements LearnerEffects, WireHost {
     this.learner.linkClosed()
   }
 
-  private afterDisk(action: () => void): void {
-    this.host.afterDisk(() => {
-      action()
-      this.wire?.read()
-    })
-  }
-
   private take(zxid: number): Transaction {
     const transaction = this.received.get(zxid)
     check(transaction !== undefined, 'I3', 'a transaction must be received before it is logged or applied')
@@ -171,15 +164,21 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   persistAcceptedEpoch(epoch: number): void {
-    this.host.shared.ledger.accept(this.host.disk, epoch)
-    this.host.note('promises')
+    this.host.afterEpoch(() => {
+      this.host.shared.ledger.accept(this.host.disk, epoch)
+      this.host.note('promises')
+      this.learner.epochStored()
+    })
   }
 
   persistCurrentEpoch(epoch: number): void {
     const { disk, shared } = this.host
     check(disk.durable === this.leadersHistory, 'I9', "a learner must adopt an epoch with exactly its leader's history on disk")
-    shared.ledger.adopt(disk, epoch)
-    this.host.note('adopts')
+    this.host.afterEpoch(() => {
+      shared.ledger.adopt(disk, epoch)
+      this.host.note('adopts')
+      this.learner.epochStored()
+    })
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
@@ -218,7 +217,7 @@ export class Following implements LearnerEffects, WireHost {
   loadSnapshot(): void {
     this.host.refusedTruncation = null
     this.dropClients()
-    this.afterDisk(() => {
+    this.host.afterDisk(() => {
       this.host.replica.install(this.leadersHistory)
       this.isUnstored = true
       this.learner.snapshotLoaded()
@@ -233,7 +232,7 @@ export class Following implements LearnerEffects, WireHost {
       host.lifecycle.foreignData({ kind: 'replaced', reason })
       return host.end(reason)
     }
-    this.afterDisk(() => {
+    this.host.afterDisk(() => {
       // A server also refuses if it cannot tell where its snapshots end, as with compressed ones.
       if (host.shared.random.isLikely(host.shared.settings.snapshotShare) || !host.replica.truncate(zxid)) {
         host.refusedTruncation = this.joining
@@ -246,7 +245,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   writeSnapshot(): void {
-    this.afterDisk(() => {
+    this.host.afterDisk(() => {
       this.host.disk.replace(this.host.replica.tree)
       this.host.disk.isEmptied = false
       this.isUnstored = false
@@ -256,7 +255,7 @@ export class Following implements LearnerEffects, WireHost {
   }
 
   flushLog(): void {
-    this.afterDisk(() => {
+    this.host.afterDisk(() => {
       this.host.disk.unsyncedCount = 0
       this.learner.logged(this.host.disk.last.zxid)
       this.learner.logFlushed()

@@ -38,7 +38,6 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   /** For each pending sync, what was committed anywhere when it began. */
   private readonly syncs: Transaction[] = []
   private listener: Listener | null = null
-  private learnersHistoryId = 0
 
   constructor(host: RoleHost) {
     const { id, disk, replica, membership, config, runtime } = host
@@ -68,7 +67,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       if (this.leader.phase === 'promises' && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    this.disloyalVoters = new DisloyalVoters(runtime.clock, host.lifecycle.pause.joinLimitMs(id) || config.quorum.epochWaitMs)
+    this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, host.lifecycle.pause.joinLimitMs(id))
     this.signs = this.makeSigns()
     this.handover = this.makeHandover()
   }
@@ -165,7 +164,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   leaderMissed(id: number): void {
-    if (this.host.membership.committed.voters.has(id) && !this.leader.synchronisingSids().includes(id)) this.voterLooks(id)
+    if (this.leader.awaitsVoter(id)) this.voterLooks(id)
   }
 
   logged(zxid: number): void {
@@ -209,14 +208,20 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   // --- LeaderEffects ---------------------------------------------------------------------------
 
   persistAcceptedEpoch(epoch: number): void {
-    this.host.shared.ledger.accept(this.host.disk, epoch)
-    this.host.note('decides an epoch')
+    this.host.afterEpoch(() => {
+      this.host.shared.ledger.accept(this.host.disk, epoch)
+      this.host.note('decides an epoch')
+      this.leader.epochStored()
+    })
   }
 
   persistCurrentEpoch(epoch: number): void {
     this.host.shared.ledger.promised(epoch)
-    this.host.shared.ledger.adopt(this.host.disk, epoch)
-    this.host.note('has promises')
+    this.host.afterEpoch(() => {
+      this.host.shared.ledger.adopt(this.host.disk, epoch)
+      this.host.note('has promises')
+      this.leader.epochStored()
+    })
   }
 
   adoptLastSeen(config: QuorumVerifier): void {
@@ -228,9 +233,6 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   }
 
   synchronise(wire: Wire, learner: LearnerLineage): void {
-    const { relation, zxid, historyId = 0 } = learner
-    if (relation === 'same' || (relation === 'unknown' && zxid >= 0 && zxid <= this.host.replica.lastZxid))
-      this.learnersHistoryId ||= historyId
     new Feeding(this.host, this.leader, wire, learner).start()
   }
 
@@ -279,7 +281,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     shared.ledger.established(this.leader.epoch, disk.last)
     for (const transaction of replica.unapplied) replica.apply(transaction)
     replica.epochZxid = zxid
-    disk.historyId ||= this.learnersHistoryId || 1 + shared.random.next32()
+    disk.historyId ||= this.leader.learnersHistoryId || 1 + shared.random.next32()
     shared.ledger.historyIds.add(disk.historyId)
     this.acceptsWrites = true
     this.host.lifecycle.synchronised(this.leader.epoch, false)

@@ -199,8 +199,15 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
     const { role, runtime, shared } = this
     const busyMs = Math.max(this.home.diskBusyUntilMs - runtime.clock.monotonicMs(), 0)
     runtime.timers.after(busyMs + shared.random.next() * shared.settings.syncMs, () => {
-      if (this.role === role) action()
+      if (this.role !== role) return
+      action()
+      if (role instanceof Following) role.wire?.read()
     })
+  }
+
+  afterEpoch(action: () => void): void {
+    if (this.shared.settings.features.has('slow-disk')) this.afterDisk(action)
+    else action()
   }
 
   /** A sync may cover only a part of the log. */

@@ -62,6 +62,8 @@ export interface RoleHost {
   note(event: EventName): void
   /** Calls back after the time that the disk takes, unless the role has ended by then. */
   afterDisk(action: () => void): void
+  /** Like `afterDisk`, or at once if storing an epoch blocks the process. */
+  afterEpoch(action: () => void): void
   syncLog(): void
   /** Ends the role in a later turn. */
   end(reason: string): void

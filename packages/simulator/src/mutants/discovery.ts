@@ -10,6 +10,11 @@ interface LeaderFields {
   establish(): void
 }
 
+function skipStore(this: Partial<Record<'leader' | 'learner', { epochStored(): void }>>): void {
+  const machine = this.leader ?? this.learner
+  machine?.epochStored()
+}
+
 export const DISCOVERY: readonly Mutant[] = [
   mutant(
     'wrong-vote-order',
@@ -26,15 +31,15 @@ export const DISCOVERY: readonly Mutant[] = [
     'a learner promises an epoch without storing it',
     LearnerRole,
     'persistAcceptedEpoch',
-    () => () => {},
+    () => skipStore,
   ),
-  mutant('no-current-epoch', 'a learner adopts an epoch without storing it', LearnerRole, 'persistCurrentEpoch', () => () => {}),
+  mutant('no-current-epoch', 'a learner adopts an epoch without storing it', LearnerRole, 'persistCurrentEpoch', () => skipStore),
   mutant(
     'leader-keeps-epoch',
     'a leader announces its epoch without storing it as accepted',
     LeaderRole,
     'persistAcceptedEpoch',
-    () => () => {},
+    () => skipStore,
   ),
   mutant(
     'same-epoch',

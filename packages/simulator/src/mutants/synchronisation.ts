@@ -7,7 +7,7 @@ import { type Mutant, mutant } from './mutant.ts'
 interface LearnerRoleFields {
   readonly parts: { readonly runtime: { readonly timers: { soon(callback: () => void): void } } }
   readonly learner: { logFlushed(): void; snapshotWritten(): void; readonly leaderEpoch: number }
-  persistCurrentEpoch(epoch: number): void
+  adopt(epoch: number): void
   releaseUnlessWaiting(): void
 }
 
@@ -62,7 +62,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'flushLog',
     (own) =>
       function (this: LearnerRoleFields): void {
-        this.persistCurrentEpoch(this.learner.leaderEpoch)
+        this.adopt(this.learner.leaderEpoch)
         own.call(this)
       },
   ),

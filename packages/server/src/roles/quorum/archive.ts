@@ -13,12 +13,31 @@ import type { OwnLineage } from './own-lineage.ts'
 const FIRST_PAUSE_MS = 500
 const LONGEST_PAUSE_MS = 30_000
 
+/** All that an archive does differently from other members. */
+export type MemberPolicy = Readonly<Pick<Archive, keyof Archive>>
+
+export const ORDINARY_MEMBER: MemberPolicy = {
+  servesClients: true,
+  waitingFor: null,
+  pauseMs: 0,
+  needsSnapshot: false,
+  introduce: (zxid, version) => ({ zxid, version }),
+  leaderGreeted: () => null,
+  truncationRequested: () => null,
+  snapshotBegins() {},
+  snapshotLoaded: () => null,
+  synchronised() {},
+  synced() {},
+  writeReport() {},
+}
+
 export class Archive {
+  readonly servesClients: boolean = false
   /** Why this archive has refused the last leader, as the end of "waits for"; null once it follows one. */
   waitingFor: string | null = null
   pauseMs = 0
   /** The last transaction on this server's disk, while it follows a leader. */
-  syncedZxid = 0
+  private syncedZxid = 0
   private readonly parts: Omit<MemberParts, 'endpoints'>
   private readonly lineage: OwnLineage
   private verdict: LeaderVerdict = 'wait'
@@ -36,6 +55,15 @@ export class Archive {
     return this.verdict === 'compare'
   }
 
+  /** Hides the epoch and the version. A new, empty ensemble would continue after that epoch, and so serve the clients of the lost one. */
+  introduce(_zxid: number, _version: number): { readonly zxid: number; readonly version: number } {
+    return { zxid: 0, version: 0 }
+  }
+
+  synced(zxid: number): void {
+    this.syncedZxid = zxid
+  }
+
   /** Call with the history id in LEADERINFO. Like the next two methods, it returns the reason to leave the leader, or null. */
   leaderGreeted(leadersId: number | undefined): string | null {
     const { replica, membership, serverId } = this.parts
@@ -48,7 +76,7 @@ export class Archive {
     return this.verdict === 'refuse' ? this.refuse('the leader has another history') : null
   }
 
-  truncationRequested(zxid: number): string {
+  truncationRequested(zxid: number): string | null {
     return this.refuse(`the leader lacks the transactions after ${hexText(zxid)}`)
   }
 

@@ -23,7 +23,7 @@ import { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
 import type { ServerParts } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
-import { Archive } from './archive.ts'
+import { Archive, type MemberPolicy, ORDINARY_MEMBER } from './archive.ts'
 import { ClientSide } from './client-side.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
@@ -79,7 +79,7 @@ export class PeerParts implements MemberFacts {
   readonly membershipStore: MembershipStore | null
   readonly epochs: KeptEpochs
   readonly lineage: OwnLineage
-  readonly archive: Archive | null
+  readonly policy: MemberPolicy
   readonly joinState: JoinState
   readonly leadingPort: LeadingPort
   readonly newDiskPermission: NewDiskPermission
@@ -124,7 +124,7 @@ export class PeerParts implements MemberFacts {
       entryLengthMax: config.juteMaxBuffer + config.juteMaxBufferExtraSize,
       logger,
     })
-    this.archive = config.quorum.isArchive ? new Archive(this.makeMemberParts(), this.lineage) : null
+    this.policy = config.quorum.isArchive ? new Archive(this.makeMemberParts(), this.lineage) : ORDINARY_MEMBER
     const isApproved = start.isNewDiskApproved || replica.isLossAccepted
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
     this.leadingPort = new LeadingPort({
@@ -181,12 +181,12 @@ export class PeerParts implements MemberFacts {
 
   get pauseMs(): number {
     const isDiskFull = this.start.metrics.sideJobs.failures.has("leader's snapshot")
-    return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.archive?.pauseMs ?? 0)
+    return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.policy.pauseMs)
   }
 
   get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
-    return { role, committed, lastSeen, isArchive: this.archive !== null }
+    return { role, committed, lastSeen, isArchive: this.start.config.quorum.isArchive }
   }
 
   /**
@@ -215,7 +215,7 @@ export class PeerParts implements MemberFacts {
       endpoints: this.endpoints,
       member,
       clients: this.clients,
-      archive: this.archive,
+      policy: this.policy,
       oracle: this.oracle,
       limits: this.limits,
       epochs: this.epochs,

@@ -111,12 +111,12 @@ class QuorumPeer implements RunningServer, PeerHost {
     const { view } = this.endpoints
     // With leaderServes=no, a leader serves no clients but still has a mode.
     const isLeadingOnly = !this.config.quorum.leaderServes && view.leader !== null
-    const isArchiving = this.parts.archive !== null && this.role?.contact != null
+    const isArchiving = !this.parts.policy.servesClients && this.role?.contact != null
     return view.servingState === 'not serving' && !isLeadingOnly && !isArchiving ? null : view.mode
   }
 
   get servingRole(): Role | null {
-    return this.member.phase === 'stopping' || this.mode === null || this.parts.archive !== null ? null : this.role
+    return this.member.phase === 'stopping' || this.mode === null || !this.parts.policy.servesClients ? null : this.role
   }
 
   expireSession(sessionId: bigint, done: () => void): boolean {
@@ -226,7 +226,7 @@ class QuorumPeer implements RunningServer, PeerHost {
 
   /** Enters read-only mode if the election takes long. */
   private awaitReadOnly(): void {
-    if (this.readOnly !== null || this.parts.archive !== null) return
+    if (this.readOnly !== null || !this.parts.policy.servesClients) return
     this.pause?.cancel()
     const delayMs = Math.max(READ_ONLY_DELAY_MS, this.config.tickTimeMs)
     this.pause = this.options.runtime.timers.after(delayMs, () => {
@@ -279,9 +279,9 @@ class QuorumPeer implements RunningServer, PeerHost {
   private roleView(state: PeerState = PeerState.looking): RoleView {
     const { role } = this
     const { leaderId } = this.member
-    const { serverId, membership, joinState, archive } = this.parts
-    const waitingFor = (): string | null => archive?.waitingFor ?? joinState.waitingFor(role)
-    return peerViewOf({ serverId, isArchive: archive !== null, membership, state, role, leaderId, waitingFor })
+    const { serverId, membership, joinState, policy } = this.parts
+    const waitingFor = (): string | null => policy.waitingFor ?? joinState.waitingFor(role)
+    return peerViewOf({ serverId, isArchive: this.config.quorum.isArchive, membership, state, role, leaderId, waitingFor })
   }
 
   reportConflict(data: ForeignData): void {
@@ -307,7 +307,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     metrics.quorum.unavailableTimeMs.record(this.sinceLookingMs())
     if (this.role?.leadership) metrics.quorum.leaderUnavailableTimeMs.record(this.sinceLookingMs())
     joinState.synchronised()
-    this.parts.archive?.synchronised()
+    this.parts.policy.synchronised()
     if (!this.store(() => newDiskPermission.use()) || !this.store(() => replica.disk.claim(serverId))) return
     metrics.stateObserver?.assume(
       epoch === epochs.current && epoch === epochs.accepted,

@@ -3,7 +3,7 @@ import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
-import type { Archive } from './archive.ts'
+import type { MemberPolicy } from './archive.ts'
 import type { ClientSide } from './client-side.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
@@ -18,8 +18,7 @@ import type { OwnLineage } from './own-lineage.ts'
 export interface RoleParts extends MemberParts {
   readonly member: MemberLifecycle
   readonly clients: ClientSide
-  /** Null unless this server is an archive. */
-  readonly archive: Archive | null
+  readonly policy: MemberPolicy
   /** Null unless an oracle may allow one server to lead without a majority. */
   readonly oracle: Oracle | null
   /** The packet size limits of the other members. */

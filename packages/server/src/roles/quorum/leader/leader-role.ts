@@ -31,7 +31,7 @@ import { Heartbeats } from '../heartbeats.ts'
 import { makeLifeSigns } from '../life-signs.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
 import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
-import { type Leadership, type Role, type RoleParts, SERVER_STOPS, store } from '../role-parts.ts'
+import { type Leadership, type Role, type RoleParts, reportViolation, SERVER_STOPS, store } from '../role-parts.ts'
 import { LeaderServing } from './leader-serving.ts'
 import { DisloyalVoters } from './leader-timeouts.ts'
 import { LearnerConnections } from './learner-connections.ts'
@@ -55,11 +55,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   /** The voters that were refused because of their data, each with the epoch on its disk. */
   private readonly outsiders = new Map<number, number>()
   private readonly lifeSigns: LifeSigns<QuorumLink>
-  /**
-   * The history id of a learner that may share this history, or 0. A leader has no id yet if its own leader failed before UPTODATE.
-   * With a new id, it would take the absent members for those of another installation.
-   */
-  private learnersHistoryId = 0
   private readonly heartbeats: Heartbeats
   /** See `Extension`. */
   private readonly unloggedEpoch: number | undefined
@@ -177,8 +172,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   listening(): void {
     const { runtime, config, joinLimitMs } = this.parts
-    const { epochWaitMs } = config.quorum
-    const disloyalVoters = new DisloyalVoters(runtime.clock, epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs)
+    const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
     this.leader.start()
@@ -196,9 +190,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   leaderMissed(serverId: number): void {
-    if (this.serving !== null || this.leader.synchronisingSids().includes(serverId)) return
     // Deferred, because the election is the caller, and ending the role would re-enter it.
-    if (this.parts.membership.committed.voters.has(serverId)) this.parts.runtime.timers.soon(() => this.voterLooks(serverId))
+    if (this.leader.awaitsVoter(serverId)) this.parts.runtime.timers.soon(() => this.voterLooks(serverId))
   }
 
   end(reason: string): void {
@@ -263,20 +256,29 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   // --- LeaderEffects ---------------------------------------------------------------------------
 
+  /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
+  private holds(isTrue: boolean, invariant: string): boolean {
+    if (isTrue) return true
+    reportViolation(this.parts, invariant)
+    this.leader.stop()
+    this.resign('an invariant does not hold', 0)
+    return false
+  }
+
   persistAcceptedEpoch(epoch: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      epoch > this.parts.epochs.accepted && epoch > epochOf(this.parts.replica.lastZxid),
-      'a new epoch is later than all on this disk',
-    )
-    store(this.parts, () => this.parts.epochs.accept(epoch))
+    const { epochs, metrics, replica } = this.parts
+    metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
+    if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
+    if (store(this.parts, () => epochs.accept(epoch))) this.leader.epochStored()
   }
 
   persistCurrentEpoch(epoch: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      this.phase.name === 'gathering' && epoch === this.parts.epochs.accepted,
-      'a leader adopts the epoch that it has promised, before it serves',
-    )
-    if (store(this.parts, () => this.parts.epochs.adopt(epoch))) this.parts.clients.kept.adopt(this.termOf(epoch))
+    const { epochs, clients } = this.parts
+    const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
+    if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
+    if (!store(this.parts, () => epochs.adopt(epoch))) return
+    clients.kept.adopt(this.termOf(epoch))
+    this.leader.epochStored()
   }
 
   closeRoot(): void {
@@ -315,29 +317,16 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   synchronise(link: QuorumLink, learner: LearnerLineage): void {
-    this.parts.metrics.stateObserver?.assume(
-      this.parts.epochs.current === this.leader.epoch,
-      'a leader changes the data of others only with a quorum of promises',
-    )
-    this.parts.metrics.stateObserver?.assume(
-      learner.relation !== 'other' || this.serving !== null,
-      'only a serving leader replaces another history',
-    )
+    if (!this.holds(this.parts.epochs.current === this.leader.epoch, 'only a leader with a quorum changes the data of others'))
+      return
+    if (!this.holds(learner.relation !== 'other' || this.serving !== null, 'only a serving leader replaces a diverged log'))
+      return
     if (learner.relation === 'other') {
       this.report(
         `Server ${this.leader.sidOf(link)} came with another history, up to 0x${learner.zxid.toString(16)}: it gets a copy of the leader's data, and sets its own aside in its data directory`,
       )
     }
-    this.noteHistoryId(learner)
     beginSynchronisation(this.parts, this.leader, link, learner, !this.links.isObserver(link))
-  }
-
-  private noteHistoryId({ relation, zxid, historyId = 0 }: LearnerLineage): void {
-    const { lastZxid } = this.parts.replica
-    if (relation === 'other' || historyId === 0) return
-    if (relation === 'same' || zxid === lastZxid) this.learnersHistoryId = historyId
-    // After a snapshot, this leader has no transaction to compare with a learner that is behind.
-    else if (zxid >= 0 && zxid < lastZxid) this.learnersHistoryId ||= historyId
   }
 
   adoptedEpochOf(sid: number): number {
@@ -419,7 +408,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     )
     replica.database.lastZxid = zxid
     const sinceMs = runtime.clock.monotonicMs()
-    if (lineage.id === 0 && !store(this.parts, () => lineage.adoptId(this.learnersHistoryId || newLineageId(runtime.random))))
+    if (
+      lineage.id === 0 &&
+      !store(this.parts, () => lineage.adoptId(this.leader.learnersHistoryId || newLineageId(runtime.random)))
+    )
       return
     const serving = new LeaderServing(
       this.parts,

@@ -22,9 +22,9 @@ export class DisloyalVoters {
   private readonly sinceMs: number
   private readonly ids = new Set<number>()
 
-  constructor(clock: Clock, epochWaitMs: number) {
+  constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0) {
     this.clock = clock
-    this.epochWaitMs = epochWaitMs
+    this.epochWaitMs = epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs
     this.sinceMs = clock.monotonicMs()
   }
 

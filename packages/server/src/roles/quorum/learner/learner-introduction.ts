@@ -29,11 +29,9 @@ export class LearnerIntroduction {
 
   writeLearnerInfo(out: ByteWriter, zxid: number, hasAdoptedEpoch: boolean): void {
     const { isObserver, serverId, membership, config, clients } = this.parts
-    // An archive tells neither its epoch nor its version. A new, empty ensemble would continue after that epoch, and so serve the
-    // clients of the lost one.
-    const [toldZxid, version] = this.parts.archive === null ? [zxid, membership.committed.version] : [0, 0]
+    const told = this.parts.policy.introduce(zxid, membership.committed.version)
     const flags = { hasClients: clients.hasClients, hasAdoptedEpoch, closesConnections: !config.quorum.keepsConnections }
-    writeLearnerInfo(out, isObserver, toldZxid, serverId, version, readableBytesMax(config), flags)
+    writeLearnerInfo(out, isObserver, told.zxid, serverId, told.version, readableBytesMax(config), flags)
   }
 
   /** `extension` is null for an Apache leader. */
@@ -43,7 +41,7 @@ export class LearnerIntroduction {
   }
 
   writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
-    const { newDiskPermission, lineage, member, admission, archive } = this.parts
+    const { newDiskPermission, lineage, member, admission, policy } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
     if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
     const promise = promiseOf(member.disk, {
@@ -54,7 +52,7 @@ export class LearnerIntroduction {
       comparesHistories: this.comparesHistories,
       // Apache's leader does so with either root, and releases before 0.5.0 with the open one.
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
-      wantsReplacement: archive?.needsSnapshot === true || hasRefusedTruncation(this.joining, lineage.refusedTruncation),
+      wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, lineage.refusedTruncation),
     })
     writeAckEpoch(out, promise.lastZxid, promise.currentEpoch, {
       ...promise,

@@ -19,7 +19,7 @@ import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
-import { type Role, SERVER_STOPS, store } from '../role-parts.ts'
+import { type Role, reportViolation, SERVER_STOPS, store } from '../role-parts.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
 import { installSnapshot, settleData } from './learner-data.ts'
@@ -259,14 +259,14 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     this.introduction.leaderGreeted(extension)
     this.upstream.leaderGreeted(extension)
     this.leadersHistoryId = extension?.historyId ?? 0
-    return !this.isRefused(this.parts.archive?.leaderGreeted(extension?.historyId))
+    return !this.isRefused(this.parts.policy.leaderGreeted(extension?.historyId))
   }
 
-  /** Leaves before the next packet if an archive has a reason to. */
-  private isRefused(reason: string | null | undefined): boolean {
-    if (reason == null) return false
+  /** Leaves before the next packet if there is a reason to. */
+  private isRefused(reason: string | null): boolean {
+    if (reason === null) return false
     this.link?.hold()
-    this.leave(reason, false, null)
+    this.leave(reason, this.isDatabaseBroken, null)
     return true
   }
 
@@ -280,7 +280,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     const { receiver } = this.phase
     this.learner.progressed()
     const used = receiver.receive(bytes, start, end)
-    if (used < 0 || this.isRefused(this.parts.archive?.snapshotLoaded(receiver.database))) return used
+    if (used < 0 || this.isRefused(this.parts.policy.snapshotLoaded(receiver.database))) return used
     installSnapshot(this.parts, receiver.database, this.introduction.firstRoot)
     this.enter({ name: 'greeted', serving: null })
     // So far the snapshot is only in memory.
@@ -312,21 +312,30 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return this.link
   }
 
+  /** Checks an invariant that guards stored data. If it is violated, no further effect follows. */
+  private holds(isTrue: boolean, invariant: string): boolean {
+    if (isTrue) return true
+    reportViolation(this.parts, invariant)
+    this.learner.stop()
+    return !this.isRefused('an invariant does not hold')
+  }
+
   persistAcceptedEpoch(epoch: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      epoch > this.parts.epochs.accepted,
-      'a promise is for a later epoch than the last one',
-    )
-    store(this.parts, () => this.parts.epochs.accept(epoch))
+    const { epochs } = this.parts
+    if (this.holds(epoch > epochs.accepted, 'the accepted epoch only rises')) store(this.parts, () => epochs.accept(epoch))
+    // After a failure the state machine is stopped, and sends nothing.
+    this.learner.epochStored()
   }
 
   persistCurrentEpoch(epoch: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      this.phase.name === 'syncing' && !this.isDatabaseBroken,
-      'a learner adopts an epoch only with its tree on disk',
-    )
+    const isOnDisk = this.phase.name === 'syncing' && !this.isDatabaseBroken
+    if (this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) this.adopt(epoch)
+    this.learner.epochStored()
+  }
+
+  private adopt(epoch: number): void {
     this.parts.metrics.stateObserver?.adopted(epoch, this.historyEnd)
-    if (this.parts.archive !== null) this.parts.archive.syncedZxid = this.historyEnd
+    this.parts.policy.synced(this.historyEnd)
     const { lineage, epochs, clients } = this.parts
     const adopt = (): void => {
       // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
@@ -341,10 +350,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   sendAckEpoch(lastZxid: number, epoch: number): void {
-    this.parts.metrics.stateObserver?.assume(
-      lastZxid === this.parts.replica.lastTransactionZxid,
-      'the data do not change between an election and the promise',
-    )
+    if (!this.holds(lastZxid === this.parts.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
     this.parts.clients.kept.catchUp()
     this.parts.metrics.stateObserver?.promised(this.learner.leaderEpoch)
     this.introduction.writeAckEpoch(this.openedLink().out, lastZxid, epoch)
@@ -374,7 +380,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
 
   loadSnapshot(zxid: number): void {
     this.parts.lineage.refusedTruncation = null
-    this.parts.archive?.snapshotBegins()
+    this.parts.policy.snapshotBegins()
     this.parts.replica.makeRoomForTree()
     const { database, target } = this.parts.replica.newDatabaseToRestore()
     this.enter({ name: 'loading', serving: null, receiver: new SnapshotReceiver(database, target, zxid) })
@@ -387,7 +393,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       this.phase.name === 'greeted' && !this.parts.replica.log.isSyncing,
       'nothing writes to a log that is truncated',
     )
-    if (this.isRefused(this.parts.archive?.truncationRequested(zxid))) return
+    if (this.isRefused(this.parts.policy.truncationRequested(zxid))) return
     this.link?.hold()
     const own = fingerprint === null ? 'unknown' : this.parts.lineage.transactionAt(zxid)
     if (own !== 'unknown' && own !== fingerprint) {
@@ -578,7 +584,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   sendPingReply(zxid: number): void {
     if (this.serving === null) return
     writeSessionReport(this.openedLink().out, zxid, this.serving.touched)
-    this.parts.archive?.writeReport(this.openedLink().out)
+    this.parts.policy.writeReport(this.openedLink().out)
   }
 
   releaseSync(): void {

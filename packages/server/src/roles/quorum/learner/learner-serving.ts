@@ -39,7 +39,7 @@ export class LearnerServing {
       isAcknowledging: !isObserver,
       isLogging: !isObserver || config.quorum.isObserverLogging,
       onSynced: (zxid) => {
-        if (parts.archive !== null) parts.archive.syncedZxid = zxid
+        parts.policy.synced(zxid)
         learner.logged(zxid)
       },
       onAppended: () => replica.snapshots.appended(),
