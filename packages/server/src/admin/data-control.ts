@@ -1,6 +1,7 @@
 // Backup and restore of the server's data, as the admin server sees them.
 
 import type { EphemeralMarks, RestoreRequest, Steps } from '@tskeeper/core'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 
 /** An open snapshot file. The caller must close it or read it. */
 export interface SnapshotFile {
@@ -55,5 +56,14 @@ export class RestoreRefusedError extends Error {
     super(message)
     this.name = 'RestoreRefusedError'
     this.status = status
+  }
+}
+
+/** Refuses a restore unless the directories can take a new lineage, with a snapshot of at least this size. */
+export function checkRoomToRestore(snapshots: { checkDisk(rollsLog: boolean, bytes: number): void }, bytesMin: number): void {
+  try {
+    snapshots.checkDisk(true, bytesMin)
+  } catch (error) {
+    throw error instanceof DiskError ? new RestoreRefusedError(409, `${error.message}: nothing was changed`) : error
   }
 }

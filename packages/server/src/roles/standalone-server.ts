@@ -10,7 +10,7 @@ import { savedText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import { snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
-import { RestoreRefusedError } from '../admin/data-control.ts'
+import { checkRoomToRestore, RestoreRefusedError } from '../admin/data-control.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Endpoints } from '../serving/endpoints.ts'
@@ -226,7 +226,7 @@ class StandaloneServer implements RunningServer {
     onPlaced: (restoredAt: number) => void,
   ): Promise<void> {
     const { replica, endpoints, options } = this
-    replica.checkRoomToRestore(snapshotBytesOf(database.tree))
+    checkRoomToRestore(replica.snapshots, snapshotBytesOf(database.tree))
     await this.endServing()
     endpoints.closeConnections()
     if (this.stopping !== null) throw new RestoreRefusedError(503, 'this server is stopping')
@@ -240,7 +240,11 @@ class StandaloneServer implements RunningServer {
     // The zxid is already beyond the skipped epochs.
     markRestored(database, { ...plan, zxid, skipsEpochs: false })
     finishSteps(endRestoredSessions(database, replica.database, request.ending, zxid))
-    await new Promise<void>((resolve) => replica.restoreDatabase(database, zxid, resolve))
+    database.lastZxid = zxid
+    database.lastTransactionZxid = zxid
+    database.compareDigestsFrom(zxid + 1)
+    replica.placeRestored(database)
+    await new Promise<void>((resolve) => replica.snapshots.writeNow(resolve))
     if (this.stopping !== null) return
     onPlaced(zxid)
     this.serving = this.makeServing()

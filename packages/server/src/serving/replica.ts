@@ -29,7 +29,6 @@ import {
 } from '@tskeeper/storage/directory/lineage-change'
 import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
 import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
-import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
 import { DAMAGED, type SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
@@ -40,7 +39,6 @@ import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { roomText, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
-import { RestoreRefusedError } from '../admin/data-control.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
 import { MemoryGuard, reserveOf } from '../writes/memory-guard.ts'
@@ -48,9 +46,10 @@ import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
 import { DiskKeeper, type DiskKeeperParts } from './disk-keeper.ts'
+import { freeSpaceWhenFull, makeRoomForSnapshot } from './disk-space.ts'
 import { HistoryWatch } from './history-watch.ts'
 import { incompleteDataError } from './refusals.ts'
-import { giveUpRetained, SnapshotService } from './snapshot-service.ts'
+import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
 /** A member that stays away for longer than this has lost its clients. */
@@ -74,8 +73,6 @@ interface ReplacedHistory {
   /** The tree is still what these damaged files gave. */
   readonly isOfTree?: boolean
 }
-
-const RESTORED: SetAsideReason = { word: 'restore', text: 'an operator restored a backup in its place' }
 
 export class Replica {
   readonly directories: DataDirectories
@@ -172,9 +169,7 @@ export class Replica {
       logger,
     })
     const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
-    const isOwn = (): boolean => parts.ownFiles.foreignDirectories().length === 0
-    for (const base of new Set([directories.dataDir, directories.dataLogDir]))
-      runtime.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(parts, directories) || makeRoom(store, base)))
+    freeSpaceWhenFull(config, store, parts.ownFiles)
     finishLineageChange(store)
     const beganMs = runtime.clock.monotonicMs()
     const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
@@ -449,54 +444,22 @@ export class Replica {
 
   /** Makes the leader's tree durable and calls `done`, or else calls `failed`. The caller must then `reload` before it votes. */
   storeLeaderSnapshot(done: () => void, failed: () => void): void {
-    const { runtime, metrics, logger } = this.parts
+    const { config, runtime, metrics, logger } = this.parts
     const { snapshotDirectory } = this.directories
+    const bytes = snapshotBytesOf(this.database.tree)
     const giveUp = (reason: string): void => {
-      const room = roomText(snapshotBytesOf(this.database.tree), freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
+      const room = roomText(bytes, freeBytesOf(runtime.disk, snapshotDirectory) ?? 0)
       const problem = `This server cannot store its leader's snapshot, and tries again: ${reason}. It ${room} in ${snapshotDirectory}`
       metrics.sideJobs.failed("leader's snapshot", logger, problem)
       failed()
     }
-    if (!this.mightFit()) giveUp('no space left')
+    if (!makeRoomForSnapshot(config, this.disk.store, bytes, this.disk.loss && this.loadedZxid)) giveUp('no space left')
     else
       this.snapshots.writeNow(done, (error) => {
         if (this.isPublishing && !this.repairFiles(error)) return false
         giveUp(error.message)
         return true
       })
-  }
-
-  /** A full disk deletes set-aside data. That must not happen for a snapshot that would not fit even then. */
-  private mightFit(): boolean {
-    const { parts, directories } = this
-    const { disk } = parts.runtime
-    const lackingBytes = (): number => snapshotBytesOf(this.database.tree) - disk.freeBytes(directories.snapshotDirectory)
-    try {
-      if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
-      while (lackingBytes() > 0 && giveUpRetained(parts, directories));
-      const asideBytes = removableBytes(this.disk.store, directories.dataDir)
-      if (this.disk.loss !== null) this.removeOlderSnapshots(lackingBytes() - asideBytes)
-      // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
-      return lackingBytes() <= asideBytes || (asideBytes === 0 && this.snapshots.bytesMin === 0)
-    } catch (error) {
-      // The attempt to write reports what is wrong with the disk.
-      if (error instanceof DiskError) return true
-      throw error
-    }
-  }
-
-  /** An incomplete member cannot join without its leader's snapshot. Frees `bytes` for that, or nothing if they are too many. */
-  private removeOlderSnapshots(bytes: number): void {
-    const { disk, logger } = this.disk.store
-    const older = storedLineage(this.disk.store).snapshots.filter(({ zxid }) => zxid < this.loadedZxid)
-    if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return
-    let left = bytes
-    for (const { path } of older) {
-      if (left <= 0) return
-      left -= disk.size(path)
-      logger.warn(`The disk is full. Removing ${path}, to make room for the leader's snapshot`)
-      disk.remove(path)
-    }
   }
 
   /** Completes or undoes a change of lineage that ran out of room, as a start would. Returns false if the files remain in doubt. */
@@ -512,32 +475,13 @@ export class Replica {
     return true
   }
 
-  /** Refuses a restore unless the directories can take a new lineage, with a snapshot of at least this size. */
-  checkRoomToRestore(bytesMin: number): void {
-    try {
-      this.snapshots.checkDisk(true, bytesMin)
-    } catch (error) {
-      throw error instanceof DiskError ? new RestoreRefusedError(409, `${error.message}: nothing was changed`) : error
-    }
-  }
-
   /**
-   * Replaces the database with a restored backup, which counts as the state at `zxid`. Calls `done` when it is durable: a restart
-   * finds the old data before that moment, and the new data after it. The server must not serve clients meanwhile.
+   * Replaces the database with a backup, while no clients are served. A restart finds the old data until the backup's snapshot has its
+   * final name: at once if a durable one is given, and otherwise after `snapshots.writeNow`.
    */
-  restoreDatabase(database: Database, zxid: number, done: () => void): void {
-    database.lastZxid = zxid
-    database.lastTransactionZxid = zxid
-    database.compareDigestsFrom(zxid + 1)
-    this.replace(database, RESTORED)
-    this.snapshots.writeNow(done)
-  }
-
-  /** Like `restoreDatabase`, but synchronous. The snapshot is already durable and only needs its final name. */
-  placeRestored(database: Database, backupZxid: number, snapshot: { readonly path: string; readonly name: string }): void {
-    this.parts.metrics.stateObserver?.restored(this.lastZxid, backupZxid, database)
-    this.replace(database, RESTORED)
-    this.publishSnapshot(snapshot.path, snapshot.name)
+  placeRestored(database: Database, snapshot?: { readonly path: string; readonly name: string }): void {
+    this.replace(database, { word: 'restore', text: 'an operator restored a backup in its place' })
+    if (snapshot !== undefined) this.publishSnapshot(snapshot.path, snapshot.name)
   }
 
   private replace(database: Database, reason: SetAsideReason, continuation: Continuation | null = null): void {

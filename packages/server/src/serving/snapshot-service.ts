@@ -16,7 +16,6 @@ import { parseFileZxid, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-name
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
-import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
 import { noRoomError, RESERVED_INODES, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
@@ -25,6 +24,7 @@ import type { RequestMemory } from '../runtime/process-memory.ts'
 import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+import { giveUpRetained } from './disk-space.ts'
 
 export interface SnapshotServiceParts {
   readonly runtime: Runtime
@@ -228,7 +228,7 @@ export class SnapshotService {
     try {
       requireRoom(disk, snapshotDirectory, bytes)
     } catch (error) {
-      if (!isFullDisk(error) || !giveUpRetained(this.parts, this.parts.directories)) throw error
+      if (!isFullDisk(error) || !giveUpRetained(this.parts.config, { ...this.parts, disk })) throw error
       return this.checkDisk(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
@@ -471,22 +471,4 @@ export class SnapshotService {
     this.purgeTimer?.cancel()
     this.abandon()
   }
-}
-
-/** Frees space on a full disk by deleting the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
-export function giveUpRetained(
-  { config, runtime, logger }: Pick<SnapshotServiceParts, 'config' | 'runtime' | 'logger'>,
-  { snapshotDirectory, logDirectory }: DataDirectories,
-): boolean {
-  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
-  const retainCount = config.autopurgeSnapRetainCount
-  // One snapshot goes with its logs, so that the rest can still be restored.
-  const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
-    const [, base, ...later] = snapshots
-    if (base === undefined) return new Set()
-    return new Set([base, ...later, ...selectLogFiles(logs.concat(nextLog ?? []), base.zxid + 1)].map(({ path }) => path))
-  }
-  const { removed } = purge({ disk: runtime.disk, snapshotDirectory, logDirectory, retainCount, logger, spare })
-  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
-  return removed.length > 0
 }

@@ -135,7 +135,9 @@ test('a restored backup replaces the old files, which are set aside, including a
   database.createReservedNodes()
   const moments: MemoryDisk[] = []
   disk.onChange = () => moments.push(disk.clone())
-  await finished(disk, timers, (done) => replica.restoreDatabase(database, 5, done))
+  database.lastZxid = database.lastTransactionZxid = 5
+  replica.placeRestored(database)
+  await finished(disk, timers, (done) => replica.snapshots.writeNow(done))
   disk.onChange = () => {}
   expect(files(disk)).toEqual(['snapshot.5'])
   expect(setAside(disk)).toEqual({ word: 'restore', names: ['log.1', 'snapshot.0', 'snapshot.5'] })

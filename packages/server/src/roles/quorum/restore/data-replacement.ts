@@ -28,7 +28,7 @@ import {
 import { asError, epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
-import { type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
+import { checkRoomToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
 import type { TimerHandle } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../../runtime/scheduler.ts'
 import type { RestoreTarget } from '../../../serving/live-data-control.ts'
@@ -148,7 +148,7 @@ export class DataReplacement implements RestoreTarget {
     const { epochs, runtime, replica } = member
     const role = member.servingRole()?.leadership ?? null
     if (role === null) throw new RestoreRefusedError(503, DEPOSED)
-    replica.checkRoomToRestore(0)
+    checkRoomToRestore(replica.snapshots, 0)
     const backupZxid = database.lastZxid
     const zxid = epochEnd(epochs.current)
     const plan = planRestore(database, replica.database, request)
@@ -219,7 +219,8 @@ export class DataReplacement implements RestoreTarget {
       member,
       () => {
         if (file === null) return false
-        replica.placeRestored(database, backupZxid, file)
+        member.metrics.stateObserver?.restored(replica.lastZxid, backupZxid, database)
+        replica.placeRestored(database, file)
         membership.writeConfigNode()
         replica.dropOrphanedEphemerals()
         return true

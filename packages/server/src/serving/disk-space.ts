@@ -1,0 +1,65 @@
+// Frees space on a full disk. The history that `history.retain` has kept goes first, and then the set-aside folders.
+
+import { type HistoryStore, storedLineage } from '@tskeeper/storage/directory/lineage-change'
+import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
+import { makeRoom, removableBytes } from '@tskeeper/storage/directory/set-aside-removal'
+import { DiskError } from '@tskeeper/storage/disk/disk'
+import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
+import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
+import type { ServerConfig } from '../config/server-config.ts'
+
+export function freeSpaceWhenFull(config: ServerConfig, store: HistoryStore, ownFiles: OwnFiles): void {
+  const isOwn = (): boolean => ownFiles.foreignDirectories().length === 0
+  for (const base of new Set([store.directories.dataDir, store.directories.dataLogDir]))
+    store.disk.whenFull?.(base, () => isOwn() && (giveUpRetained(config, store) || makeRoom(store, base)))
+}
+
+/** Deletes the oldest files that only `history.retain` has kept. Returns true if it deleted any. */
+export function giveUpRetained(config: ServerConfig, { disk, directories, logger }: Omit<HistoryStore, 'clock'>): boolean {
+  if (config.historyRetainHours <= 0 || config.autopurgePurgeIntervalHours <= 0) return false
+  const retainCount = config.autopurgeSnapRetainCount
+  // One snapshot goes with its logs, so that the rest can still be restored.
+  const spare = ({ snapshots, logs, nextLog }: SurplusFiles): Set<string> => {
+    const [, base, ...later] = snapshots
+    if (base === undefined) return new Set()
+    return new Set([base, ...later, ...selectLogFiles(logs.concat(nextLog ?? []), base.zxid + 1)].map(({ path }) => path))
+  }
+  const { removed } = purge({ disk, ...directories, retainCount, logger, spare })
+  if (removed.length > 0) logger.warn(`The disk is full. Removed ${removed.length} files that history.retain had kept`)
+  return removed.length > 0
+}
+
+/**
+ * Whether a leader's snapshot is worth an attempt. A full disk deletes set-aside data, which must not happen for a snapshot that would
+ * not fit even then. An incomplete member cannot join without it, so it may also give up its snapshots before `keptZxid`.
+ */
+export function makeRoomForSnapshot(config: ServerConfig, store: HistoryStore, bytes: number, keptZxid: number | null): boolean {
+  const { disk, directories } = store
+  const lackingBytes = (): number => bytes - disk.freeBytes(directories.snapshotDirectory)
+  try {
+    if (lackingBytes() <= 0 || disk.totalBytes?.(directories.snapshotDirectory) === 0) return true
+    while (lackingBytes() > 0 && giveUpRetained(config, store));
+    const asideBytes = removableBytes(store, directories.dataDir)
+    if (keptZxid !== null) removeOlderSnapshots(store, keptZxid, lackingBytes() - asideBytes)
+    // A compressed snapshot has an unknown size, so it is tried if that puts no data at risk.
+    return lackingBytes() <= asideBytes || (asideBytes === 0 && snapshotFormatOf(config.snapshotCompression) !== 'plain')
+  } catch (error) {
+    // The attempt to write reports what is wrong with the disk.
+    if (error instanceof DiskError) return true
+    throw error
+  }
+}
+
+/** Frees `bytes`, or nothing if they are too many. */
+function removeOlderSnapshots({ disk, directories, logger }: HistoryStore, keptZxid: number, bytes: number): void {
+  const older = storedLineage({ disk, directories }).snapshots.filter(({ zxid }) => zxid < keptZxid)
+  if (bytes > older.reduce((sum, { path }) => sum + disk.size(path), 0)) return
+  let left = bytes
+  for (const { path } of older) {
+    if (left <= 0) return
+    left -= disk.size(path)
+    logger.warn(`The disk is full. Removing ${path}, to make room for the leader's snapshot`)
+    disk.remove(path)
+  }
+}
