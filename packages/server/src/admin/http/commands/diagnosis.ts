@@ -98,7 +98,7 @@ function syncOf(view: ServerView): CommandFields {
   }
 }
 
-function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): JsonObject {
+function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): Record<string, JsonValue> {
   return {
     ...(oldestMs !== undefined && { oldest_time: oldestMs, lost_from_time: lostFromMs }),
     gaps: gaps.map(({ afterZxid, lastZxid, fromMs = null, untilMs = null }) => ({
