@@ -43,7 +43,8 @@ VOLUME ["/data", "/datalog", "/logs"]
 EXPOSE 2181 2888 3888 8080
 
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ZOOCFGDIR="$ZOO_CONF_DIR" zkServer.sh status
+# An archive serves no clients, so it fails `zkServer.sh status`. It is healthy while it follows a leader.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ZOOCFGDIR="$ZOO_CONF_DIR" zkServer.sh status | awk '1; /^Mode: |is an archive.*It follows server/ { ok = 1 } END { exit !ok }'
 
 ENTRYPOINT ["/usr/local/bin/entrypoint.sh"]
 CMD ["zkServer.sh", "start-foreground"]

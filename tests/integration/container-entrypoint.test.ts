@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { RawClient } from '../support/raw-client.ts'
 import { freePort } from '../support/server-process.ts'
-import { untilServing } from '../support/waiting.ts'
+import { until, untilServing } from '../support/waiting.ts'
 import { makeInstallation } from './installation.ts'
 
 const INSTALLATION = makeInstallation()
@@ -418,6 +418,33 @@ test('three containers on the network of one host are one ensemble', async () =>
   // Docker stops a container with a signal to its first process, so this must be the server.
   for (const child of children) child.kill('SIGTERM')
   expect(await Promise.all(children.map(exitCode))).toEqual([0, 0, 0])
+})
+
+test("an archive passes the image's health check only while it follows a leader", async () => {
+  const [, check = ''] =
+    /^HEALTHCHECK .*? CMD (.*)/m.exec(readFileSync(new URL('../../docker/Dockerfile', import.meta.url), 'utf8')) ?? []
+  const shared = {
+    PATH: `${join(INSTALLATION, 'bin')}:${process.env['PATH']}`,
+    ZOO_SERVERS: `server.1=127.0.0.1:${await freePort()}:${await freePort()} server.2=127.0.0.1:0:${await freePort()}:observer`,
+    ZOO_STANDALONE_ENABLED: 'false',
+    ZOO_ADMINSERVER_ENABLED: 'false',
+    ADDITIONAL_ZOOKEEPER_1: 'clientPortAddress=127.0.0.1',
+  }
+  const start = async (id: string, more: Variables = {}): Promise<() => boolean> => {
+    const env = environment(join(directory, id), { ...shared, ...more, ZOO_MY_ID: id, ZOO_PORT: `${await freePort()}` })
+    children.push(
+      spawn(SHELL, [ENTRYPOINT, join(INSTALLATION, 'bin', 'zkServer.sh'), 'start-foreground'], { env, stdio: 'ignore' }),
+    )
+    return () => spawnSync(SHELL, ['-c', check], { env }).status === 0
+  }
+  const isVoterHealthy = await start('1')
+  const isArchiveHealthy = await start('2', {
+    ZOO_AUTOPURGE_PURGEINTERVAL: '10m',
+    ZOO_CFG_EXTRA: 'peerType=observer archive=true history.retain=7d history.diskShare=0.7',
+  })
+  await until(() => isVoterHealthy() && isArchiveHealthy(), 'both are healthy')
+  children[0]?.kill('SIGKILL')
+  await until(() => !isVoterHealthy() && !isArchiveHealthy(), 'neither is healthy')
 })
 
 function exitCode(child: ChildProcess): Promise<number | null> {

@@ -133,6 +133,13 @@ test('the pod of a backup does not count as a member, but may reach the admin po
   })
 })
 
+test('an outside archive may reach the quorum and election ports', () => {
+  const from = [{ ipBlock: { cidr: '192.0.2.7/32' } }]
+  expect(objectOf('NetworkPolicy', ...json({ networkPolicy: { archiveFrom: from } }))).toMatchObject({
+    spec: { ingress: expect.arrayContaining([{ ports: [{ port: 2888 }, { port: 3888 }], from }]) },
+  })
+})
+
 test('the pod of a backup runs the command with all members and the login of the super user', () => {
   const folder = mkdtempSync(join(homedir(), '.tskeeper-chart-'))
   try {

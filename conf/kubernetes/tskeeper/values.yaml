@@ -110,6 +110,8 @@ networkPolicy:
   enabled: true
   # Peers that may reach the admin port, which needs no password, as `from` entries of a NetworkPolicy. Include Prometheus.
   adminFrom: []
+  # Archives outside this release, in the same form. They may reach the quorum and election ports, and so read all data.
+  archiveFrom: []
 
 # A CronJob that runs `tskeeper backup` as the user `super`. With `helm template` it needs admin.existingSecret.
 backup:

@@ -25,6 +25,12 @@ spec:
         - podSelector:
             matchLabels: {{- include "tskeeper.backupSelector" . | nindent 14 }}
     {{- end }}
+    {{- with .Values.networkPolicy.archiveFrom }}
+    - ports:
+        - port: 2888
+        - port: 3888
+      from: {{- toYaml . | nindent 8 }}
+    {{- end }}
     {{- with .Values.networkPolicy.adminFrom }}
     - ports:
         - port: 8080
