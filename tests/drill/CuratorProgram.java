@@ -9,11 +9,11 @@ import org.apache.curator.retry.RetryNTimes;
 /** A program of the drill: see drill.test.ts. */
 public class CuratorProgram {
     public static void main(String[] args) throws Exception {
-        CuratorFramework client = CuratorFrameworkFactory.newClient(args[0], 30_000, 5_000, new RetryNTimes(3, 500));
+        CuratorFramework client = CuratorFrameworkFactory.newClient(args[0], 10_000, 5_000, new RetryNTimes(3, 500));
         client.start();
         CuratorCache cache = CuratorCache.build(client, "/app/setting");
         cache.listenable().addListener((type, before, now) -> {
-            if (now != null) say("saw " + new String(now.getData(), StandardCharsets.UTF_8));
+            say("saw " + (now == null ? "nothing" : new String(now.getData(), StandardCharsets.UTF_8)));
         });
         cache.start();
 

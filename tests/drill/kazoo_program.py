@@ -13,9 +13,18 @@ def say(text):
 
 
 # By default kazoo doubles its pause between attempts, for up to an hour.
-client = KazooClient(sys.argv[1], timeout=30, connection_retry={"max_tries": -1, "max_delay": 2})
+client = KazooClient(
+    sys.argv[1],
+    timeout=10,
+    connection_retry={"max_tries": -1, "max_delay": 2},
+    use_ssl=True,
+    ca=sys.argv[2],
+    certfile=sys.argv[3],
+    keyfile=sys.argv[3],
+    sasl_options={"mechanism": "DIGEST-MD5", "username": "app", "password": "secret"},
+)
 client.start(60)
-client.DataWatch("/app/setting", lambda data, _stat: say(f"saw {(data or b'').decode()}"))
+client.DataWatch("/app/setting", lambda data, stat: say(f"saw {(data or b'').decode() if stat else 'nothing'}"))
 
 number = 0
 while True:

@@ -1,14 +1,21 @@
 // A program of the drill: see drill.test.ts.
 
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { connect, isZooKeeperError } from '@tskeeper/client'
+import { connect, digestMd5, isZooKeeperError } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
 
 const say = (text) => process.stdout.write(`${text} ${Date.now()}\n`)
-const zk = await connect(process.argv[2], { renewSession: true, sessionTimeoutMs: 30_000 })
+const [ca, key] = process.argv.slice(3).map((path) => readFileSync(path))
+const zk = await connect(process.argv[2], {
+  renewSession: true,
+  sessionTimeoutMs: 10_000,
+  tls: { ca, certificate: key, key },
+  sasl: digestMd5('app', 'secret'),
+})
 
 async function watch() {
-  for await (const { value } of zk.observe('/app/setting')) say(`saw ${value?.text()}`)
+  for await (const { value } of zk.observe('/app/setting')) say(`saw ${value?.text() ?? 'nothing'}`)
 }
 
 async function write() {

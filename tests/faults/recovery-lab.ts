@@ -165,7 +165,7 @@ export class RecoveryLab implements AsyncDisposable {
   private localised(id: number, command: string): string {
     const member = (text: string): Ports => this.portsOf(Number(text))
     return command
-      .replaceAll(/zk(\d)\.example\.org(?= )/g, (_all, other: string) => `127.0.0.1:${Object.values(member(other)).join(':')}`)
+      .replaceAll(/zk(\d)\.example\.org(?=[ ,])/g, (_all, other: string) => `127.0.0.1:${Object.values(member(other)).join(':')}`)
       .replaceAll(/zk(\d)\.example\.org:2181/g, (_all, other: string) => `127.0.0.1:${member(other).client}`)
       .replaceAll('21999', String(this.spare))
       .replaceAll(':2888', `:${this.portsOf(id).quorum}`)

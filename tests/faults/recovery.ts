@@ -138,12 +138,15 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect(await lab.has(2, '/orders/1'), 'the writes that were set aside were not recovered')
   },
 
-  'All is lost but one disk': async (lab, [rescue = '']) => {
+  'All is lost but one disk': async (lab, [create = '', rescue = '']) => {
     await lab.startEnsemble()
     await lab.create(1, '/kept')
     await lab.sync(3)
     await lab.run('# zk1 zk2\nzkServer.sh stop')
     for (const id of [1, 2]) rmSync(lab.path(id, '/var/lib/tskeeper/version-2'), { recursive: true })
+    await lab.run(create)
+    // On loopback, `init` leaves the data in the members' folders.
+    for (const id of [1, 2, 3]) await lab.run(`# zk${id}\ncp new/server-${id}/zoo.cfg /etc/tskeeper/\nzkServer.sh start`)
     await lab.run(rescue)
     await lab.whenServing([1, 2, 3])
     for (const id of [1, 2, 3]) expect(await lab.has(id, '/kept'), `server ${id} does not hold the rescued data`)

@@ -23,7 +23,7 @@ export interface ChangeSuite extends Suite {
 const APACHE = 'zookeeper default-jre-headless'
 const CLIENTS = `${APACHE} zookeeper-bin libzookeeper-mt-dev python3-kazoo default-jdk-headless gcc libc6-dev`
 const KERBEROS = `${APACHE} krb5-kdc krb5-admin-server krb5-user python3-kazoo python3-pure-sasl python3-kerberos`
-const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo maven'
+const CURATOR_AND_KAZOO = 'default-jdk-headless python3-kazoo python3-pure-sasl maven'
 const DISKS = `${APACHE} e2fsprogs perl iproute2`
 
 const COMPAT = 'npm run --silent test:compat -- --seed "$TSKEEPER_SEED"'

@@ -38,6 +38,8 @@ export interface FormerEnsemble {
   readonly digestAlgorithm: string
   /** The old value of TSKEEPER_AUTH; null if the super user's password was not found. */
   readonly auth: string | null
+  /** The operator's SASL login, without which a server that requires one refuses even the super user's session. */
+  readonly saslLogin: string | undefined
   /** For the operator, without secrets. */
   readonly report: {
     readonly kept: readonly string[]
@@ -69,7 +71,8 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   const isPlaced = (key: string): boolean => [...PORT_KEYS, ...ADDRESS_KEYS, 'admin.serverPort'].includes(key)
   const kept = [...settings].flatMap(([key, value]) => (isPlaced(key) ? [] : shownLine({ key, value })))
   const report = { kept, dropped, filesToCopy: filesToCopy(settings, environment.workingDirectory), isPasswordNew: auth === null }
-  return { settings, ports, digestAlgorithm, auth, report }
+  const saslLogin = /(?<!\S)sasl \S+/.exec(environment.variables['TSKEEPER_AUTH'] ?? '')?.[0]
+  return { settings, ports, digestAlgorithm, auth, saslLogin, report }
 }
 
 /** Adds the -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */

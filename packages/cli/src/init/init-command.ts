@@ -101,11 +101,12 @@ function contents(
   former: FormerEnsemble | null,
 ): ReadonlyMap<string, string | Uint8Array> {
   const login = `super:${newPassword()}`
+  const auth = former?.auth ?? `${former?.saslLogin ?? ''} digest ${login}`.trim()
   const superDigest = former?.settings.get(SUPER_DIGEST) ?? generateDigest(login, former?.digestAlgorithm)
   const consolePassword = former?.settings.get('console.password') || newPassword()
   const snapshot = firstSnapshot()
   const files = new Map<string, string | Uint8Array>()
-  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH=${quoted(former?.auth ?? `digest ${login}`)}\n`)
+  files.set(loginFile, `TSKEEPER_SERVER='${connectString}'\nTSKEEPER_AUTH=${quoted(auth)}\n`)
   files.set(consolePasswordFile, `${consolePassword}\n`)
   for (const member of members) {
     files.set(join(member.data, 'version-2', FIRST_SNAPSHOT_NAME), snapshot)
