@@ -1,7 +1,6 @@
 // Reads a backup for `restore`: either a snapshot file, or a data directory whose snapshots and logs are replayed. The backup is
 // never modified, and a server may be writing to the directory meanwhile.
 
-import { realpathSync } from 'node:fs'
 import {
   beginBackup,
   EphemeralMarks,
@@ -23,6 +22,7 @@ import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { continueFile, LENGTH_MAX, type Replayed, replay } from './backup-replay.ts'
+import { isSameDirectory } from './runtime/node/machine.ts'
 import { nodeRuntime } from './runtime/node/node-runtime.ts'
 
 const PIECE_BYTES = 256 * 1024
@@ -114,7 +114,7 @@ export async function openBackup(
   const directory = versionDirectory(disk, path)
   const noted = notedDirectories(disk, directory)
   // A copy of the directory stands for its own moment, so it must not follow the logs of the original.
-  const isOriginal = noted !== null && disk.exists(noted.snapshots) && realpathSync(noted.snapshots) === realpathSync(directory)
+  const isOriginal = noted !== null && isSameDirectory(noted.snapshots, directory)
   const ownLogs = isOriginal ? noted.logs : directory
   const logDirectory = logPath === null ? ownLogs : versionDirectory(disk, logPath)
   if (listStoredFiles(disk, directory, SNAPSHOT_PREFIX).length === 0) {
