@@ -17,16 +17,17 @@
 // not cover copies or lost logs, so there are none then.
 //
 // With PHASES, a second model shows what a lost promise does: a replaced leader must not commit. Each decision, promise and
-// synchronisation is a step of its own, and a leader need not notice its successor. One voter gets an empty disk, once. Votes are
+// synchronisation is a step of its own, and a leader need not notice its successor. LOSSES voters get an empty disk, once each. Votes are
 // current, except that a leader's vote as a candidate may be repeated. Copies and handovers are not modelled.
 //
-// The rules do not suffice there. These searches find a commit that a later election can undo:
+// Without the rule commit-before-sync, these searches find a commit that a later election can undo:
 // - -DPHASES -DN=3. A voter says that it follows a leader before it learns that its promise forbids that. A new disk counts it in
 //   the leader's quorum. NO_BOUND_FOLLOWERS assumes that nobody hears such a vote, which the code does not ensure.
 // - -DPHASES -DN=5 -DNO_BOUND_FOLLOWERS. A winner still counts the promise of a voter that has since lost its disk and rejoined the
 //   previous leader.
 // - -DPHASES -DN=3 -DELECTIONS=4 -DNO_BOUND_FOLLOWERS. A replaced winner synchronises the new disk, which then counts as an old one.
-// ASKS_FOR_PROMISES tries a rule that the code lacks: a new disk asks all voters for their promised epochs, and joins no earlier one.
+// The two older rules for lost promises are searched without it, because they protect where it does not apply. With NOBODY_REJOINS, a
+// failed assertion shows that the empty disk is still synchronised.
 //
 // check: -DN=3 -DSTART=2 -DELECTIONS=3 -DWRITES=3
 // check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3
@@ -34,7 +35,10 @@
 // check: -DN=3 -DSTART=1 -DELECTIONS=3 -DWRITES=3 -DAPACHE_LEADS
 // check: -DN=3 -DSTART=2 -DELECTIONS=2 -DWRITES=2 -DDAMAGE
 // check: -DN=3 -DSTART=2 -DELECTIONS=2 -DWRITES=2 -DDAMAGE -DAPACHE_LEADS
-// check: -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS
+// check: -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
+// check: -DPHASES -DN=3 -DELECTIONS=4 -DWRITES=2
+// check: -DPHASES -DN=4 -DELECTIONS=2
+// check: -DPHASES -DN=5 -DWRITES=2
 // rule: new-disk-waits -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: new-disk-supports-best -DN=3 -DSTART=1 -DAPACHE_LEADS
 // rule: promises-cover-quorums -DN=3 -DSTART=2
@@ -42,12 +46,17 @@
 // rule: lost-logs-forget-epoch -DN=3 -DSTART=2 -DELECTIONS=2
 // rule: floor-is-required -DN=3 -DSTART=2 -DDAMAGE
 // rule: claim-is-met -DN=3 -DSTART=2 -DDAMAGE
-// rule: new-disk-follows-quorum -DPHASES -DN=3 -DNO_BOUND_FOLLOWERS
-// rule: late-disk-is-doubtful -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS
-// gap: -DPHASES -DN=3
+// rule: new-disk-follows-quorum -DPHASES -DN=3 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
+// rule: late-disk-is-doubtful -DPHASES -DN=3 -DELECTIONS=2 -DNO_BOUND_FOLLOWERS -DWITHOUT_COMMIT_BEFORE_SYNC
+// rule: commit-before-sync -DPHASES -DN=3
+// rule: commit-before-sync -DPHASES -DN=5 -DNO_BOUND_FOLLOWERS
+// rule: commit-before-sync -DPHASES -DN=3 -DELECTIONS=4 -DNO_BOUND_FOLLOWERS
 
 #ifndef ELECTIONS
 #define ELECTIONS 1
+#endif
+#ifndef LOSSES
+#define LOSSES 1
 #endif
 #ifndef WRITES
 #define WRITES 1
@@ -225,7 +234,7 @@ inline replaceDisk() {
     // A copy of a copy may be the server's own old disk, which it cannot detect.
     :: other != one && !HAS(copied, other) && RANK(other) > 0 ->
       epoch[one] = epoch[other]; txns[one] = txns[other]; copied = copied | ONLY(one)
-    // KeptEpochs.fallBackTo, with only the first snapshot left.
+    // remainingEpoch, with only the first snapshot left.
     :: RANK(one) > 0 ->
 #ifndef WITHOUT_LOST_LOGS_FORGET_EPOCH
       epoch[one] = 1;
@@ -292,14 +301,22 @@ mtype = { PROMISES, NEW_LEADER, LEADING };
 byte accepted[N];  // the promised epoch
 byte leaderOf[N];  // the outcome of the server's last election
 byte linked;       // followers that have answered LEADERINFO on their present connections
-// Of a leader: its phase, the rank with which it stood, who has completed the phase, and PromisedDisks.newcomers or .copies.
+// Of a leader: its phase, the rank with which it stood, who has completed the phase, and the new or unbound disks.
 mtype phase[N];
 byte stoodWith[N], acks[N], doubtful[N];
+// Of a leader: the empty disks that it may synchronise.
+byte admitted[N];
 
 // A winner's votes show its epoch only when that is established.
 #define SHOWN(s) (phase[s] == NEW_LEADER -> stoodWith[s] : RANK(s))
-// PromisedDisks.coversWithout, which implies a quorum because N is odd.
-#define IS_COVERED(l) (acks[l] == ALL || !IS_QUORUM((ALL & ~acks[l]) | doubtful[l]))
+// PromisedDisks.coversWithout.
+#define IS_COVERED(l) (IS_QUORUM(acks[l]) && (acks[l] == ALL || !IS_QUORUM((ALL & ~acks[l]) | doubtful[l])))
+// DiskFence. With an even number of voters the code may waive the rule, so the model always does.
+#if defined(WITHOUT_COMMIT_BEFORE_SYNC) || N % 2 == 0
+#define IS_ADMITTED(s, l) true
+#else
+#define IS_ADMITTED(s, l) (RANK(s) > 0 || HAS(admitted[l], s))
+#endif
 #ifdef NO_BOUND_FOLLOWERS
 #define VOUCHES(s) (accepted[s] <= accepted[leaderOf[s]])
 #else
@@ -314,7 +331,7 @@ inline leave(s) {
     :: else
     fi
   }
-  phase[s] = 0; stoodWith[s] = 0; acks[s] = 0; doubtful[s] = 0
+  phase[s] = 0; stoodWith[s] = 0; acks[s] = 0; doubtful[s] = 0; admitted[s] = 0
 }
 
 // What a new disk hears from all voters: the `best` rank, and those that name `one` as their leader.
@@ -363,9 +380,6 @@ inline follow() {
   // lateSupporters and reconsider, without mayHavePromisedAfter.
   counts = counts || (IS_QUORUM(heard | ONLY(other)) && SHOWN(one) >= best);
 #endif
-#ifdef ASKS_FOR_PROMISES
-  for (i : 0 .. N - 1) { counts = counts && (RANK(other) > 0 || accepted[i] <= accepted[one]) }
-#endif
   leaderOf[other] = (counts -> one : NOBODY)
 }
 
@@ -374,6 +388,7 @@ inline promise() {
   counts = accepted[other] < accepted[one];
   accepted[other] = accepted[one];
   linked = linked | ONLY(other);
+  admitted[one] = admitted[one] & ~(counts -> ONLY(other) : 0);
   if
   :: phase[one] == PROMISES && counts && RANK(other) > RANK(one) -> leave(other)
   :: phase[one] == PROMISES && counts && RANK(other) <= RANK(one) ->
@@ -392,6 +407,9 @@ inline promise() {
 
 // Leader.countNewLeader.
 inline synchronise() {
+#ifdef NOBODY_REJOINS
+  assert(RANK(other) > 0);
+#endif
   adopt(other, one);
   if
   :: phase[one] == NEW_LEADER ->
@@ -415,7 +433,10 @@ inline commit() {
   if
   :: counts && acknowledged < WRITES ->
     acknowledged++;
-    for (i : 0 .. N - 1) { txns[i] = txns[i] + HAS(present, i) }
+    for (i : 0 .. N - 1) {
+      txns[i] = txns[i] + HAS(present, i);
+      admitted[one] = admitted[one] | (RANK(i) == 0 && leaderOf[i] == one && HAS(linked, i) -> ONLY(i) : 0)
+    }
   :: else
   fi
 }
@@ -429,13 +450,15 @@ active proctype ensemble() {
   :: atomic {
       chooseVoter(one);
       if
-      :: elections < ELECTIONS ->
+      // All voters but the first leader begin alike. So the first of them may stand for those that lose disks, and the next for any
+      // other first winner.
+      :: elections < ELECTIONS && (elections > 0 || one <= LOSSES + 1) ->
         extend(present, ALL & ~ONLY(one));
         present = present | ONLY(one);
         d_step { win(); printf("election of %d by set %d: %d\n", one, present, counts) }
       :: d_step { phase[one] == LEADING -> commit(); printf("%d writes to set %d\n", one, present) }
       :: d_step {
-          !replaced -> replaced = true;
+          one <= LOSSES && !HAS(replaced, one) && SIZE(replaced) < LOSSES -> replaced = replaced | ONLY(one);
           leave(one);
           epoch[one] = 0; accepted[one] = 0; txns[one] = 0;
           printf("%d loses its disk\n", one)
@@ -447,7 +470,7 @@ active proctype ensemble() {
           :: other != one && leaderOf[other] != one -> follow(); printf("%d decides for %d: %d\n", other, one, counts)
           :: other != one && leaderOf[other] == one && !HAS(linked, other) && accepted[other] <= accepted[one] ->
             promise(); printf("%d promises epoch %d to %d\n", other, accepted[one], one)
-          :: leaderOf[other] == one && HAS(linked & ~serving, other) && phase[one] != PROMISES ->
+          :: leaderOf[other] == one && HAS(linked & ~serving, other) && phase[one] != PROMISES && IS_ADMITTED(other, one) ->
             synchronise(); printf("%d synchronises with %d\n", other, one)
           :: else
           fi;

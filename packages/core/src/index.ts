@@ -149,6 +149,7 @@ export { ArchiveLag, judgeLeader, judgeSnapshot, type LeaderVerdict, originOf, t
 export { Broadcast } from './zab/broadcast.ts'
 export { COMMITTED_ENTRIES_MIN, CommittedWindow } from './zab/committed-window.ts'
 export { ConfirmationRounds } from './zab/confirmation-rounds.ts'
+export { DiskFence } from './zab/disk-fence.ts'
 export { Handover } from './zab/handover.ts'
 export { JoinedServers } from './zab/joined-servers.ts'
 export {

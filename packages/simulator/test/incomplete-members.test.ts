@@ -144,3 +144,16 @@ test("an incomplete member on a full disk gives up its older snapshots for its l
   expect(trio.warnings.join()).toMatch(/Removing \S+snapshot\.\w+, to make room/)
   expect(await answer(trio, exists(1, paths.at(-1) ?? ''))).toBe(ErrorCode.OK)
 })
+
+test.each([0, 300, 3000])('an empty and an incomplete follower heal, if the second starts %i ms later', async (lateMs) => {
+  const trio = await stoppedTrio()
+  trio.node(1).replaceDisk(new MemoryDisk())
+  loseNewestLog(trio, 2)
+
+  for (const id of [1, 3]) trio.node(id).start()
+  await trio.pass(lateMs)
+  trio.node(2).start()
+
+  await allServe(trio, IDS)
+  expect(await answer(trio, exists(1, '/late'))).toBe(ErrorCode.OK)
+})

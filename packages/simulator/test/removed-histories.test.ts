@@ -166,6 +166,8 @@ test('a new disk that leads before it has got the id of the history takes it fro
   trio.network.cut(serverAddress(3), serverAddress(1))
   await trio.openSession(2, 40_000)
   empty(trio, 2)
+  // The leader cannot commit without this disk, so it needs an approval.
+  trio.node(2).putFile('/data', '/data/initialize', '')
   trio.node(2).start()
   const { disk } = trio.node(2).disk
   await trio.until(() => disk.exists(`${DATA}/currentEpoch`) && epochOf(trio, 2) > 0)
@@ -176,4 +178,19 @@ test('a new disk that leads before it has got the id of the history takes it fro
 
   await trio.until(() => trio.node(2).server?.mode === 'leader')
   expect(historyIdOf(trio, 2)).toBe(historyId)
+})
+
+test('an idle leader gives an emptied member its data only when it can commit without it (rule commit-before-sync)', async () => {
+  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+  await trio.openSession(2, 40_000)
+  await trio.pass(500)
+  trio.network.cut(serverAddress(3), serverAddress(1))
+  empty(trio, 2)
+  trio.node(2).start()
+  await trio.pass(2000)
+  expect(epochOf(trio, 2)).toBe(0)
+
+  trio.network.mendAll()
+  await trio.until(() => servingIds(trio).length === 3)
+  expect(epochOf(trio, 2)).toBe(1)
 })

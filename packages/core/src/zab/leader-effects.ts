@@ -32,6 +32,8 @@ export interface LeaderEffects<Link extends object> {
    * when the learner connected.
    */
   synchronise(link: Link, learner: LearnerLineage): void
+  /** Proposes a transaction that changes nothing, in a later turn. */
+  proposeNoOp(): void
   /** The epoch on a voter's disk when it last looked for a leader, from its vote; -1 if it is unknown. */
   adoptedEpochOf(sid: number): number
   /**

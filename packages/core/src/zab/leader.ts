@@ -16,9 +16,10 @@ import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
 import { designateLeader } from './designated-leader.ts'
+import { DiskFence, isFenceWaived } from './disk-fence.ts'
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
-import type { LearnerState } from './learner-state.ts'
+import type { LearnerPhase, LearnerState } from './learner-state.ts'
 import type { SyncKind } from './learner-sync.ts'
 import { type LearnerLineage, type PromisedLineage, readLearnerLineage } from './lineage-marks.ts'
 import { noEffects } from './no-effects.ts'
@@ -62,6 +63,7 @@ export class Leader<Link extends object> {
   private readonly voters: ReachableVoters<Link>
   private readonly configs: LeaderConfigs
   private readonly disks: PromisedDisks
+  private readonly fence = new DiskFence()
   private state: LeaderPhase = 'epoch'
   /** Until the epoch is decided: the largest epoch that a voter has reported, plus one. Afterwards: the decided epoch. */
   private proposedEpoch = -1
@@ -141,7 +143,10 @@ export class Leader<Link extends object> {
     if (this.disks.with('diverged').size > 0) {
       return `a majority for one of two histories: that of this server contradicts that of ${serverNames(this.disks.with('diverged'))}`
     }
-    const missing = this.voters.missing(this.quorum.acks)
+    const fenced = this.sidsIn('fenced')
+    const missing = this.voters.missing(new Set([...this.quorum.acks, ...fenced]))
+    if (fenced.length > 0)
+      return `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only from a serving quorum`
     return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
   }
 
@@ -201,6 +206,8 @@ export class Leader<Link extends object> {
     const acknowledged = this.state === 'newLeader' ? this.quorum.acks : []
     const joining = new Set([this.options.sid, ...acknowledged, ...this.synchronisingSids()])
     const { committed } = this.configs
+    const unfenced = new Set([...joining].filter((sid) => !this.fence.waiting.has(sid)))
+    if (!committed.containsQuorum(unfenced) && !this.isFenceWaivedWith(unfenced)) return false
     return committed.containsQuorum(joining) && this.disks.isConfirmed([committed], joining)
   }
 
@@ -233,7 +240,7 @@ export class Leader<Link extends object> {
   /** The epoch of the last `persistAcceptedEpoch` or `persistCurrentEpoch` is durable. */
   epochStored(): void {
     if (this.state === 'promises') return this.announceEpoch()
-    for (const [link, learner] of this.learners) if (learner.phase === 'quorum') this.beginSynchronisation(link, learner)
+    this.admitLearners()
     this.countNewLeader(this.options.sid)
   }
 
@@ -246,6 +253,11 @@ export class Leader<Link extends object> {
   /** The connection has ended. The learner's acknowledgements still count, because the transactions remain on its disk. */
   linkClosed(link: Link): void {
     this.learners.forget(link)
+  }
+
+  /** Whether `approveNewDisks` could end this leader's wait. */
+  get awaitsApproval(): boolean {
+    return this.state === 'promises' || (this.state === 'newLeader' && this.fence.waiting.size > 0)
   }
 
   /** An operator has allowed members with new disks to count towards the quorum, although a member that has data is absent. */
@@ -325,6 +337,7 @@ export class Leader<Link extends object> {
     this.broadcast?.acknowledge(this.options.sid, zxid)
     const partner = this.replacedPartner()
     if (partner !== null) this.broadcast?.acknowledge(partner, zxid)
+    this.openFence()
   }
 
   /**
@@ -372,6 +385,7 @@ export class Leader<Link extends object> {
     this.commonRound = this.broadcast?.nextRound() ?? 0
     for (const [link, learner] of this.learners) this.beatLearner(link, learner)
     this.beatPartner()
+    this.openFence()
     if (this.state !== 'leading') {
       this.beatPhase()
       return
@@ -425,6 +439,7 @@ export class Leader<Link extends object> {
     // The learner's last vote may not have arrived yet.
     const adoptedEpoch = info.hasAdoptedEpoch ? epochOf(zxid) : this.effects.adoptedEpochOf(sid)
     if (this.turnsAwaySurvivor(link, sid, adoptedEpoch)) return
+    if (epochOf(zxid) < this.proposedEpoch) this.fence.forget(sid)
     learner.sid = sid
     learner.isObserver = isObserver
     learner.phase = 'epoch'
@@ -541,9 +556,17 @@ export class Leader<Link extends object> {
       return
     }
     this.disks.answered(sid, currentEpoch, lineage, this.state !== 'promises')
+    const lastProposed = Math.max(this.lastProposed, epochStart(this.proposedEpoch))
+    const hasTransactions = this.options.hasTransactions || !isEpochStart(lastProposed)
+    this.fence.promised(
+      sid,
+      currentEpoch,
+      { ...lineage, ...learner.lineage },
+      hasTransactions && !learner.isObserver ? lastProposed : null,
+    )
     learner.phase = 'quorum'
     if (this.state === 'newLeader' && !this.isEpochStored) return
-    if (this.state !== 'promises') this.beginSynchronisation(link, learner)
+    if (this.state !== 'promises') this.admitLearners()
     else if (currentEpoch === EPOCH_ALREADY_ACKED) this.disks.note(sid, 'repeated')
     else if (this.isAhead(sid, currentEpoch, lastZxid)) this.refuseAhead(link, learner, currentEpoch)
     else if (lastZxid !== PromisedZxid.uncounted) {
@@ -629,11 +652,58 @@ export class Leader<Link extends object> {
 
   // The synchronisation phase: bringing each learner up to date.
 
+  /** Synchronises the learners that have promised, unless their disks must wait. */
+  private admitLearners(): void {
+    for (const [link, learner] of this.learners) {
+      if (learner.phase !== 'quorum') continue
+      if (this.fence.holds(learner.sid ?? -1, this.lastCommitted)) learner.phase = 'fenced'
+      else this.beginSynchronisation(link, learner)
+    }
+    this.openFence()
+    this.askForCommit()
+  }
+
+  private askForCommit(): void {
+    if (this.state === 'leading' && [...this.fence.waiting.values()].includes(this.lastProposed)) this.effects.proposeNoOp()
+  }
+
+  private sidsIn(...phases: LearnerPhase[]): number[] {
+    return [...this.learners].flatMap(([, { sid, phase }]) => (sid !== null && phases.includes(phase) ? [sid] : []))
+  }
+
+  /** Call after each event that may end the wait of a fenced learner. */
+  private openFence(): void {
+    const { fence } = this
+    if (fence.waiting.size === 0) return
+    // A learner that has left begins again with its next promise.
+    const present = this.sidsIn('quorum', 'fenced')
+    for (const sid of fence.waiting.keys()) if (!present.includes(sid)) fence.waiting.delete(sid)
+    const isWaived = this.isFenceWaivedWith(this.sidsIn('starting', 'broadcast'))
+    for (const [link, learner] of this.learners)
+      if (learner.phase === 'fenced' && (isWaived || !fence.holds(learner.sid ?? -1, this.lastCommitted)))
+        this.beginSynchronisation(link, learner)
+  }
+
+  private isFenceWaivedWith(synced: Iterable<number>): boolean {
+    const { disks } = this
+    // An approval and the findings of the election must not excuse a disk that is lost months later.
+    const isBeginning = this.state !== 'leading'
+    const doubtful = new Set([
+      ...this.fence.waiting.keys(),
+      ...(isBeginning ? [...disks.with('new'), ...disks.with('unbound')] : []),
+    ])
+    return (
+      (isBeginning && disks.areNewDisksApproved) ||
+      isFenceWaived(this.voters.verifiers, doubtful, new Set([this.options.sid, ...synced]))
+    )
+  }
+
   private beginSynchronisation(link: Link, learner: LearnerState): void {
     learner.phase = 'syncing'
     learner.silentBeats = 0
     // The learner may now truncate transactions that it has acknowledged. They count when it acknowledges them again.
     if (learner.sid !== null) this.broadcast?.retract(learner.sid)
+    this.fence.passed(learner.sid ?? -1, learner.lineage.zxid)
     this.noteHistoryId(learner.lineage)
     this.effects.synchronise(link, learner.lineage)
   }
@@ -656,6 +726,7 @@ export class Leader<Link extends object> {
     if (!learner.isObserver && this.lastProposed > this.lastCommitted) learner.sent(this.lastProposed)
     if (this.state === 'leading') this.startLearner(link, learner)
     else if (learner.sid !== null) this.countNewLeader(learner.sid)
+    this.openFence()
   }
 
   private countNewLeader(sid: number): void {
@@ -681,6 +752,7 @@ export class Leader<Link extends object> {
     this.state = 'leading'
     this.effects.established(epochStart(this.proposedEpoch))
     for (const [link, learner] of this.learners) if (learner.phase === 'starting') this.startLearner(link, learner)
+    this.askForCommit()
   }
 
   private startLearner(link: Link, learner: LearnerState): void {
@@ -731,6 +803,7 @@ export class Leader<Link extends object> {
     learner.acknowledged(zxid)
     if (learner.isObserver || learner.sid === null || isEpochStart(zxid)) return
     this.broadcast?.acknowledge(learner.sid, zxid)
+    this.openFence()
   }
 
   private begunBroadcast(): Broadcast<Link> {

@@ -8,12 +8,22 @@ import type { LearnerLineage } from './lineage-marks.ts'
  * - `epoch`: it waits until the epoch is decided;
  * - `epochAck`: it must send ACKEPOCH;
  * - `quorum`: it waits until a quorum has sent ACKEPOCH;
+ * - `fenced`: its disk was replaced, so it waits until the others have committed a transaction (`disk-fence.ts`);
  * - `syncing`: the shell plans and sends the missing transactions;
  * - `newLeader`: live packets are queued after these transactions, and the learner must acknowledge NEWLEADER;
  * - `starting`: it waits until a quorum has acknowledged NEWLEADER;
  * - `broadcast`: it gets live packets.
  */
-export type LearnerPhase = 'greeting' | 'epoch' | 'epochAck' | 'quorum' | 'syncing' | 'newLeader' | 'starting' | 'broadcast'
+export type LearnerPhase =
+  | 'greeting'
+  | 'epoch'
+  | 'epochAck'
+  | 'quorum'
+  | 'fenced'
+  | 'syncing'
+  | 'newLeader'
+  | 'starting'
+  | 'broadcast'
 
 /** The leader's state for one learner. */
 export class LearnerState {

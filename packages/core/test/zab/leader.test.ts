@@ -109,6 +109,21 @@ class Bench {
     return links
   }
 
+  commit(counter: number, followers: readonly NamedLink[]): void {
+    if (this.leader.lastProposed < zxidOf(2, counter)) this.leader.proposed(zxidOf(2, counter))
+    for (const link of followers) this.ack(link, 2, counter)
+    this.leader.selfSynced(zxidOf(2, counter))
+  }
+
+  promiseEmpty(sid: number, bytes = ackEpochBytes(0, []), link = this.greet(sid, 0)): void {
+    this.send(link, Packet.ackEpoch, 0, bytes)
+  }
+
+  /** The learners whose synchronisation has begun since the last `take`. */
+  takeSynced(): string[] {
+    return this.take().flatMap((line) => /^(\w+) synchronise/.exec(line)?.[1] ?? [])
+  }
+
   beat(count: number): void {
     for (let index = 0; index < count; index++) this.leader.heartbeat()
   }
@@ -231,7 +246,7 @@ test('a quorum is still joining if a follower has acknowledged NEWLEADER and lef
 })
 
 test('a disk that is new since the promises does not complete the quorum for NEWLEADER (rule late-disk-is-doubtful)', () => {
-  const bench = new Bench()
+  const bench = new Bench({ hasTransactions: false })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   const two = bench.greet(2, 0)
   bench.send(two, Packet.ackEpoch, 0, ackEpochBytes(0, []))
@@ -1134,15 +1149,17 @@ test('a leader resigns if a voter has promised a later epoch without adopting it
 
 test('a learner whose history contradicts that of an established leader gets a snapshot', () => {
   const bench = new Bench()
-  bench.lead(2)
+  const followers = bench.lead(2)
   bench.effects.fingerprints.set(zxidOf(1, 5), 17)
 
   const link = bench.greet(3)
   bench.send(link, Packet.ackEpoch, zxidOf(1, 5), ackEpochBytes(1, [{ zxid: zxidOf(1, 5), fingerprint: 18 }]))
+  bench.commit(1, followers)
   expect(bench.take().at(-1)).toBe('s3 synchronise from 1.5 of another history')
 
   // Nobody else proposes in the leader's epoch.
   bench.promise(bench.greet(3), 1, zxidOf(2, 9))
+  bench.commit(2, followers)
   expect(bench.take().at(-1)).toBe('s3 synchronise from 2.9 of another history')
 })
 
@@ -1279,7 +1296,7 @@ test.each([
 })
 
 test('a late new disk is also doubtful on its second connection, when it has already promised the epoch', () => {
-  const bench = new Bench()
+  const bench = new Bench({ hasTransactions: false })
   bench.promise(bench.greet(2), 1, zxidOf(1, 5))
   bench.greet(2, 0)
   const two = bench.greet(2, 2)
@@ -1302,4 +1319,80 @@ test('learners that arrive while the leader stores an epoch get nothing before i
   expect(bench.take()).toEqual(['persist currentEpoch 2'])
   bench.leader.epochStored()
   expect(bench.take()).toEqual([expect.stringMatching(/^s2 sync/), expect.stringMatching(/^s3 sync/)])
+})
+
+test.each([
+  ['an empty disk', 0, ackEpochBytes(0, [])],
+  ['an empty disk that does not count', -1, ackEpochBytes(0, [])],
+  ['an empty disk whose first promise was lost', 0, ackEpochBytes(-1, [])],
+  ["the empty disk of Apache's server", 0, intBytes(0)],
+  ["a copy of another member's disk", zxidOf(1, 5), ackEpochBytes(1, [], false, 0, true)],
+])('%s waits for the commit of a later proposal (rule commit-before-sync)', (_, zxid, bytes) => {
+  const bench = new Bench()
+  const followers = bench.lead(2)
+  bench.leader.proposed(zxidOf(2, 1))
+  bench.send(bench.greet(3, 0), Packet.ackEpoch, zxid, bytes)
+  expect(bench.take()).toEqual(['s3 leaderInfo 2.0', 'propose no-op'])
+
+  bench.commit(1, followers)
+  bench.beat(2)
+  expect(bench.takeSynced()).toEqual([])
+  bench.commit(2, followers)
+  expect(bench.takeSynced()).toEqual(['s3'])
+})
+
+test('an empty disk waits only once, but the next disk of its server waits again', () => {
+  const bench = new Bench()
+  const followers = bench.lead(2)
+  bench.promiseEmpty(3)
+  bench.commit(1, followers)
+  bench.promiseEmpty(3, ackEpochBytes(-1, []), bench.greet(3, 2))
+  expect(bench.takeSynced()).toEqual(['s3', 's3'])
+
+  bench.greet(3, 0)
+  bench.promiseEmpty(3, ackEpochBytes(-1, []), bench.greet(3, 2))
+  expect(bench.takeSynced()).toEqual([])
+})
+
+test('a winner establishes its epoch without an empty disk, and then asks for a transaction', () => {
+  const bench = new Bench()
+  bench.promiseEmpty(3)
+  const two = bench.greet(2)
+  bench.promise(two, 1, zxidOf(1, 5))
+  expect(bench.takeSynced()).toEqual(['s2'])
+  expect(bench.leader.obstacle).toMatch(/^server 2, since the disk of server 3 was replaced/)
+  bench.synchronise(two)
+  bench.ack(two, 2, 0)
+  expect(bench.take().at(-1)).toBe('propose no-op')
+})
+
+test.each([
+  { voters: [1, 2], empty: [2], whole: [] },
+  { voters: [1, 2, 3], empty: [2, 3], whole: [] },
+  { voters: [1, 2, 3, 4], empty: [3], whole: [2] },
+])('empty disks do not wait for a commit that needs them: %j', ({ voters, empty, whole }) => {
+  const bench = new Bench({ voters })
+  for (const sid of whole) bench.greet(sid)
+  for (const sid of empty) bench.promiseEmpty(sid)
+  for (const sid of whole) bench.join(sid)
+  expect(bench.takeSynced()).toEqual([...whole, ...empty].map((sid) => `s${sid}`))
+})
+
+test('observers and approved disks do not wait for a commit', () => {
+  const bench = new Bench({ observers: [4] })
+  bench.lead(2)
+  bench.promiseEmpty(4, undefined, bench.greet(4, 0, true))
+  bench.promiseEmpty(3, ackEpochBytes(0, [], true))
+  expect(bench.takeSynced()).toEqual(['s4', 's3'])
+})
+
+test('neither a new ensemble nor an approval at the election excuses a disk that is emptied later', () => {
+  const bench = new Bench({ hasTransactions: false })
+  bench.leader.approveNewDisks()
+  const followers = bench.lead(2)
+  bench.promiseEmpty(3)
+  expect(bench.takeSynced()).toEqual(['s3'])
+  bench.commit(1, followers)
+  bench.promiseEmpty(3)
+  expect(bench.takeSynced()).toEqual([])
 })

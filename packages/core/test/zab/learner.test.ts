@@ -670,3 +670,20 @@ test('a sync of the log that ends after the role does not adopt the epoch', () =
   bench.learner.logFlushed()
   expect(bench.take()).toEqual([])
 })
+
+test('a learner acknowledges an epoch only when it is stored, however long that takes', () => {
+  const bench = new Bench()
+  bench.effects.onEpoch = () => {}
+  bench.discover()
+  for (let beat = 0; beat < 100; beat++) bench.learner.heartbeat()
+  expect([bench.take().at(-1), bench.learner.isWaiting]).toEqual(['persist acceptedEpoch 2', true])
+  bench.learner.epochStored()
+  expect(bench.take()).toEqual(['send ackEpoch 1.3 epoch 1'])
+
+  bench.bare(Packet.diff, zxidOf(1, 3))
+  bench.bare(Packet.newLeader, zxidOf(2, 0))
+  bench.learner.logFlushed()
+  expect(bench.take().at(-1)).toBe('persist currentEpoch 2')
+  bench.learner.epochStored()
+  expect(bench.take()).toEqual(['send ack 2.0'])
+})

@@ -182,6 +182,9 @@ export class LeaderRecorder implements LeaderEffects<NamedLink> {
   transactionAt(zxid: number): OwnTransaction {
     return this.fingerprints.get(zxid) ?? (this.fingerprints.size > 0 ? 'absent' : 'unknown')
   }
+  proposeNoOp(): void {
+    this.lines.push('propose no-op')
+  }
   adoptedEpochOf(sid: number): number {
     return this.adoptedEpochs.get(sid) ?? -1
   }

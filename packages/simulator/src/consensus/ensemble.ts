@@ -132,6 +132,7 @@ export class Ensemble implements Shared {
         'election',
         'only a voter with a foreign disk may count as an outsider',
       )
+    if (event === 'looks' && this.settings.features.has('stale-vote')) this.mislead(server)
     if (event === 'wins') this.checkVotes(server)
     if (event === 'serves' || event === 'establishes') server.servedAtMs = Math.min(server.servedAtMs, this.world.nowMs)
     if (event === 'establishes' || event === 'begins to feed') {
@@ -139,6 +140,23 @@ export class Ensemble implements Shared {
       if (isReplaced || this.random.isLikely(this.settings.burstShare)) this.burst()
     }
     this.onEvent(event, server)
+  }
+
+  /**
+   * Tells a member with a replaced disk that all voters follow a leader whose epoch is outdated. Real votes can say so in several
+   * ways, each of which needs too many steps for a random schedule.
+   */
+  private mislead(server: Server): void {
+    const newest = Math.max(...this.servers.map(({ disk }) => disk.acceptedEpoch))
+    const stale = this.servers.find(({ member, disk }) => member?.leading && disk.last !== EMPTY && disk.acceptedEpoch < newest)
+    if (!stale?.member || !this.ledger.doubtful.has(server.id) || !this.random.isLikely(0.7)) return
+    const vote = stale.member.election.machine.outcomeNotification
+    this.tell?.(`${server.id} hears stale votes for ${stale.id}`)
+    server.act(({ election }) => {
+      for (const id of stale.committed.voters)
+        if (id !== server.id)
+          election.machine.notification(id, id === stale.id ? vote : { ...vote, state: PeerState.following }, this.world.nowMs)
+    })
   }
 
   private checkVotes(winner: Server): void {

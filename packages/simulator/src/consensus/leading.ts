@@ -64,7 +64,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       this,
     )
     this.heartbeats = new Heartbeats({ runtime, journal: null }, this.leader.heartbeatMs, () => {
-      if (this.leader.phase === 'promises' && disk.isApproved) this.leader.approveNewDisks()
+      if (this.leader.awaitsApproval && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
     this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, host.lifecycle.pause.joinLimitMs(id))
@@ -234,6 +234,12 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   synchronise(wire: Wire, learner: LearnerLineage): void {
     new Feeding(this.host, this.leader, wire, learner).start()
+  }
+
+  proposeNoOp(): void {
+    this.host.runtime.timers.soon(() => {
+      if (this.acceptsWrites && this.listener !== null) this.propose()
+    })
   }
 
   adoptedEpochOf(id: number): number {

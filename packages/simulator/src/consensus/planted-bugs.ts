@@ -2,6 +2,7 @@
 
 import {
   Broadcast,
+  DiskFence,
   DiskPolicy,
   type DiskVerdict,
   FastLeaderElection,
@@ -14,6 +15,7 @@ import {
 } from '@tskeeper/core'
 import { ElectionLinks } from '@tskeeper/server/internals'
 import { insteadOf } from '../probe/instead-of.ts'
+import { Ensemble } from './ensemble.ts'
 import { Ledger } from './ledger.ts'
 import { Member } from './member.ts'
 import { membersOf } from './settings.ts'
@@ -23,6 +25,22 @@ type Plant = () => () => void
 
 function always(owner: Parameters<typeof insteadOf>[0], method: string, result?: unknown): Plant {
   return () => insteadOf(owner, method, () => () => result)
+}
+
+function together(...plants: Plant[]): Plant {
+  return () => {
+    const removals = plants.map((plant) => plant())
+    return () => {
+      for (const remove of removals) remove()
+    }
+  }
+}
+
+const syncBeforeCommit = always(DiskFence, 'promised')
+
+/** For rules that matter only where commit-before-sync does not apply. Without stale votes, its absence alone goes unnoticed. */
+function unfenced(plant: Plant): Plant {
+  return together(plant, syncBeforeCommit, always(Ensemble, 'mislead'))
 }
 
 function isMinorityQuorum({ voters }: QuorumVerifier, ids: ReadonlySet<number>): boolean {
@@ -42,12 +60,7 @@ const miscountQuorums: Plant = () =>
 export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'miscounted-quorum': miscountQuorums,
   // The checks accept such quorums too, so a schedule goes on until it shows the harm.
-  'minority-quorum': () => {
-    const removals = [miscountQuorums(), insteadOf(Ledger, 'isQuorum', () => isMinorityQuorum)]
-    return () => {
-      for (const remove of removals) remove()
-    }
-  },
+  'minority-quorum': together(miscountQuorums, () => insteadOf(Ledger, 'isQuorum', () => isMinorityQuorum)),
   'highest-id-wins': () =>
     insteadOf(
       FastLeaderElection,
@@ -69,8 +82,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
   'sync-without-confirmation': always(Broadcast, 'isConfirmed', true),
   'hopeless-proposal-waits': always(Broadcast, 'canCommitWith', true),
   'evicted-are-skipped': always(LearnerSync, 'isBehindWindow', false),
+  'sync-before-commit': syncBeforeCommit,
   'new-disk-supports-anyone': always(DiskPolicy, 'maySupport', true),
-  'new-disk-joins-replaced-leader': always(DiskPolicy, 'mayHavePromisedAfter', false),
+  'new-disk-joins-replaced-leader': unfenced(always(DiskPolicy, 'mayHavePromisedAfter', false)),
   'new-disk-never-forgets': always(DiskPolicy, 'forgetsBest', false),
   'any-claim-is-met': () =>
     insteadOf(
@@ -84,9 +98,9 @@ export const PLANTED_BUGS: Readonly<Record<string, Plant>> = {
         },
     ),
   'copied-disk-promises': always(PromisedDisks, 'coversWithout', true),
-  'copied-disk-confirms': always(PromisedDisks, 'isConfirmed', true),
+  'copied-disk-confirms': unfenced(always(PromisedDisks, 'isConfirmed', true)),
   'lost-promise-awaited': always(PromisedDisks, 'lostPromises', []),
-  'copied-disk-joins-anyone': always(DiskPolicy, 'mayLackPromises', false),
+  'copied-disk-joins-anyone': unfenced(always(DiskPolicy, 'mayLackPromises', false)),
   'no-late-supporters': always(FastLeaderElection, 'lateSupporters', null),
   'nobody-is-passed-over': always(FastLeaderElection, 'passOver'),
   'replaced-machine-is-answered': always(Replacements, 'whyFormerMachine', null),

@@ -80,6 +80,19 @@ test.each([
   }
 })
 
+test.each([3410, 5562, 6816])(
+  'only the rule commit-before-sync keeps a replaced disk from a replaced leader in schedule %i',
+  (seed) => {
+    expect(runSchedule(seed).failure).toBeNull()
+    const remove = PLANTED_BUGS['sync-before-commit']?.()
+    try {
+      expect(runSchedule(seed).failure?.message).toMatch(/^(I6|sync):/)
+    } finally {
+      remove?.()
+    }
+  },
+)
+
 /** Few schedules replace a machine, so this runs only those. */
 function* replacements(voterCount: number, count: number) {
   const chosen = seeds(20 * count).filter((seed) => drawSettings(new SeededRandom(seed), voterCount).features.has('replacement'))

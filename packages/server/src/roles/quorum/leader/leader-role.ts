@@ -87,7 +87,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     )
     this.heartbeats = new Heartbeats(parts, this.leader.heartbeatMs, () => {
       this.serving?.checkMembers()
-      if (this.leader.phase === 'promises' && parts.newDiskPermission.isGranted()) this.leader.approveNewDisks()
+      if (this.leader.awaitsApproval && parts.newDiskPermission.isGranted()) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
     this.lifeSigns = makeLifeSigns(parts, this.leader, (reason) => this.end(reason))
@@ -327,6 +327,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       )
     }
     beginSynchronisation(this.parts, this.leader, link, learner, !this.links.isObserver(link))
+  }
+
+  proposeNoOp(): void {
+    this.serving?.proposeNoOp()
   }
 
   adoptedEpochOf(sid: number): number {

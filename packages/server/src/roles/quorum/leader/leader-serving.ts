@@ -274,10 +274,15 @@ export class LeaderServing {
     stack.sessions.start()
     this.reaper.start()
     this.diskCheck.start()
-    const { replica, runtime } = this.parts
-    // A learner gets the zxid of a new epoch only with a transaction, and would refuse the returning clients until then. This one fails.
-    if (replica.lastTransactionZxid < replica.database.restoredAt)
-      this.pipeline.submitDeleteContainer(utf8Bytes(ReservedPath.config), 0, runtime.clock.nowMs(), runtime.clock.monotonicMs())
+    const { replica } = this.parts
+    // A learner gets the zxid of a new epoch only with a transaction, and would refuse the returning clients until then.
+    if (replica.lastTransactionZxid < replica.database.restoredAt) this.proposeNoOp()
+  }
+
+  /** Proposes a delete that fails, which members of every release and Apache's can log. */
+  proposeNoOp(): void {
+    const { runtime } = this.parts
+    this.pipeline.submitDeleteContainer(utf8Bytes(ReservedPath.config), 0, runtime.clock.nowMs(), runtime.clock.monotonicMs())
   }
 
   /** Accepts no more requests. The caller must stop the pipeline. */
