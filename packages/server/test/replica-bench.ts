@@ -12,7 +12,7 @@ import { DIRECTORY, putFile } from '../../storage/test/log/sample-log.ts'
 import { emptyTree, ListSource, writerOptions } from '../../storage/test/snapshot/sample-snapshot.ts'
 import { configFromProperties } from '../src/config/load-config.ts'
 import type { Network } from '../src/runtime/network.ts'
-import { Replica } from '../src/serving/replica.ts'
+import { loadReplica } from '../src/serving/replica-start.ts'
 import { ServerMetrics } from '../src/telemetry/metrics/server-metrics.ts'
 
 export const EPOCH: number = 2 ** 32
@@ -40,13 +40,13 @@ export function openReplica(
     logger: new RecordingLogger(),
     metrics: new ServerMetrics(),
   },
-): ReturnType<typeof Replica.open> {
+): ReturnType<typeof loadReplica> {
   const file = new Map(Object.entries({ dataDir: '/data', clientPort: '2181', initLimit: '10', syncLimit: '5', ...settings }))
   for (let id = 1; isMember && id <= 3; id++) file.set(`server.${id}`, `10.0.0.${id}:2888:3888`)
   if (isMember) putFile(disk, '/data/myid', new TextEncoder().encode('1\n'))
   const config = configFromProperties(file, { disk, logger, workingDirectory: '/', properties: new Map() })
   const runtime = { disk, clock, timers, random: new FixedRandom(), network: noNetwork }
-  return Replica.open({
+  return loadReplica({
     config,
     runtime,
     logger,

@@ -15,7 +15,8 @@ import type { ServerConfig } from '../config/server-config.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Endpoints } from '../serving/endpoints.ts'
 import type { RestoreTarget } from '../serving/live-data-control.ts'
-import { Replica } from '../serving/replica.ts'
+import type { Replica } from '../serving/replica.ts'
+import { loadReplica } from '../serving/replica-start.ts'
 import type { RunningServer, ServerParts } from '../serving/running-server.ts'
 import { ServingStack } from '../serving/serving-stack.ts'
 import { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
@@ -34,7 +35,7 @@ export async function startStandaloneServer(config: ServerConfig, options: Serve
   metrics.sideJobs.watch('audit log', options.auditLog)
   metrics.sideJobs.watch('session journal', options.journal)
   const onFailure = (error: Error): void => server?.fail(error)
-  const { replica, recovery } = await Replica.open({ config, ...options, metrics, onFailure })
+  const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
   numberHistory(options.runtime, replica.directories.snapshotDirectory)
   noteServingAlone(options.runtime.disk, replica.directories.snapshotDirectory)
   const server: StandaloneServer = new StandaloneServer(config, options, metrics, replica, recovery)

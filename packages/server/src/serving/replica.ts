@@ -4,30 +4,25 @@
 import {
   assert,
   beginBackup,
-  COMMITTED_ENTRIES_MIN,
   CommittedWindow,
   Database,
   DatabaseRestorer,
   lastHeldUpTo,
-  markRestored,
   Preparer,
   type ReconfigAuthority,
   type SnapshotTarget,
 } from '@tskeeper/core'
 import type { Journal } from '@tskeeper/history/journal'
-import { asError, epochOf, epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
-import { type DataDirectories, locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
-import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { asError, hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { type DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { archiveContinuationOf, type Continuation, continuationOf } from '@tskeeper/storage/directory/earlier-lineage'
 import {
   changeLineage,
   endAwaitingLeader,
   finishLineageChange,
-  type HistoryStore,
   setHistoryAside,
   storedLineage,
 } from '@tskeeper/storage/directory/lineage-change'
-import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
 import { isDamage, type Recovery } from '@tskeeper/storage/directory/recovery'
 import { DAMAGED, type SetAsideReason } from '@tskeeper/storage/directory/set-aside-text'
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
@@ -46,9 +41,8 @@ import { ReceivedBatch } from '../writes/received-batch.ts'
 import { readableBytesMax, TooLongReports, transactionBytesMaxOf } from '../writes/transaction-limits.ts'
 import { newDatabase } from './database-loading.ts'
 import { DiskKeeper, type DiskKeeperParts } from './disk-keeper.ts'
-import { freeSpaceWhenFull, makeRoomForSnapshot } from './disk-space.ts'
+import { makeRoomForSnapshot } from './disk-space.ts'
 import { HistoryWatch } from './history-watch.ts'
-import { incompleteDataError } from './refusals.ts'
 import { SnapshotService } from './snapshot-service.ts'
 
 const KIB = 1024
@@ -108,13 +102,7 @@ export class Replica {
   readonly tooLongReports: TooLongReports
   readonly memory: MemoryGuard
 
-  private constructor(
-    parts: ReplicaParts,
-    disk: DiskKeeper,
-    recovery: Recovery<Database>,
-    window: CommittedWindow,
-    memory: MemoryGuard,
-  ) {
+  constructor(parts: ReplicaParts, disk: DiskKeeper, recovery: Recovery<Database>, window: CommittedWindow, memory: MemoryGuard) {
     const { directories } = disk.store
     this.parts = parts
     this.disk = disk
@@ -147,59 +135,7 @@ export class Replica {
       onFailure,
     })
     this.watchMetrics()
-  }
-
-  /**
-   * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data are incomplete. A member
-   * must look at `disk.loss`.
-   */
-  static async open(parts: ReplicaParts): Promise<{ readonly replica: Replica; readonly recovery: Recovery<Database> }> {
-    const { config, runtime, logger, metrics } = parts
-    const place = checkLogPlace({
-      ...runtime,
-      directories: locateDirectories(config.dataDir, config.dataLogDir),
-      isDistributed: config.isDistributed,
-      logger,
-    })
-    const directories = openDirectories({
-      disk: runtime.disk,
-      dataDir: config.dataDir,
-      dataLogDir: config.dataLogDir,
-      isAutocreateAllowed: config.dataDirAutocreate,
-      logger,
-    })
-    const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
-    freeSpaceWhenFull(config, store, parts.ownFiles)
-    finishLineageChange(store)
-    const beganMs = runtime.clock.monotonicMs()
-    const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
-    const { memory: meter, clock } = runtime
-    const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
-    window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
-    const disk = new DiskKeeper(parts, directories, place)
-    const recovery = await disk.load(window)
-    metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
-    metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
-    metrics.snapshots.startupTxnsLoadTimeMs.record(recovery.replayMs)
-    metrics.snapshots.startupTxnsLoaded.record(recovery.replayedCount)
-    const replica = new Replica(parts, disk, recovery, window, memory)
-    replica.loaded()
-    const { loss } = disk
-    if (loss !== null && !config.isDistributed) {
-      if (!replica.isLossAccepted) throw incompleteDataError(store, loss, recovery, loss.cause === place.doubt)
-      replica.acceptLoss()
-    }
-    // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in
-    // memory after the tree is replaced.
-    return {
-      replica,
-      recovery: {
-        ...recovery,
-        get database(): Database {
-          return replica.database
-        },
-      },
-    }
+    this.loaded()
   }
 
   /** Prepares the repair of the damage that the loading has found. */
@@ -217,28 +153,6 @@ export class Replica {
   /** False while the tree is loaded, or the files are yet to be replaced. */
   get isTreeOfDisk(): boolean {
     return this.replaced === null && !this.isUnloaded && !this.isLoading
-  }
-
-  /** Whether the configuration accepts the loss that the disk has now. */
-  get isLossAccepted(): boolean {
-    const { loss } = this.disk
-    return loss !== null && this.parts.config.acceptedLosses?.includes(lossName(loss)) === true
-  }
-
-  /** Makes an incomplete disk whole with the data that could be loaded, and sets its files aside. */
-  acceptLoss(): void {
-    const { database } = this
-    const { loss } = this.disk
-    assert(loss !== null, 'only an incomplete disk has a loss')
-    this.parts.logger.warn(`An operator has accepted that ${lossText(loss)}`)
-    if (!this.parts.config.isDistributed) {
-      // Clients have seen the lost zxids, as after a restore. A member gets a later epoch from its next election.
-      const zxid = epochStart(epochOf(loss.missingZxid) + 1) + 1
-      markRestored(database, { zxid, backupZxid: loss.lastZxid, endsSessions: true, skipsEpochs: false })
-      database.lastZxid = zxid
-      database.compareDigestsFrom(zxid + 1)
-    }
-    this.writeReplacement()
   }
 
   /** Replaces all files with the data in memory, blocking. */
@@ -274,7 +188,8 @@ export class Replica {
     return saveTree(this.disk.store, { reason, zxid: database.lastZxid, bytesMin: snapshots.bytesMin, write })
   }
 
-  private writeReplacement(): void {
+  /** Writes the snapshot that takes the place of damaged files, blocking. */
+  writeReplacement(): void {
     this.snapshots.abandon()
     writeSnapshotNow({ ...this.snapshots.writerOptions(), publish: (path, name) => this.publishSnapshot(path, name) })
   }

@@ -21,6 +21,7 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { Runtime } from '../../runtime/runtime.ts'
 import { Endpoints } from '../../serving/endpoints.ts'
 import type { Replica } from '../../serving/replica.ts'
+import { isLossAccepted } from '../../serving/replica-start.ts'
 import type { ServerParts } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { Archive, type MemberPolicy, ORDINARY_MEMBER } from './archive.ts'
@@ -125,7 +126,7 @@ export class PeerParts implements MemberFacts {
       logger,
     })
     this.policy = config.quorum.isArchive ? new Archive(this.makeMemberParts(), this.lineage) : ORDINARY_MEMBER
-    const isApproved = start.isNewDiskApproved || replica.isLossAccepted
+    const isApproved = start.isNewDiskApproved || isLossAccepted(replica, config)
     this.newDiskPermission = new NewDiskPermission(runtime.disk, directories, logger, isApproved)
     this.leadingPort = new LeadingPort({
       runtime: this.linkRuntime,

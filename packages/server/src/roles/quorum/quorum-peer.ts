@@ -18,7 +18,8 @@ import type { ServerConfig } from '../../config/server-config.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
 import type { Endpoints } from '../../serving/endpoints.ts'
 import type { RoleView } from '../../serving/live-view.ts'
-import { Replica } from '../../serving/replica.ts'
+import type { Replica } from '../../serving/replica.ts'
+import { acceptLoss, loadReplica } from '../../serving/replica-start.ts'
 import type { RunningServer, ServerParts } from '../../serving/running-server.ts'
 import { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import type { ServerMode } from '../../telemetry/server-view.ts'
@@ -43,7 +44,7 @@ export async function startQuorumPeer(config: ServerConfig, options: ServerParts
   // until this server serves clients.
   const { initializeFiles } = locateDirectories(config.dataDir, config.dataLogDir)
   const isNewDiskApproved = initializeFiles.some((path) => options.runtime.disk.exists(path))
-  const { replica, recovery } = await Replica.open({ config, ...options, metrics, onFailure })
+  const { replica, recovery } = await loadReplica({ config, ...options, metrics, onFailure })
   if (recovery.isSnapshotNeeded) replica.snapshots.writeFirst()
   replica.dropOrphanedEphemerals()
   const peer: QuorumPeer = new QuorumPeer({ config, options, metrics, replica, recovery, isNewDiskApproved })
@@ -164,7 +165,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   acceptLoss(): void {
-    this.store(() => this.replica.acceptLoss())
+    this.store(() => acceptLoss(this.replica, this.config))
   }
 
   setUnlogged(isUnlogged: boolean): void {

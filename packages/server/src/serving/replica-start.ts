@@ -1,0 +1,90 @@
+// Opens a server's directories, loads its replica, and continues with incomplete data if an operator has accepted the loss.
+
+import { assert, COMMITTED_ENTRIES_MIN, CommittedWindow, Database, markRestored } from '@tskeeper/core'
+import { epochOf, epochStart } from '@tskeeper/protocol/basics'
+import { locateDirectories, openDirectories } from '@tskeeper/storage/directory/data-directories'
+import { lossName, lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { finishLineageChange, type HistoryStore } from '@tskeeper/storage/directory/lineage-change'
+import { checkLogPlace } from '@tskeeper/storage/directory/log-place'
+import { type Recovery } from '@tskeeper/storage/directory/recovery'
+import type { ServerConfig } from '../config/server-config.ts'
+import { MemoryGuard } from '../writes/memory-guard.ts'
+import { DiskKeeper } from './disk-keeper.ts'
+import { freeSpaceWhenFull } from './disk-space.ts'
+import { incompleteDataError } from './refusals.ts'
+import { Replica, type ReplicaParts } from './replica.ts'
+
+/**
+ * Opens the directories and loads the database. Throws a `StartupError` if a standalone server's data are incomplete. A member
+ * must look at `disk.loss`.
+ */
+export async function loadReplica(
+  parts: ReplicaParts,
+): Promise<{ readonly replica: Replica; readonly recovery: Recovery<Database> }> {
+  const { config, runtime, logger, metrics } = parts
+  const place = checkLogPlace({
+    ...runtime,
+    directories: locateDirectories(config.dataDir, config.dataLogDir),
+    isDistributed: config.isDistributed,
+    logger,
+  })
+  const directories = openDirectories({
+    disk: runtime.disk,
+    dataDir: config.dataDir,
+    dataLogDir: config.dataLogDir,
+    isAutocreateAllowed: config.dataDirAutocreate,
+    logger,
+  })
+  const store: HistoryStore = { disk: runtime.disk, directories, clock: runtime.clock, logger }
+  freeSpaceWhenFull(config, store, parts.ownFiles)
+  finishLineageChange(store)
+  const beganMs = runtime.clock.monotonicMs()
+  const window = new CommittedWindow(Math.max(config.quorum.committedLogCount, COMMITTED_ENTRIES_MIN))
+  const { memory: meter, clock } = runtime
+  const memory = new MemoryGuard({ meter, limitBytes: config.memoryLimitBytes, clock, logger, metrics: metrics.prep })
+  window.roomOf = (heldBytes) => memory.windowRoom(heldBytes)
+  const disk = new DiskKeeper(parts, directories, place)
+  const recovery = await disk.load(window)
+  metrics.snapshots.databaseInitTimeMs.record(runtime.clock.monotonicMs() - beganMs)
+  metrics.snapshots.startupSnapshotLoadTimeMs.record(recovery.snapshotLoadMs)
+  metrics.snapshots.startupTxnsLoadTimeMs.record(recovery.replayMs)
+  metrics.snapshots.startupTxnsLoaded.record(recovery.replayedCount)
+  const replica = new Replica(parts, disk, recovery, window, memory)
+  const { loss } = disk
+  if (loss !== null && !config.isDistributed) {
+    if (!isLossAccepted(replica, config)) throw incompleteDataError(store, loss, recovery, loss.cause === place.doubt)
+    acceptLoss(replica, config)
+  }
+  // The server keeps this result for its lifetime. `database` is a getter, so that the result does not keep the first tree in
+  // memory after the tree is replaced.
+  return {
+    replica,
+    recovery: {
+      ...recovery,
+      get database(): Database {
+        return replica.database
+      },
+    },
+  }
+}
+
+/** Whether the configuration accepts the loss that the disk has now. */
+export function isLossAccepted({ disk: { loss } }: Replica, config: ServerConfig): boolean {
+  return loss !== null && config.acceptedLosses?.includes(lossName(loss)) === true
+}
+
+/** Makes an incomplete disk whole with the data that could be loaded, and sets its files aside. */
+export function acceptLoss(replica: Replica, config: ServerConfig): void {
+  const { database } = replica
+  const { loss, store } = replica.disk
+  assert(loss !== null, 'only an incomplete disk has a loss')
+  store.logger.warn(`An operator has accepted that ${lossText(loss)}`)
+  if (!config.isDistributed) {
+    // Clients have seen the lost zxids, as after a restore. A member gets a later epoch from its next election.
+    const zxid = epochStart(epochOf(loss.missingZxid) + 1) + 1
+    markRestored(database, { zxid, backupZxid: loss.lastZxid, endsSessions: true, skipsEpochs: false })
+    database.lastZxid = zxid
+    database.compareDigestsFrom(zxid + 1)
+  }
+  replica.writeReplacement()
+}
