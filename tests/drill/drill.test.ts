@@ -226,15 +226,15 @@ function startPrograms({ programs, servers }: Site): void {
   programs.start('ours', process.execPath, [pathOf('our-program.mjs'), servers, pem('authority'), pem('client')])
 }
 
-/** Follows the drill with a pause before the restore, and returns the time of the loss. */
-async function drill(site: Site, pauseMs: number, options = ''): Promise<number> {
+/** Follows the drill with at least `outageMs` before the restore, and returns the time of the loss. */
+async function drill(site: Site, outageMs: number, options = ''): Promise<number> {
   await site.loseVoters()
   const lostMs = Date.now()
   const since = (startMs: number): string => `${((Date.now() - startMs) / 1000).toFixed(1)} s`
   await site.replaceEnsemble()
   const created = since(lostMs)
   // The programs keep trying the new members meanwhile.
-  await sleep(pauseMs)
+  await sleep(Math.max(lostMs + outageMs - Date.now(), 0))
   const restoreMs = Date.now()
   await site.run(`${RESTORE} ${options}`)
   const restored = since(restoreMs)
@@ -248,10 +248,9 @@ async function drill(site: Site, pauseMs: number, options = ''): Promise<number>
       site.lines(kind, 'saw').map(({ word }) => word),
       kind,
     ).not.toContain('nothing')
-  await site.expectClosed()
   await site.programs.stop('archive', 'SIGTERM')
   await site.run(MOVE)
-  await site.addArchive(ADD_AGAIN)
+  await Promise.all([site.addArchive(ADD_AGAIN), site.expectClosed()])
   // A busy machine causes warnings about disks and clocks, for which `doctor` exits with 1.
   expect(await site.run(`${CHECK.trim()} || [ $? = 1 ]`)).not.toMatch(/is an archive|serves no clients/)
   return lostMs
@@ -265,11 +264,10 @@ test('running programs survive the loss of all voters, with a restore to the end
   await site.addArchive(ADD)
   await fill(site)
   startPrograms(site)
-  await site.allWork('first')
+  await Promise.all([site.allWork('first'), site.untilPurged()])
   expect(await site.run(STATUS)).toMatch(/^4 +127\.0\.0\.1 +archive +- +\d+ /m)
-  await site.untilPurged()
 
-  const lostMs = await drill(site, SESSION_MS)
+  const lostMs = await drill(site, SESSION_MS + 1000)
   const writes = await site.writesBetween(0, lostMs)
   const lost = writes.filter(({ isKept }) => !isKept)
   console.log(`Lost ${lost.length} of ${writes.length} acknowledged writes`)
@@ -279,9 +277,7 @@ test('running programs survive the loss of all voters, with a restore to the end
   await site.allWork('second')
   await sleep(2 * LOST_MS_MAX)
   const momentMs = Date.now()
-  await sleep(LOST_MS_MAX)
-  await site.allWork('mistake')
-  await site.untilPurged()
+  await Promise.all([sleep(LOST_MS_MAX).then(() => site.allWork('mistake')), site.untilPurged()])
   const lostAgainMs = await drill(site, 0, `--at ${new Date(momentMs).toISOString()}`)
   const kept = async (fromMs: number, toMs: number) =>
     new Set((await site.writesBetween(fromMs, toMs)).map(({ isKept }) => isKept))
