@@ -25,10 +25,14 @@ export function historyParts(source: HistorySource): HistoryPart[] {
   const parts = [partOf(source, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY)]
   const directories = directoriesOf(source)
   let lastZxid = Number.POSITIVE_INFINITY
-  for (const earlier of readEarlierParts(disk, directories).reverse()) {
+  const earlierParts = readEarlierParts(disk, directories)
+  const folders = new Map(
+    earlierParts.length === 0 ? [] : listSetAside(disk, directories).map(({ name, paths }) => [name, paths]),
+  )
+  for (const earlier of earlierParts.reverse()) {
     // A leader's snapshot can itself hold transactions that were never committed.
     lastZxid = Math.min(lastZxid, earlier.lastZxid)
-    const paths = listSetAside(disk, directories).find(({ name }) => name === earlier.name)?.paths ?? []
+    const paths = folders.get(earlier.name) ?? []
     const versions = paths.map((path) => `${path}/${VERSION_DIRECTORY}`).filter((path) => disk.exists(path))
     const [snapshots, logs = snapshots] = versions
     if (snapshots !== undefined && logs !== undefined)

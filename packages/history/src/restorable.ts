@@ -58,7 +58,8 @@ export class RestorableSearch {
    */
   *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable> {
     const { disk } = this.source
-    const parts = historyParts(this.source)
+    // A gap may follow each earlier part.
+    const parts = historyParts(this.source).slice(findsGaps ? 0 : -1)
     const hasGap = gapFinder(parts)
     const isGap = (previous: number, next: number): boolean =>
       hasGap(previous, next) || loggedZxids.some((zxid) => previous < zxid && zxid < next)

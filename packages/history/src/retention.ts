@@ -3,7 +3,7 @@
 import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
-import type { Disk } from '@tskeeper/storage/disk/disk'
+import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { allocatedBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -34,13 +34,15 @@ export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus:
   const sizes = new Map([...surplus.logs, ...surplus.snapshots].map(({ path }) => [path, allocatedBytesOf(disk, path)]))
   const logs = [...surplus.logs.filter(({ zxid }) => zxid >= 0), ...needed.logs]
   const snapshots = [
-    ...surplus.snapshots.filter((file) => file.zxid >= 0 && isPlausibleSnapshot(disk, file)),
+    ...surplus.snapshots.filter((file) => file.zxid >= 0 && ifUnreadable(true, () => isPlausibleSnapshot(disk, file))),
     ...needed.snapshots,
   ]
   const startZxid = logAt(disk, logs, sinceMs)?.zxid ?? -1
   // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
   const base = snapshots.findLast(
-    (file, index) => file.zxid <= startZxid && (recordedEndOf(disk, file) ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid,
+    (file, index) =>
+      file.zxid <= startZxid &&
+      (ifUnreadable(ZXID_MAX, () => recordedEndOf(disk, file)) ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid,
   )
   const wantedLogs = new Set(selectLogFiles(logs, Math.min(startZxid, ((base ?? snapshots[0])?.zxid ?? ZXID_MAX) + 1)))
   const files = [...wantedLogs, ...snapshots.filter(({ zxid }) => zxid >= (base?.zxid ?? 0))]
@@ -74,6 +76,16 @@ export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus:
     else if (isRequired) break
   }
   return kept
+}
+
+/** An unreadable snapshot must not stop the purge. It ages like the others, but none is deleted in its favour. */
+function ifUnreadable<T>(otherwise: NoInfer<T>, read: () => T): T {
+  try {
+    return read()
+  } catch (error) {
+    if (error instanceof DiskError) return otherwise
+    throw error
+  }
 }
 
 /** Returns a function that charges a file to the share of its disk, or returns false if the file does not fit. */

@@ -384,3 +384,24 @@ test('a handover does not wait for an archive that hangs', async () => {
   }
   expect(await durationMs(true)).toBeLessThan((await durationMs(false)) + 20)
 })
+
+test('the oldest moment of an archive or a voter never precedes a gap that it does not report', async () => {
+  const purging = { snapCount: '20', 'autopurge.purgeInterval': '5s', 'history.retain': '1s' }
+  const site = await Site.start(purging, { 'history.retain': '30s', 'autopurge.purgeInterval': '1s' })
+  const absent = [site.archive, site.trio.node(site.trio.followerIds[0])]
+  for (const node of absent) node.crash()
+  for (let round = 0; round < 8; round++) await site.write(100)
+  await site.trio.pass(20_000)
+  const returnedMs = site.trio.machine.wallMs()
+  for (const node of absent) node.start()
+  await site.caughtUp()
+  for (let round = 0; round < 4; round++) {
+    await site.write(30)
+    await site.trio.pass(20_000)
+  }
+  site.trio.world.active = null
+  for (const node of absent)
+    expect(node.view?.readings.histories).toMatchObject([
+      { gaps: [], oldestMs: expect.toSatisfy((ms: number) => ms > returnedMs) },
+    ])
+})

@@ -13,6 +13,7 @@ import type { Environment } from '../command/environment.ts'
 import { readKeys } from '../command/launch-settings.ts'
 import { readCredentials } from '../connect/logins.ts'
 import { checkPorts, listenerOf, type NewMember } from './init-members.ts'
+import { quoted } from './member-folder.ts'
 import {
   ADDRESS_KEYS,
   filesToCopy,
@@ -76,17 +77,30 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
 }
 
 /** Adds the -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
-function readWithFlags(path: string, { variables }: Environment): Map<string, string> {
-  const known = new Map([...settingsOfFlags(parseLaunchArguments([], variables).properties), ...readSettings(path)])
-  const flags = ['zookeeper-env.sh', 'java.env'].flatMap((name) => {
-    const script = join(dirname(path), name)
-    const text = (readIfPresent(script) ?? '').replace(/(^|\s)#.*|CLIENT_JVMFLAGS\+?=("[^"]*"|'[^']*'|\S*)/g, '')
-    const found = settingsOfFlags(parseLaunchArguments(text.match(/-D[^\s"'=]+=(\\?["'](?=\S))?[^\s"']*/g) ?? [], {}).properties)
-    const [computed] = found.find(([key, value]) => !known.has(key) && /[$`\\"']/.test(value)) ?? []
-    if (computed === undefined) return found
-    throw new CommandError(`Only a shell can tell the value of ${computed} in ${script}. First run: set -a; . ${script}; set +a`)
+function readWithFlags(path: string, environment: Environment): Map<string, string> {
+  const { variables } = environment
+  const scripts = ['zookeeper-env.sh', 'java.env'].map((name) => join(dirname(path), name)).filter((each) => existsSync(each))
+  const assigned = flagsAssignedBy(scripts.map(readIfPresent).join('\n'))
+  if (assigned === null) {
+    const advice = `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}SERVER_JVMFLAGS=$SERVER_JVMFLAGS; set +a`
+    const problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
+    if (variables['SERVER_JVMFLAGS'] === undefined) throw new CommandError(`${problem} First run: ${advice}`)
+    environment.error(`Warning: ${problem} They are kept only if you have run: ${advice}\n`)
+  }
+  const flags = [assigned ?? {}, variables].flatMap((each) => settingsOfFlags(parseLaunchArguments([], each).properties))
+  return new Map([...flags, ...readSettings(path)])
+}
+
+/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
+function flagsAssignedBy(script: string): Record<string, string> | null {
+  const values: Record<string, string> = { JVMFLAGS: '', SERVER_JVMFLAGS: '' }
+  const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
+  const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
+    const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
+    if (name !== undefined) values[name] = literal ?? expanded ?? ''
+    return ''
   })
-  return new Map([...flags, ...known])
+  return rest === '' && !/[$"']/.test(`${values['JVMFLAGS']}${values['SERVER_JVMFLAGS']}`) ? values : null
 }
 
 function readIfPresent(path: string): string | null {

@@ -4,7 +4,14 @@
 import { readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { entryOfFileKey, entryOfProperty, parseLaunchArguments, parseProperties, shownValue } from '@tskeeper/server/config'
+import {
+  entryOfFileKey,
+  entryOfProperty,
+  parseLaunchArguments,
+  parseProperties,
+  shownLine,
+  shownValue,
+} from '@tskeeper/server/config'
 import { parseLoginFile } from '@tskeeper/server/logins'
 import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
@@ -126,7 +133,9 @@ export function currentSettings(path: string, running: readonly Settings[], conn
 export function filesToCopy(settings: Settings, workingDirectory: string): { path: string; setting: string }[] {
   return [...settings].flatMap(([setting, value]) => {
     if (!FILE.test(setting) || value === '') return []
-    const path = value.replace(/^=?(file:(\/\/)?)?/, '')
+    const path = shownLine({ key: setting, value })
+      .replace(`${setting}=`, '')
+      .replace(/^=?(file:(\/\/)?)?/, '')
     const keytabs = setting.endsWith('login.config') ? keytabsOf(resolve(workingDirectory, path)) : []
     return [{ path, setting }, ...keytabs.map((keytab) => ({ path: keytab, setting: 'keyTab' }))]
   })

@@ -66,7 +66,8 @@ test("settings and flags are kept and printed without secrets, but not the archi
     variables: { SERVER_JVMFLAGS: '-Djute.maxbuffer=5000000 -Dzookeeper.acceptLoss=0x1-0x2 -Dzookeeper.maxCnxns=9' },
     files: {
       'old/java.env': `# -Dzookeeper.skipACL=yes
-        CLIENT_JVMFLAGS="-Dzookeeper.ssl.trustStore.location=/client.pem"
+        CLI="-Dzookeeper.ssl.trustStore.location=/client.pem"
+        CLIENT_JVMFLAGS="$CLI"
         export SERVER_JVMFLAGS="$SERVER_JVMFLAGS -Dzookeeper.sessionRequireClientSASLAuth=true"`,
     },
   })
@@ -101,8 +102,22 @@ test.each([
   ['server.1=old1', {}, 1, 'Cannot read the members'],
   ['dynamicConfigFile=/lost/list', {}, 1, 'Cannot read /lost/list'],
   ['clientPort=2181 secureClientPort=2182', {}, 1, '127.0.0.1:3182 is both'],
-  [SUPER, { 'old/java.env': 'JVMFLAGS="-Djute.maxbuffer=$SIZE"' }, 1, 'the value of jute.maxbuffer'],
+  [SUPER, { 'old/java.env': 'JVMFLAGS="-Djute.maxbuffer=$SIZE"' }, 1, 'Only a shell can tell'],
+  [SUPER, { 'old/java.env': 'if [ -n "$RESCUE" ]; then\nJVMFLAGS=-Dzookeeper.skipACL=yes\nfi' }, 1, 'Only a shell can tell'],
+  [SUPER, { 'old/java.env': '. /etc/security.env' }, 1, 'Only a shell can tell'],
+  [SUPER, { 'old/zookeeper-env.sh': 'JVMFLAGS=-Dzookeeper.maxCnxns=3; export JVMFLAGS' }, 1, 'Only a shell can tell'],
   ['clientPort=2181 admin.enableServer=false', {}, 0, 'admin.enableServer=false is kept, but prevents the restore'],
 ])('"%s" with %j exits with %i and says why', async (lines, files, code, message) => {
   expect(await init(lines, { files })).toMatchObject({ code, error: expect.stringContaining(message) })
+})
+
+test('after a script with a condition has been sourced, only the exported flags count', async () => {
+  const files = { 'old/java.env': 'false && JVMFLAGS=-Dzookeeper.skipACL=yes' }
+  const { read, error } = await init(SUPER, { files, variables: { SERVER_JVMFLAGS: '' } })
+  expect([read('server-1/zoo.cfg').includes('skipACL'), error]).toEqual([false, expect.stringContaining('kept only if')])
+})
+
+test('a password after a missing line break is not printed as a file to supply', async () => {
+  const { out } = await init('clientPort=2181 ssl.keyStore.location=/k.jksssl.keyStore.password=hush')
+  expect([out.includes('(ssl.keyStore.location)'), out.includes('hush')]).toEqual([true, false])
 })

@@ -18,6 +18,8 @@ const HOUR_MS = 3_600_000
 const REST_PER_SEARCH = 100
 const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
+/** A voter is seldom asked, and purges meanwhile. */
+const STALE_MS = 600_000
 /** Corruption leaves the size of a file as it is. So all are read again, after this multiple of a reading's duration. */
 const REST_PER_READING = 500
 /** Only the newest gaps are reported. */
@@ -47,11 +49,12 @@ export class HistoryWatch {
     this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] })
   }
 
-  /** Null without `history.retain`, and until the first search has ended. */
+  /** Null without `history.retain`, and until a recent search has ended. */
   read(): HistoryReadings | null {
     const { config, runtime } = this.parts
     const isDue = config.historyRetainHours > 0 && !this.task?.isActive && runtime.clock.monotonicMs() >= this.restUntilMs
     if (isDue && this.replica.isTreeOfDisk && (runtime.disk.pending?.[0]?.durationMs ?? 0) < HUNG_MS) {
+      if (!config.quorum.isArchive && runtime.clock.monotonicMs() > this.restUntilMs + STALE_MS) this.last = null
       const steps = this.update()
       if (!steps.next().done) this.task = Scheduler.of(runtime).run(steps, Priority.LOW)
     }
@@ -71,10 +74,12 @@ export class HistoryWatch {
       if (!replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
       const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs) : Number.POSITIVE_INFINITY)
+      const shown = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)
       this.last = {
-        oldestMs,
+        // No gap that is left out may follow the oldest moment.
+        oldestMs: gaps.at(-shown.length - 1)?.untilMs ?? oldestMs,
         lostFromMs: owedMs < (oldestMs ?? Number.POSITIVE_INFINITY) ? owedMs : null,
-        gaps: gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX),
+        gaps: shown,
       }
       this.storeStart()
       metrics.sideJobs.succeeded('history check', logger)

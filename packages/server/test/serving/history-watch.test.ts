@@ -4,11 +4,12 @@
 import { openHistory } from '@tskeeper/history/history-source'
 import { PastTree } from '@tskeeper/history/past-tree'
 import { Op, type Transaction } from '@tskeeper/protocol/server'
+import { DiskError } from '@tskeeper/storage/disk/disk'
 import { listStoredFiles } from '@tskeeper/storage/disk/file-names'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { logBytes, putLog, transaction } from '../../../history/test/sample-directory.ts'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { RecordingLogger } from '../../../protocol/test/basics/recording-logger.ts'
@@ -230,4 +231,20 @@ test('a full disk costs only as much history as it must', async () => {
   replica.snapshots.checkDisk(false, MIB)
   expect(life.report().oldestMs).toBe(life.writes[3]?.time)
   expect(await life.checkReport()).toBe(true)
+})
+
+test('an unreadable snapshot stays for its period, and stops no purge', async () => {
+  const life = await lifeOf(5)
+  const [unreadable] = life.disk.files('snapshot')
+  const open = life.disk.open.bind(life.disk)
+  vi.spyOn(life.disk, 'open').mockImplementation((path, mode) => {
+    if (path === unreadable) throw new DiskError('open', path, { code: 'EACCES' })
+    return open(path, mode)
+  })
+  const isKept = Array.from({ length: 25 }, () => {
+    life.write(24)
+    life.purge()
+    return life.disk.files('snapshot')[0] === unreadable
+  })
+  expect([isKept[0], isKept.at(-1), await life.checkReport()]).toEqual([true, false, false])
 })

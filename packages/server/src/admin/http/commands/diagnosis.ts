@@ -38,7 +38,8 @@ export const diagnosis: Command = defineCommand(
     serving_state: view.areClientPortsOpen ? view.servingState : 'not serving',
     server_state: view.mode,
     reason: whyNoClients(view),
-    awaits_restore: view.awaitsRestore,
+    // A member without a quorum does not know whether the others have data.
+    awaits_restore: view.awaitsRestore && view.mode !== 'read-only',
     leader_id: view.ensemble?.leaderId ?? null,
     phase: view.ensemble?.phase ?? null,
     last_zxid: view.lastZxid,
