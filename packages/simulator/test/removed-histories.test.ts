@@ -180,17 +180,21 @@ test('a new disk that leads before it has got the id of the history takes it fro
   expect(historyIdOf(trio, 2)).toBe(historyId)
 })
 
-test('an idle leader gives an emptied member its data only when it can commit without it (rule commit-before-sync)', async () => {
-  const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
-  await trio.openSession(2, 40_000)
-  await trio.pass(500)
-  trio.network.cut(serverAddress(3), serverAddress(1))
-  empty(trio, 2)
-  trio.node(2).start()
-  await trio.pass(2000)
-  expect(epochOf(trio, 2)).toBe(0)
+test.each(['a commit without it', 'an approval'])(
+  'an idle leader gives an emptied member its data only after %s (rule commit-before-sync)',
+  async (cause) => {
+    const trio = await Trio.start({ tickTime: '2000', 'leader.silenceLimitMs': '0' })
+    await trio.openSession(2, 40_000)
+    await trio.pass(500)
+    trio.network.cut(serverAddress(3), serverAddress(1))
+    empty(trio, 2)
+    trio.node(2).start()
+    await trio.pass(2000)
+    expect(epochOf(trio, 2)).toBe(0)
 
-  trio.network.mendAll()
-  await trio.until(() => servingIds(trio).length === 3)
-  expect(epochOf(trio, 2)).toBe(1)
-})
+    if (cause === 'an approval') trio.node(2).disk.disk.writeFile('/data/initialize', new Uint8Array())
+    else trio.network.mendAll()
+    await trio.pass(4000)
+    expect([epochOf(trio, 2), servingIds(trio).includes(2)]).toEqual([1, true])
+  },
+)

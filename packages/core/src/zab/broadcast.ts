@@ -64,6 +64,15 @@ export class Broadcast<Link extends object> {
     return this.tracker.canCommitWith(sids)
   }
 
+  /** Whether a quorum of the committed members has logged a later proposal. Only a pending reconfiguration can delay its commit. */
+  hasQuorumAfter(zxid: number): boolean {
+    const { committed } = this.configs
+    return (
+      this.lastCommitted > zxid ||
+      committed.containsQuorum(new Set([...committed.voters].filter((sid) => this.tracker.ackedBy(sid) > zxid)))
+    )
+  }
+
   /** See `Leader.stop`. */
   redirect(effects: LeaderEffects<Link>): void {
     this.effects = effects

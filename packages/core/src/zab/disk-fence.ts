@@ -4,6 +4,8 @@
 // The member's old disk may have accepted the epoch of another winner, which still counts that promise. With the new disk, this leader
 // could commit writes that the other winner later overwrites. But that winner lacks the new transaction, and each of its quorums has a
 // server that committed it. Such a server is ahead, and is refused. If it has promised already, the transaction never commits.
+//
+// A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
@@ -30,10 +32,6 @@ export class DiskFence {
     const isReplaced = (isEmpty && !hasPassed) || lineage.isFromElsewhere || relation === 'other'
     if (isReplaced && !lineage.isNewDiskApproved && lastProposed !== null) this.waiting.set(sid, lastProposed)
     else this.waiting.delete(sid)
-  }
-
-  holds(sid: number, lastCommitted: number): boolean {
-    return lastCommitted <= (this.waiting.get(sid) ?? Number.NEGATIVE_INFINITY)
   }
 
   /** The synchronisation of a learner begins. */

@@ -34,6 +34,9 @@ import { epochForOutsider } from './restore-mark.ts'
  */
 export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over'
 
+/** An ordinary wait of a replaced disk is over long before this many heartbeats. */
+const FENCE_REPORT_BEATS = 3
+
 /** A moment in the leader's epoch: see `Leader.askAll`. */
 export interface Checkpoint {
   readonly round: number
@@ -558,12 +561,8 @@ export class Leader<Link extends object> {
     this.disks.answered(sid, currentEpoch, lineage, this.state !== 'promises')
     const lastProposed = Math.max(this.lastProposed, epochStart(this.proposedEpoch))
     const hasTransactions = this.options.hasTransactions || !isEpochStart(lastProposed)
-    this.fence.promised(
-      sid,
-      currentEpoch,
-      { ...lineage, ...learner.lineage },
-      hasTransactions && !learner.isObserver ? lastProposed : null,
-    )
+    const mayWait = hasTransactions && (!learner.isObserver || this.configs.committed.voters.has(sid))
+    this.fence.promised(sid, currentEpoch, { ...lineage, ...learner.lineage }, mayWait ? lastProposed : null)
     learner.phase = 'quorum'
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
@@ -656,7 +655,7 @@ export class Leader<Link extends object> {
   private admitLearners(): void {
     for (const [link, learner] of this.learners) {
       if (learner.phase !== 'quorum') continue
-      if (this.fence.holds(learner.sid ?? -1, this.lastCommitted)) learner.phase = 'fenced'
+      if (this.fence.waiting.has(learner.sid ?? -1)) learner.phase = 'fenced'
       else this.beginSynchronisation(link, learner)
     }
     this.openFence()
@@ -678,24 +677,22 @@ export class Leader<Link extends object> {
     // A learner that has left begins again with its next promise.
     const present = this.sidsIn('quorum', 'fenced')
     for (const sid of fence.waiting.keys()) if (!present.includes(sid)) fence.waiting.delete(sid)
-    const isWaived = this.isFenceWaivedWith(this.sidsIn('starting', 'broadcast'))
-    for (const [link, learner] of this.learners)
-      if (learner.phase === 'fenced' && (isWaived || !fence.holds(learner.sid ?? -1, this.lastCommitted)))
-        this.beginSynchronisation(link, learner)
+    // A long synchronisation of another follower must not make the disk wait for a commit that needs it, nor must one that hangs.
+    const synced = this.sidsIn('starting', 'broadcast')
+    const isWaived = this.isFenceWaivedWith(synced) || this.isFenceWaivedWith([...synced, ...this.sidsIn('syncing', 'newLeader')])
+    for (const [link, learner] of this.learners) {
+      const zxid = learner.phase === 'fenced' ? fence.waiting.get(learner.sid ?? -1) : undefined
+      if (zxid !== undefined && (isWaived || this.broadcast?.hasQuorumAfter(zxid))) this.beginSynchronisation(link, learner)
+    }
   }
 
   private isFenceWaivedWith(synced: Iterable<number>): boolean {
-    const { disks } = this
+    const { disks, fence } = this
+    const present = new Set([this.options.sid, ...synced])
     // An approval and the findings of the election must not excuse a disk that is lost months later.
-    const isBeginning = this.state !== 'leading'
-    const doubtful = new Set([
-      ...this.fence.waiting.keys(),
-      ...(isBeginning ? [...disks.with('new'), ...disks.with('unbound')] : []),
-    ])
-    return (
-      (isBeginning && disks.areNewDisksApproved) ||
-      isFenceWaived(this.voters.verifiers, doubtful, new Set([this.options.sid, ...synced]))
-    )
+    if (this.state === 'leading') return isFenceWaived([this.configs.committed], new Set(fence.waiting.keys()), present)
+    const doubtful = new Set([...fence.waiting.keys(), ...disks.with('new'), ...disks.with('unbound')])
+    return disks.areNewDisksApproved || isFenceWaived(this.voters.verifiers, doubtful, present)
   }
 
   private beginSynchronisation(link: Link, learner: LearnerState): void {
@@ -815,6 +812,10 @@ export class Leader<Link extends object> {
 
   private beatLearner(link: Link, learner: LearnerState): void {
     learner.beat(this.commonRound)
+    if (learner.phase === 'fenced' && learner.silentBeats === FENCE_REPORT_BEATS)
+      this.effects.report(
+        `The disk of server ${learner.sid} was replaced. It gets its data when the other voters have committed a transaction: check that they run and can write`,
+      )
     if (learner.owesPackets && learner.silentBeats > this.silenceLimitBeats(learner)) {
       this.close(link, `it has been silent for ${(learner.silentBeats * this.heartbeatMs).toFixed(0)} ms`)
     } else if (learner.phase === 'broadcast' && learner.proposalAgeBeats > this.options.syncLimitTicks * 2) {

@@ -58,6 +58,7 @@ export class ReachableVoters<Link extends object> {
   /** The voters that are missing for a quorum; null if there is a quorum. */
   missingForQuorum(): string | null {
     const sids = this.syncedSids()
+    for (const [, { sid, phase }] of this.learners) if (phase === 'fenced' && sid !== null) sids.delete(sid)
     const partner = this.replacedPartner()
     if (partner !== null) sids.add(partner)
     return this.verifiers.every((verifier) => verifier.containsQuorum(sids)) ? null : this.missing(sids)

@@ -1396,3 +1396,34 @@ test('neither a new ensemble nor an approval at the election excuses a disk that
   bench.promiseEmpty(3)
   expect(bench.takeSynced()).toEqual([])
 })
+
+test.each([
+  { voters: [1, 2, 3], next: [1, 3] },
+  { voters: [1, 2, 3], next: [1, 2, 3, 4] },
+  { voters: [1, 2], next: [1, 2, 3, 4, 5] },
+])('during a reconfiguration, an empty disk waits for exactly a quorum of the committed voters: %j', ({ voters, next }) => {
+  const bench = new Bench({ voters })
+  const followers = bench.lead(2)
+  bench.leader.reconfigProposed(zxidOf(2, 1), makeConfig(next, { version: zxidOf(2, 1) }))
+  bench.promiseEmpty(3)
+  bench.commit(2, [])
+  expect(bench.takeSynced()).toEqual([])
+  bench.commit(2, followers)
+  expect([bench.takeSynced(), bench.leader.lastCommitted]).toEqual([['s3'], zxidOf(2, 0)])
+})
+
+test('with three of four voters, an empty disk does not wait for the synchronisation of the other follower', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4] })
+  const two = bench.greet(2)
+  bench.promiseEmpty(3)
+  bench.promise(two, 1, zxidOf(1, 5))
+  expect(bench.takeSynced()).toEqual(['s2', 's3'])
+})
+
+test('a waiting empty disk is named in the log, and does not keep a leader without a quorum', () => {
+  const bench = new Bench()
+  bench.lead(2)
+  bench.promiseEmpty(3, undefined, bench.greet(3, 0, true))
+  bench.beat(12)
+  expect([bench.leader.phase, bench.take().join()]).toEqual(['over', expect.stringContaining('server 3 was replaced')])
+})

@@ -266,6 +266,7 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
   }
 
   startRole(state: PeerState, leaderId: number): void {
+    this.pause?.cancel()
     this.joinState.unwatch()
     this.role = state === PeerState.leading ? new Leading(this) : new Following(this, leaderId, state === PeerState.observing)
     this.role.start()

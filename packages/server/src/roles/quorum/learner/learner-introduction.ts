@@ -20,6 +20,7 @@ export class LearnerIntroduction {
   private leadersLast: TransactionMark | null = null
   /** Only tskeeper leaders compare lineages. */
   private comparesHistories = false
+  private wasApproved = false
 
   constructor(parts: MasterSearchParts) {
     this.joining = { leaderId: parts.leaderId, currentEpoch: parts.epochs.current }
@@ -40,10 +41,16 @@ export class LearnerIntroduction {
     this.comparesHistories = extension !== null
   }
 
+  /** Whether an operator has approved the disk since ACKEPOCH, which alone can tell the leader. */
+  get isOutdated(): boolean {
+    return !this.wasApproved && this.parts.newDiskPermission.isGranted()
+  }
+
   writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
     const { newDiskPermission, lineage, member, admission, policy } = this.parts
     const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
     if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
+    this.wasApproved = newDiskPermission.isGranted()
     const promise = promiseOf(member.disk, {
       ...admission,
       lastZxid,
@@ -59,7 +66,7 @@ export class LearnerIntroduction {
       firstRoot: this.firstRoot,
       agreement,
       historyId: lineage.id,
-      isNewDiskApproved: newDiskPermission.isGranted(),
+      isNewDiskApproved: this.wasApproved,
       marks: lineage.latestMarks(),
     })
   }

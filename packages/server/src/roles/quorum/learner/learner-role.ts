@@ -109,6 +109,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       if (this.serving?.flow.isPaused !== true) this.learner.heartbeat()
       else this.deafAtMs = parts.runtime.clock.monotonicMs()
       this.observers?.heartbeat()
+      const awaitsData = this.learner.stage === 'operation' && !this.learner.isWaiting
+      if (awaitsData && this.introduction.isOutdated) this.end('this server connects again, to tell its leader of the approval')
     })
   }
 
