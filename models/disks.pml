@@ -472,7 +472,12 @@ active proctype ensemble() {
             promise(); printf("%d promises epoch %d to %d\n", other, accepted[one], one)
           :: leaderOf[other] == one && HAS(linked & ~serving, other) && phase[one] != PROMISES && IS_ADMITTED(other, one) ->
             synchronise(); printf("%d synchronises with %d\n", other, one)
-          :: else
+          // ReachableVoters.haveOthersAnswered.
+          :: else ->
+            hearAll();
+            counts = phase[one] == LEADING && HAS(heard & linked, other) && RANK(other) == 0;
+            counts = counts && ((heard & serving) | ONLY(one) | ONLY(other)) == ALL;
+            admitted[one] = admitted[one] | (counts -> ONLY(other) : 0)
           fi;
           skip
         }

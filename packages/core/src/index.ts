@@ -161,7 +161,7 @@ export {
   NOT_KEPT,
   type NotKept,
 } from './zab/kept-connections.ts'
-export { type Checkpoint, Leader } from './zab/leader.ts'
+export { Leader } from './zab/leader.ts'
 export type { LeaderConfigs, LeaderEffects } from './zab/leader-effects.ts'
 export { LeaderLiveness, LIFE_SIGN_INTERVAL_MS } from './zab/leader-liveness.ts'
 export { Learner } from './zab/learner.ts'

@@ -198,3 +198,13 @@ test.each(['a commit without it', 'an approval'])(
     expect([epochOf(trio, 2), servingIds(trio).includes(2)]).toEqual([1, true])
   },
 )
+
+test('an emptied member takes the place of a follower whose disk hangs', async () => {
+  const trio = await trioWithHistory()
+  Object.assign(trio.node(1).disk.pace, { syncMinMs: 1e6, syncMaxMs: 1e6 })
+  empty(trio, 2)
+  trio.node(2).start()
+  await trio.pass(4000)
+  await trio.openSession(2)
+  expect(epochOf(trio, 2)).toBe(1)
+})

@@ -6,15 +6,22 @@
 // server that committed it. Such a server is ahead, and is refused. If it has promised already, the transaction never commits.
 //
 // A quorum of the committed members is proof enough. A pending reconfiguration neither waives the rule nor delays the new disk.
+// So is an answer of every other voter to a later heartbeat, which needs no disk: none of them can still be that winner.
 
 import { EPOCH_ALREADY_ACKED } from '@tskeeper/protocol/server'
 import { PromisedZxid } from '../election/disk-status.ts'
 import type { QuorumVerifier } from '../membership/quorum-verifier.ts'
 import type { PromisedLineage } from './lineage-marks.ts'
 
+/** A moment in the leader's epoch: a confirmation round, and the last proposal. */
+export interface Checkpoint {
+  readonly round: number
+  readonly zxid: number
+}
+
 export class DiskFence {
-  /** For each follower that must wait, the last proposal at the time of its promise. */
-  readonly waiting: Map<number, number> = new Map()
+  /** For each follower that must wait, the moment of its promise. */
+  readonly waiting: Map<number, Checkpoint> = new Map()
   /** Empty disks that need not wait again if their synchronisation breaks off. */
   private readonly empty = new Set<number>()
 
@@ -23,14 +30,14 @@ export class DiskFence {
     this.empty.delete(sid)
   }
 
-  /** Call with each ACKEPOCH of a follower. `lastProposed` is null in an ensemble without transactions, which is still being set up. */
-  promised(sid: number, currentEpoch: number, lineage: PromisedLineage, lastProposed: number | null): void {
+  /** Call with each ACKEPOCH. `now` is null for an observer, and in an ensemble without transactions, which is still being set up. */
+  promised(sid: number, currentEpoch: number, lineage: PromisedLineage, now: Checkpoint | null): void {
     const { zxid, claim, relation } = lineage
     // An incomplete disk with a claim has kept its accepted epoch.
     const isEmpty = currentEpoch <= 0 && (zxid === 0 || zxid === PromisedZxid.uncounted) && claim === undefined
     const hasPassed = currentEpoch === EPOCH_ALREADY_ACKED && this.empty.has(sid)
     const isReplaced = (isEmpty && !hasPassed) || lineage.isFromElsewhere || relation === 'other'
-    if (isReplaced && !lineage.isNewDiskApproved && lastProposed !== null) this.waiting.set(sid, lastProposed)
+    if (isReplaced && !lineage.isNewDiskApproved && now !== null) this.waiting.set(sid, now)
     else this.waiting.delete(sid)
   }
 

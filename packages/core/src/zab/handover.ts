@@ -16,7 +16,8 @@
 import { assert } from '@tskeeper/protocol/basics'
 import { isArchive } from '../membership/server-line.ts'
 import { serverNames } from '../membership/server-names.ts'
-import type { Checkpoint, Leader } from './leader.ts'
+import type { Checkpoint } from './disk-fence.ts'
+import type { Leader } from './leader.ts'
 
 /** A successor that needs longer to answer and to sync the current proposals counts as behind. */
 const CHECK_MS = 1000

@@ -16,7 +16,7 @@ import { whyFormerDisk } from '../membership/replacements.ts'
 import { serverNames } from '../membership/server-names.ts'
 import { Broadcast } from './broadcast.ts'
 import { designateLeader } from './designated-leader.ts'
-import { DiskFence, isFenceWaived } from './disk-fence.ts'
+import { type Checkpoint, DiskFence, isFenceWaived } from './disk-fence.ts'
 import type { LeaderConfigs, LeaderEffects, LeaderOptions } from './leader-effects.ts'
 import { LearnerLinks } from './learner-links.ts'
 import type { LearnerPhase, LearnerState } from './learner-state.ts'
@@ -36,12 +36,6 @@ export type LeaderPhase = 'epoch' | 'promises' | 'newLeader' | 'leading' | 'over
 
 /** An ordinary wait of a replaced disk is over long before this many heartbeats. */
 const FENCE_REPORT_BEATS = 3
-
-/** A moment in the leader's epoch: see `Leader.askAll`. */
-export interface Checkpoint {
-  readonly round: number
-  readonly zxid: number
-}
 
 /**
  * The leader of one epoch, from the end of the election until it loses its quorum. It makes the decisions; the shell sends and receives the
@@ -562,7 +556,12 @@ export class Leader<Link extends object> {
     const lastProposed = Math.max(this.lastProposed, epochStart(this.proposedEpoch))
     const hasTransactions = this.options.hasTransactions || !isEpochStart(lastProposed)
     const mayWait = hasTransactions && (!learner.isObserver || this.configs.committed.voters.has(sid))
-    this.fence.promised(sid, currentEpoch, { ...lineage, ...learner.lineage }, mayWait ? lastProposed : null)
+    this.fence.promised(
+      sid,
+      currentEpoch,
+      { ...lineage, ...learner.lineage },
+      mayWait ? { round: this.round, zxid: lastProposed } : null,
+    )
     learner.phase = 'quorum'
     if (this.state === 'newLeader' && !this.isEpochStored) return
     if (this.state !== 'promises') this.admitLearners()
@@ -663,7 +662,8 @@ export class Leader<Link extends object> {
   }
 
   private askForCommit(): void {
-    if (this.state === 'leading' && [...this.fence.waiting.values()].includes(this.lastProposed)) this.effects.proposeNoOp()
+    if (this.state === 'leading' && [...this.fence.waiting.values()].some(({ zxid }) => zxid === this.lastProposed))
+      this.effects.proposeNoOp()
   }
 
   private sidsIn(...phases: LearnerPhase[]): number[] {
@@ -681,8 +681,10 @@ export class Leader<Link extends object> {
     const synced = this.sidsIn('starting', 'broadcast')
     const isWaived = this.isFenceWaivedWith(synced) || this.isFenceWaivedWith([...synced, ...this.sidsIn('syncing', 'newLeader')])
     for (const [link, learner] of this.learners) {
-      const zxid = learner.phase === 'fenced' ? fence.waiting.get(learner.sid ?? -1) : undefined
-      if (zxid !== undefined && (isWaived || this.broadcast?.hasQuorumAfter(zxid))) this.beginSynchronisation(link, learner)
+      const since = learner.phase === 'fenced' ? fence.waiting.get(learner.sid ?? -1) : undefined
+      if (since === undefined) continue
+      if (isWaived || this.broadcast?.hasQuorumAfter(since.zxid) || this.voters.haveOthersAnswered(learner.sid, since.round + 1))
+        this.beginSynchronisation(link, learner)
     }
   }
 

@@ -70,7 +70,7 @@ export class LearnerState {
 
   /** True while the leader expects packets from the learner. Silence matters only then. */
   get owesPackets(): boolean {
-    return this.phase !== 'epoch' && this.phase !== 'quorum' && this.phase !== 'starting'
+    return this.phase !== 'epoch' && this.phase !== 'quorum' && this.phase !== 'fenced' && this.phase !== 'starting'
   }
 
   /** All proposals up to `zxid` are queued for the learner. */

@@ -93,6 +93,13 @@ export class ReachableVoters<Link extends object> {
     return partner === null ? sids : sids.add(partner)
   }
 
+  /** Whether all voters but `exceptSid` have answered this confirmation round or a later one. */
+  haveOthersAnswered(exceptSid: number | null, round: number): boolean {
+    const sids = new Set([this.sid, exceptSid])
+    for (const [, { sid, answeredRound }] of this.learners) if (answeredRound >= round) sids.add(sid)
+    return this.verifiers.every(({ voters }) => [...voters].every((sid) => sids.has(sid)))
+  }
+
   /** The names of the voters that are not in `present`. */
   missing(present: ReadonlySet<number>): string {
     const voters = this.verifiers.flatMap((verifier) => [...verifier.voters])

@@ -1427,3 +1427,16 @@ test('a waiting empty disk is named in the log, and does not keep a leader witho
   bench.beat(12)
   expect([bench.leader.phase, bench.take().join()]).toEqual(['over', expect.stringContaining('server 3 was replaced')])
 })
+
+test('if no commit comes, an empty disk joins when every other voter has answered a later heartbeat', () => {
+  const bench = new Bench({ voters: [1, 2, 3, 4, 5] })
+  const followers = bench.lead(2, 3, 4)
+  const answer = (links: readonly NamedLink[]) => {
+    for (const link of links) bench.send(link, Packet.ping, bench.leader.round)
+    bench.beat(1)
+    return bench.takeSynced()
+  }
+  bench.beat(1)
+  bench.promiseEmpty(5)
+  expect([answer(followers), answer(followers.slice(1)), answer(followers)]).toEqual([[], [], ['s5']])
+})
