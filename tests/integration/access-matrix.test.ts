@@ -163,7 +163,7 @@ function consoleReads({ sessions, created }: Stage): [name: string, query: Recor
       ['session', 'members/session'],
       sessions.map((id) => ({ id })),
     ),
-    ...each(['members/addresses'], [{ ids: sessions.join(' ') }]),
+    ...each(['members/restorable', 'members/addresses'], [{ ids: sessions.join(' ') }]),
     ...each(['sessions', 'members/sessions', 'timeline'], [{ spanMs: '3600000' }]),
   ]
 }

@@ -45,7 +45,6 @@ export {
   type Admission,
   knowsOfLostData,
   mayLead,
-  mayServeReadOnly,
   mayVote,
   PromisedZxid,
   promiseOf,
@@ -70,7 +69,7 @@ export {
 export type { ElectionEffects, ElectionPart } from './election/election-effects.ts'
 export type { ElectionConfiguration } from './election/electorate.ts'
 export { FastLeaderElection } from './election/fast-leader-election.ts'
-export { type CurrentVote } from './election/vote.ts'
+export type { CurrentVote } from './election/vote.ts'
 export { type ByteArea, byteAreaOf, hasNul, hasSameBytes, setNativeCopy, writeSlice } from './lib/byte-area.ts'
 export { nearestExistingPath } from './lib/nearest-path.ts'
 export { NodeSet } from './lib/node-set.ts'

@@ -80,7 +80,7 @@ export interface MemberEffects {
   /** Records whether the disk may lack the history of its epoch. */
   setUnlogged(isUnlogged: boolean): void
   /** An election has begun. */
-  looking(): void
+  looking(mayServeReadOnly: boolean): void
   /** The member serves. Consume the operator's approval, and record that the disk belongs to this member. */
   serve(epoch: number, duty: Duty): void
   /** The shell must call `restartElection` in a later turn, because the role is the caller. */

@@ -13,6 +13,7 @@ import {
   type DiskStanding,
   type DiskStatus,
   mayLead,
+  mayServeReadOnly,
   mayVote,
   remainingEpoch,
   standingOf,
@@ -106,6 +107,11 @@ export class MemberLifecycle {
     return voteOf(this.disk, { lastZxid: this.skip.votedZxid, currentEpoch: this.facts.epochs.current })
   }
 
+  /** Whether a learner must replace its files, whatever its leader sends. */
+  get needsSnapshot(): boolean {
+    return !mayLead(this.disk)
+  }
+
   private get isObserver(): boolean {
     return this.facts.configuration.committed.observers.has(this.options.serverId)
   }
@@ -143,7 +149,7 @@ export class MemberLifecycle {
     // The election must not wait for the vote of a leader that has been silent for so long.
     if (this.givenUpLeaderId !== null) facts.election.machine.unreachable(this.givenUpLeaderId)
     this.givenUpLeaderId = null
-    this.effects.looking()
+    this.effects.looking(mayServeReadOnly(disk))
   }
 
   private lookAfter(delayMs: number): void {

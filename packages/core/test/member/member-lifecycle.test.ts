@@ -35,7 +35,7 @@ function makeMember(verdict: DiskVerdict = { kind: 'whole' }, observers = new Se
 test('a loss is accepted only after the lower epoch is stored, and no election runs meanwhile', () => {
   const { member, facts, take } = makeMember(INCOMPLETE)
   member.look()
-  expect([member.takeApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking']])
+  expect([member.takeApproval(), take()]).toEqual([false, ['lookForLeader -2 0', 'looking false']])
 
   facts.isApproved = true
   member.takeApproval()
@@ -58,7 +58,7 @@ test('an observer without a log that became a voter reloads and lowers its epoch
   expect(take()).toEqual(['storeCurrentEpoch 1'])
   facts.epochs.current = 1
   member.epochStored()
-  expect(take()).toEqual(['setUnlogged false', 'lookForLeader 5 1', 'looking'])
+  expect(take()).toEqual(['setUnlogged false', 'lookForLeader 5 1', 'looking true'])
 })
 
 test('a member quarantines a diverged log after its role, and then knows that it has lost data', () => {

@@ -1,14 +1,6 @@
 // Carries out the effects of `Learner`, as the server's `LearnerRole` does.
 
-import {
-  type Admission,
-  hasRefusedTruncation,
-  type Joining,
-  Learner,
-  type LearnerEffects,
-  mayLead,
-  promiseOf,
-} from '@tskeeper/core'
+import { type Admission, hasRefusedTruncation, type Joining, Learner, type LearnerEffects, promiseOf } from '@tskeeper/core'
 import { epochOf, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   EPOCH_ALREADY_ACKED,
@@ -79,7 +71,7 @@ export class Following implements LearnerEffects, WireHost {
         acceptedEpoch: disk.acceptedEpoch,
         currentEpoch: disk.currentEpoch,
         lastZxid: disk.last.zxid,
-        isFirstSnapshotNeeded: !mayLead(host.lifecycle.disk),
+        isFirstSnapshotNeeded: host.lifecycle.needsSnapshot,
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,

@@ -7,7 +7,6 @@ import {
   type MemberLifecycle,
   type Membership,
   makeQuorumVerifier,
-  mayServeReadOnly,
   type ReconfigOutcome,
 } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
@@ -198,13 +197,13 @@ class QuorumPeer implements RunningServer, PeerHost {
     this.pause = this.options.runtime.timers.after(delayMs, () => this.member.look())
   }
 
-  looking(): void {
+  looking(hasData: boolean): void {
     this.assumeAtRest()
     this.metrics.quorum.lookings++
     this.lookingSinceMs = this.options.runtime.clock.monotonicMs()
     this.endpoints.view.role = this.roleView()
     this.parts.joinState.watch()
-    if (this.config.isReadOnlyModeEnabled && mayServeReadOnly(this.member.disk)) this.awaitReadOnly()
+    if (this.config.isReadOnlyModeEnabled && hasData) this.awaitReadOnly()
   }
 
   /** Votes and new roles describe the data by their last zxid and epochs alone. */

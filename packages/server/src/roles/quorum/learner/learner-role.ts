@@ -4,7 +4,7 @@
 // The state machine in the core makes the decisions. This class reports events to it and carries out its effects. While the state
 // machine waits for a slow effect, the link is paused. The end of the role stops the state machine, so no effect follows it.
 
-import { Learner, type LearnerEffects, mayLead, type Revalidation, type SyncKind } from '@tskeeper/core'
+import { Learner, type LearnerEffects, type Revalidation, type SyncKind } from '@tskeeper/core'
 import { asError, assert, epochOf, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import { ByteReader, type QuorumPacketSpan, QuorumPacketType, readExtension, writeBarePacket } from '@tskeeper/protocol/server'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -98,7 +98,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
         acceptedEpoch: epochs.accepted,
         currentEpoch: epochs.current,
         lastZxid: replica.lastTransactionZxid,
-        isFirstSnapshotNeeded: !replica.hasSnapshot() || !mayLead(parts.member.disk),
+        isFirstSnapshotNeeded: !replica.hasSnapshot() || parts.member.needsSnapshot,
         tickTimeMs: config.tickTimeMs,
         initLimitTicks: config.initLimit,
         syncLimitTicks: config.syncLimit,
