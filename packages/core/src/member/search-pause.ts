@@ -30,6 +30,8 @@ export class SearchPause {
   /** The epoch of the quorum that has refused this server's data, or null. */
   outsideOf: number | null = null
   private outsideMs = 0
+  /** The last role that was refused, as a count of `failedJoins`. */
+  private outsideJoin = 0
   private contradictedMs = 0
   private readonly config: PauseSettings
   private readonly random: PauseRandom
@@ -55,6 +57,7 @@ export class SearchPause {
 
   keptOutside(leaderEpoch: number): void {
     this.outsideOf = leaderEpoch
+    this.outsideJoin = this.failedJoins
     this.outsideMs = Math.min(this.outsideMs * 2 || FIRST_OUTSIDE_PAUSE_MS, LONGEST_OUTSIDE_PAUSE_MS)
   }
 
@@ -97,7 +100,9 @@ export class SearchPause {
 
   /** Returns the backoff in milliseconds. */
   after(wasObserving: boolean): number {
-    return Math.max(this.joinPauseMs(), this.outsideMs || this.contradictedMs, wasObserving ? this.observerPauseMs() : 0)
+    // A replaced leader refuses a member with a later epoch, too. That member must not miss all further elections.
+    const outsideMs = this.outsideJoin === this.failedJoins ? this.outsideMs : 0
+    return Math.max(this.joinPauseMs(), outsideMs || this.contradictedMs, wasObserving ? this.observerPauseMs() : 0)
   }
 
   /** The longer backoff of a member that cannot store a snapshot, because each attempt makes the leader send all its data. */

@@ -93,6 +93,12 @@ test.each([3410, 5562, 6816])(
   },
 )
 
+test.each([123838, 126747])('a member that a replaced leader has refused takes part in later elections (schedule %i)', (seed) => {
+  const lines: string[] = []
+  expect(runSchedule(seed, { print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(/1 {3}This server stays outside.*1 establishes/)
+})
+
 /** Few schedules replace a machine, so this runs only those. */
 function* replacements(voterCount: number, count: number) {
   const chosen = seeds(20 * count).filter((seed) => drawSettings(new SeededRandom(seed), voterCount).features.has('replacement'))
