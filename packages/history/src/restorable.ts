@@ -4,8 +4,10 @@ import { ZXID_MAX } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
 import { LOG_HEADER_SIZE, LogBuffer } from '@tskeeper/storage/log/log-cursor'
+import { SnappyFrameDecoder } from '@tskeeper/storage/snapshot/snappy-frames'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
-import { IGNORING_TARGET, SnapshotParser } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyParts } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
@@ -33,13 +35,15 @@ export interface Restorable {
 }
 
 type Steps<Result> = Generator<undefined, Result, unknown>
+type SnapshotEnd = number | 'corrupt' | 'pending'
 
 /** Remembers what it has read, so that a repeated search only looks at the sizes of the files. */
 export class RestorableSearch {
   private readonly source: HistorySource
   private readonly buffer = new LogBuffer()
-  private readonly intact = new Map<string, boolean>()
+  private readonly ends = new Map<string, SnapshotEnd>()
   private readonly known = new Map<string, HistoryPoint>()
+  private readonly gzipEnds = new Map<string, SnapshotEnd | DiskError>()
   private workBytes = 0
 
   constructor(source: HistorySource) {
@@ -49,14 +53,16 @@ export class RestorableSearch {
   /** Makes the next search read the files again. */
   forget(): void {
     this.known.clear()
-    this.intact.clear()
+    this.ends.clear()
+    for (const path of this.gzipEnds.keys()) if (!this.source.disk.exists(path)) this.gzipEnds.delete(path)
   }
 
   /**
    * Only its entries tell where a log ends, so `findsGaps` reads all logs but the open one, and their first snapshot.
-   * `loggedZxids` are transactions that the server is known to have had. Throws a `DiskError`.
+   * `loggedZxids` are transactions that the server is known to have had. Returns null while it waits for a gzip
+   * snapshot. Throws a `DiskError`.
    */
-  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable> {
+  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
     const parts = historyParts(this.source).slice(findsGaps ? 0 : -1)
@@ -80,8 +86,10 @@ export class RestorableSearch {
           baseZxid = ZXID_MAX
           for (const file of part.snapshots) {
             if (isGap(file.zxid, first.zxid) || !isPlausibleSnapshot(disk, file)) continue
-            if (findsGaps && !(yield* this.isIntact(file))) continue
-            baseZxid = Math.max(file.zxid, recordedEndOf(disk, file) ?? 0)
+            const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : (recordedEndOf(disk, file) ?? 0)
+            if (endZxid === 'pending') return null
+            if (endZxid === 'corrupt') continue
+            baseZxid = Math.max(file.zxid, endZxid)
             break
           }
         }
@@ -106,34 +114,58 @@ export class RestorableSearch {
       if (part.lastZxid < part.resumedZxid) end ??= { zxid: part.lastZxid, timeMs: null }
     }
     const newestZxid = parts.at(-1)?.snapshots.at(-1)?.zxid ?? 0
+    const newestLog = parts.at(-1)?.logs.at(-1)
+    // The newest log was taken for the open one. If it ends before the newest snapshot, that one may have been deleted.
+    if (findsGaps && newestLog !== undefined && end?.zxid === ZXID_MAX - 1)
+      end = yield* this.readUpTo(newestLog, newestZxid, true)
     if (end !== null && isGap(end.zxid, newestZxid + 1))
       gaps.push({ afterZxid: end.zxid, lastZxid: newestZxid, fromMs: end.timeMs, untilMs: null })
     return { oldestMs, gaps: findsGaps ? gaps : [] }
   }
 
-  /** A compressed snapshot is taken on trust, because zlib has no synchronous streams. */
-  private *isIntact({ name, path, zxid }: StoredFile): Steps<boolean> {
-    if (this.intact.has(path) || formatOfName(name) !== 'plain') return this.intact.get(path) ?? true
+  /** Only the whole of a compressed snapshot tells the last transaction that it may hold. */
+  private *verifiedEndOf(snapshot: StoredFile): Steps<SnapshotEnd> {
+    const { name, path, zxid } = snapshot
+    if (formatOfName(name) === 'gz') return this.gzipEndOf(snapshot)
+    let end = this.ends.get(path)
+    if (end !== undefined) return end
     const { disk } = this.source
     const parser = new SnapshotParser(IGNORING_TARGET)
+    const input = formatOfName(name) === 'snappy' ? new SnappyFrameDecoder(parser) : parser
     try {
       for (let position = 0, size = disk.size(path); position < size; position += STEP_BYTES) {
         if (position > 0) yield
         const bytes = new Uint8Array(Math.min(STEP_BYTES, size - position))
         const file = disk.open(path, 'read')
         try {
-          parser.push(bytes.subarray(0, file.read(bytes, 0, bytes.length, position)))
+          input.push(bytes.subarray(0, file.read(bytes, 0, bytes.length, position)))
         } finally {
           file.close()
         }
       }
-      parser.finish(zxid)
-      this.intact.set(path, true)
+      end = endOf(parser.finish(zxid))
     } catch (error) {
       if (error instanceof DiskError) throw error
-      this.intact.set(path, false)
+      end = 'corrupt'
     }
-    return this.intact.get(path) === true
+    this.ends.set(path, end)
+    return end
+  }
+
+  /** Reads the file once, and outside the steps, because zlib has no synchronous streams. */
+  private gzipEndOf(file: StoredFile): SnapshotEnd {
+    const end = this.gzipEnds.get(file.path)
+    if (end instanceof DiskError) {
+      this.gzipEnds.delete(file.path)
+      throw end
+    }
+    if (end !== undefined) return end
+    this.gzipEnds.set(file.path, 'pending')
+    loadSnapshot(this.source.disk, file, IGNORING_TARGET).then(
+      (summary) => this.gzipEnds.set(file.path, endOf(summary)),
+      (error: unknown) => this.gzipEnds.set(file.path, error instanceof DiskError ? error : 'corrupt'),
+    )
+    return 'pending'
   }
 
   /** The first transaction of the log from `zxid` on, or else its last intact one. */
@@ -165,4 +197,8 @@ export class RestorableSearch {
     if (found !== null && (found.zxid >= zxid || !mayGrow)) this.known.set(key, found)
     return found
   }
+}
+
+function endOf({ digest, lastProcessedZxid }: SnapshotSummary): number {
+  return digest?.zxid ?? lastProcessedZxid ?? 0
 }

@@ -68,10 +68,11 @@ export class HistoryWatch {
     const { restoredAt } = replica.database
     const beganMs = runtime.clock.monotonicMs()
     const rereads = beganMs >= this.rereadAtMs
-    if (rereads) this.search.forget()
     try {
-      const { oldestMs, gaps } = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
-      if (!replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
+      if (rereads) this.search.forget()
+      const found = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
+      if (found === null || !replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
+      const { oldestMs, gaps } = found
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
       const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs) : Number.POSITIVE_INFINITY)
       const shown = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)

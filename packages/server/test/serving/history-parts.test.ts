@@ -249,7 +249,7 @@ test.each(RECONNECTS.flatMap((epochs) => [OWN, EMPTIED].map((own) => ({ epochs, 
 
 test('an archive has a gap if the snapshot of a new epoch holds a write that it has missed', async () => {
   const disk = await catchUp(memberWith(OWN), [...OWN, set(EPOCH + 4, '/b')], 0, 2 * EPOCH)
-  expect(restorableOf(disk).gaps).toEqual([
+  expect(restorableOf(disk)?.gaps).toEqual([
     { afterZxid: EPOCH + 3, lastZxid: 2 * EPOCH, fromMs: timeOf(EPOCH + 3), untilMs: null },
   ])
 })

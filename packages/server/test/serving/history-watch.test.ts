@@ -50,6 +50,7 @@ class Life {
   readonly disk = new ScaledDisk()
   readonly clock = new ManualClock()
   readonly writes: Transaction['header'][] = []
+  format: 'plain' | 'gz' | 'snappy' = 'plain'
   private readonly timers = new ManualTimers()
   private replica: Replica | null = null
   private zxid = EPOCH
@@ -64,7 +65,7 @@ class Life {
     const nodes = emptyTree.map((node) => (node.path === '' ? { ...node, data: Buffer.from(`${endZxid}`) } : node))
     const source = new ListSource(nodes, this.zxid)
     source.digest = { zxid: endZxid, version: 2, digest: 0n }
-    if (hasSnapshot) writeSnapshotNow(writerOptions(this.disk, source))
+    if (hasSnapshot) writeSnapshotNow({ ...writerOptions(this.disk, source), format: this.format })
     if (isNewEpoch) this.zxid += EPOCH - (this.zxid % EPOCH)
     const log = [1, 2, 3].map(() => {
       const data = Buffer.from(`${++this.zxid}`)
@@ -247,4 +248,28 @@ test('an unreadable snapshot stays for its period, and stops no purge', async ()
     return life.disk.files('snapshot')[0] === unreadable
   })
   expect([isKept[0], isKept.at(-1), await life.checkReport()]).toEqual([true, false, false])
+})
+
+test('a deleted open log is a gap before the next write', async () => {
+  const life = await lifeOf(2)
+  const lastZxid = life.writes.at(-1)?.zxid ?? 0
+  life.write(1)
+  life.writes.splice(-3)
+  // Only the snapshot stays, which is no loss yet.
+  life.disk.remove(life.disk.files('log').at(-1) ?? '')
+  expect(await life.checkReport()).toBe(false)
+  life.disk.remove(life.disk.files('log').at(-1) ?? '')
+  expect(await life.checkReport()).toBe(true)
+  expect(life.report().gaps).toMatchObject([{ afterZxid: lastZxid - 3, lastZxid, untilMs: null }])
+})
+
+test.each(['gz', 'snappy'] as const)('the oldest moment follows the end of a fuzzy %s snapshot', async (format) => {
+  const life = new Life()
+  life.format = format
+  life.write(1, 2)
+  life.write(1)
+  await life.restart()
+  const [first = 0, second = 0] = life.writes.map(({ time }) => time)
+  expect(await vi.waitFor(() => life.report(), 30_000)).toEqual({ oldestMs: second, lostFromMs: null, gaps: [] })
+  expect([await life.restores(first), await life.restores(second)]).toEqual([false, true])
 })
