@@ -202,6 +202,18 @@ test('one voter becomes two, and the last one stays', { timeout: 60_000 }, async
   expect(await json('member remove 2')).toMatchObject({ voters: { count: 1 } })
 })
 
+test('a new member keeps the flags in the script next to the file, or the command warns', { timeout: 60_000 }, async () => {
+  const { run, json, address, path, read, start } = await setUp(1)
+  const flags = '-Djute.maxbuffer=5000000 -Dzookeeper.acceptLoss=0x0-0x3'
+  await start({ SERVER_JVMFLAGS: flags })
+  const add = (id: number) => `member add ${id} ${address(id)} --archive --no-wait --config server-1/zoo.cfg`
+  writeFileSync(path('server-1/java.env'), '. ./flags.env')
+  expect(await run(add(3))).toMatchObject({ code: 0, text: expect.stringContaining('Only a shell can tell') })
+  writeFileSync(path('server-1/java.env'), `SERVER_JVMFLAGS="${flags}"`)
+  await json(add(2))
+  expect(read('member-2/zoo.cfg').match(/^(jute|acceptLoss).*/gm)).toEqual(['jute.maxbuffer=5000000'])
+})
+
 test('a server whose name is loopback only on its own machine gets no vote', { timeout: 60_000 }, async () => {
   const { run, json, address, path, read, launch, start } = await setUp(1)
   await start()

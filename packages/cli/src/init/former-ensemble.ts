@@ -2,10 +2,10 @@
 // Every setting is kept unless it is listed here, so that a protection that we have not thought of is kept, too.
 
 import { existsSync, readFileSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
+import { basename, join } from 'node:path'
 import { parseEnv } from 'node:util'
 import { addressText, messageOf, shownText } from '@tskeeper/protocol/basics'
-import { formatProperty, parseLaunchArguments, shownLine } from '@tskeeper/server/config'
+import { formatProperty, shownLine } from '@tskeeper/server/config'
 import { generateDigest, isArchive, isKnownHash, type Member, parseMembershipText } from '@tskeeper/server/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
@@ -13,17 +13,7 @@ import type { Environment } from '../command/environment.ts'
 import { readKeys } from '../command/launch-settings.ts'
 import { readCredentials } from '../connect/logins.ts'
 import { checkPorts, listenerOf, type NewMember } from './init-members.ts'
-import { quoted } from './member-folder.ts'
-import {
-  ADDRESS_KEYS,
-  filesToCopy,
-  idOf,
-  PORT_KEYS,
-  readSettings,
-  type Settings,
-  SUPER_DIGEST,
-  settingsOfFlags,
-} from './settings.ts'
+import { ADDRESS_KEYS, filesToCopy, idOf, PORT_KEYS, readFlags, readSettings, type Settings, SUPER_DIGEST } from './settings.ts'
 
 /** These are about the old disks and the old list of members. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
@@ -76,31 +66,14 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
   return { settings, ports, digestAlgorithm, auth, saslLogin, report }
 }
 
-/** Adds the -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
+/** Adds the -D flags of the environment, and of the scripts next to the file. */
 function readWithFlags(path: string, environment: Environment): Map<string, string> {
   const { variables } = environment
-  const scripts = ['zookeeper-env.sh', 'java.env'].map((name) => join(dirname(path), name)).filter((each) => existsSync(each))
-  const assigned = flagsAssignedBy(scripts.map(readIfPresent).join('\n'))
-  if (assigned === null) {
-    const advice = `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}SERVER_JVMFLAGS=$SERVER_JVMFLAGS; set +a`
-    const problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
+  const flags = readFlags(path, variables, (problem, advice) => {
     if (variables['SERVER_JVMFLAGS'] === undefined) throw new CommandError(`${problem} First run: ${advice}`)
     environment.error(`Warning: ${problem} They are kept only if you have run: ${advice}\n`)
-  }
-  const flags = [assigned ?? {}, variables].flatMap((each) => settingsOfFlags(parseLaunchArguments([], each).properties))
-  return new Map([...flags, ...readSettings(path)])
-}
-
-/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
-function flagsAssignedBy(script: string): Record<string, string> | null {
-  const values: Record<string, string> = { JVMFLAGS: '', SERVER_JVMFLAGS: '' }
-  const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
-  const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
-    const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
-    if (name !== undefined) values[name] = literal ?? expanded ?? ''
-    return ''
   })
-  return rest === '' && !/[$"']/.test(`${values['JVMFLAGS']}${values['SERVER_JVMFLAGS']}`) ? values : null
+  return new Map([...flags, ...readSettings(path)])
 }
 
 function readIfPresent(path: string): string | null {

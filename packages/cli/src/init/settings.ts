@@ -1,7 +1,7 @@
 // Reads the settings that a new member inherits, and compares them with those of the running members. A file can be out of date, and
 // a login can be set by a -D flag that the file does not show.
 
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
 import {
@@ -16,10 +16,12 @@ import { parseLoginFile } from '@tskeeper/server/logins'
 import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
+import type { Environment } from '../command/environment.ts'
 import type { Connector } from '../connect/connector.ts'
 import { readCredentials } from '../connect/logins.ts'
 import { askFields } from '../survey/ask-member.ts'
 import type { MemberFacts } from '../survey/facts.ts'
+import { quoted } from './member-folder.ts'
 
 export type Settings = ReadonlyMap<string, string>
 
@@ -69,12 +71,47 @@ function usualName(key: string): string {
 }
 
 /** Converts system properties to the keys of the file. */
-export function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
+function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [string, string][] {
   return [...properties].flatMap(([name, value]): [string, string][] =>
     entryOfProperty(name) === null || name === 'zookeeper.log.dir'
       ? []
       : [[usualName(name.replace(/^zookeeper\./, '')), String(value)]],
   )
+}
+
+/** The -D flags of the environment, and of the scripts that the launchers read next to the file. Those are never executed. */
+export function readFlags(
+  path: string,
+  variables: Environment['variables'],
+  onUnknown: (problem: string, advice: string) => void,
+): [string, string][] {
+  // The packages install them empty, and unreadable for others.
+  const scripts = ['zookeeper-env.sh', 'java.env']
+    .map((name) => join(path, '..', name))
+    .filter((each) => existsSync(each) && statSync(each).size > 0)
+  let assigned: Record<string, string> | null = null
+  let problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
+  try {
+    assigned = flagsAssignedBy(scripts.map((each) => readText(readFileSync(each), each)).join('\n'))
+  } catch (error) {
+    problem = `Cannot read the flags in ${scripts.join(' and ')}: ${messageOf(error)}.`
+  }
+  if (assigned === null)
+    onUnknown(problem, `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}SERVER_JVMFLAGS=$SERVER_JVMFLAGS; set +a`)
+  return [assigned ?? {}, variables].flatMap((each) => settingsOfFlags(parseLaunchArguments([], each).properties))
+}
+
+/** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
+function flagsAssignedBy(script: string): Record<string, string> | null {
+  const names = ['JVMFLAGS', 'SERVER_JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
+  const values = Object.fromEntries(names.map((name) => [name, '']))
+  const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
+  const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
+    const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
+    if (name !== undefined) values[name] = literal ?? expanded ?? ''
+    return ''
+  })
+  return rest === '' && !/[$"']/.test(names.map((name) => values[name]).join('')) ? values : null
 }
 
 /** The settings with which each member has started, with secrets hidden. Members without an admin port are left out. */
@@ -104,9 +141,11 @@ export function accessDifferences(settings: Settings, running: readonly Settings
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
 export function currentSettings(path: string, running: readonly Settings[], connector: Connector): Settings {
   const { environment, target } = connector
+  const warn = (problem: string, advice: string): void =>
+    connector.warn(`${problem} They are kept only if you have run: ${advice}`)
   // The flags of a machine that is no member may be those of a client.
-  const flags = settingsOfFlags(parseLaunchArguments([], environment.variables).properties).filter(
-    ([key]) => running.length === 0 || running.some((each) => each.has(key)),
+  const flags = readFlags(path, environment.variables, warn).filter(
+    ([key]) => key !== 'acceptLoss' && (running.length === 0 || running.some((each) => each.has(key))),
   )
   const settings = new Map([...flags, ...readSettings(path)])
   if (!settings.has('dataDir')) throw new CommandError(`${path} is not a server's configuration file: it has no dataDir`)
@@ -116,8 +155,12 @@ export function currentSettings(path: string, running: readonly Settings[], conn
   const algorithm = settings.get('DigestAuthenticationProvider.digestAlg') ?? 'SHA1'
   const { auth = [] } = readCredentials(target.auth ?? [], environment.variables)
   const login = auth.map((each) => String(each.auth)).find((text) => text.startsWith(`${digest.split(':')[0]}:`))
-  if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest)
-    throw new CommandError(`Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`)
+  if (digest !== '' && login !== undefined && isKnownHash(algorithm) && generateDigest(login, algorithm) !== digest) {
+    const problem = `Your password does not match ${SUPER_DIGEST} in ${path}. Correct the login, or name a current file`
+    // Nothing shows whether the members use that flag.
+    if (running.length === 0 && flags.some(([, value]) => value === digest)) connector.warn(problem)
+    else throw new CommandError(problem)
+  }
   if (missing.length > 0) {
     throw new CommandError(
       `${path} differs from the running members in ${missing.join(', ')}, so nothing was written. ` +

@@ -104,6 +104,7 @@ test.each([
   ['clientPort=2181 secureClientPort=2182', {}, 1, '127.0.0.1:3182 is both'],
   [SUPER, { 'old/java.env': 'JVMFLAGS="-Djute.maxbuffer=$SIZE"' }, 1, 'Only a shell can tell'],
   [SUPER, { 'old/java.env': 'if [ -n "$RESCUE" ]; then\nJVMFLAGS=-Dzookeeper.skipACL=yes\nfi' }, 1, 'Only a shell can tell'],
+  [SUPER, { 'old/java.env': 'JAVA_TOOL_OPTIONS="$SECURITY"' }, 1, 'Only a shell can tell'],
   [SUPER, { 'old/java.env': '. /etc/security.env' }, 1, 'Only a shell can tell'],
   [SUPER, { 'old/zookeeper-env.sh': 'JVMFLAGS=-Dzookeeper.maxCnxns=3; export JVMFLAGS' }, 1, 'Only a shell can tell'],
   ['clientPort=2181 admin.enableServer=false', {}, 0, 'admin.enableServer=false is kept, but prevents the restore'],
