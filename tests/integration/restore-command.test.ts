@@ -70,8 +70,35 @@ test('repeated restores use each named member once, and then say how long to wai
   await saveBackup(ensemble, await ensemble.whenServing(), 'repeated')
   const all = ensemble.ids.map((id) => ensemble.adminUrl(id))
   for (const _ of all) expect(await restore('repeated', all)).toMatchObject({ exitCode: 0 })
-  expect((await restore('repeated', all)).stderr).toMatch(/wait \d+ s\n$/)
-  expect((await restore('repeated', all.slice(1))).stderr).toMatch(/wait \d+ s, or ask another member\n$/)
+  expect((await restore('repeated', all)).stderr).toMatch(/on each member: wait \d+ s\n$/)
+})
+
+test('a restore that closes the root to its caller is reported as done', async () => {
+  await using old = await ServerFixture.start()
+  await (await old.connect()).setAcl('/', [{ scheme: 'world', id: 'anyone', perms: 1 }])
+  await using server = await ServerFixture.start(ADMIN)
+  expect(await restore(old.dataFolder, [server.adminUrl])).toEqual({
+    exitCode: 0,
+    stdout: expect.stringContaining('Restored. The data was replaced'),
+    stderr: expect.stringMatching(/after the restore, .* Not authorized/),
+  })
+})
+
+test('a large backup goes only to a server that has restores enabled', async () => {
+  await using server = await ServerFixture.start({ ...ADMIN, 'admin.restore.enabled': false })
+  const client = await server.connect()
+  for (let index = 0; index < 12; index++) await client.create(`/${index}`, 'x'.repeat(1_000_000))
+  expect((await restore(server.dataFolder, [server.adminUrl])).stderr).toContain('not restored: admin.restore.enabled=false')
+  await using enabled = await ServerFixture.start(ADMIN)
+  expect(await restore(server.dataFolder, [server.adminUrl, enabled.adminUrl])).toMatchObject({ exitCode: 0 })
+})
+
+test('members that cannot ask each other are compared if they are named', async () => {
+  await using ensemble = await EnsembleFixture.start(3, { properties: ADMIN })
+  await saveBackup(ensemble, await ensemble.whenServing(), 'unasked')
+  const all = ensemble.ids.map((id) => ensemble.adminUrl(id))
+  expect((await restore('unasked', all)).stdout).toContain('Restored. 3 members of 3 have 5 nodes')
+  expect((await restore('unasked', all.slice(0, 1))).stdout).toContain('Not compared: server 2, 3.')
 })
 
 test('a data directory leads to its dataLogDir, but a copy of it does not', async () => {

@@ -3,7 +3,7 @@
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
-import { digestAt, type Forecast, type ForecastMember, forecastOf } from './forecast.ts'
+import { digestAt, type Forecast, type ForecastMember, forecastOf, withOwnReports } from './forecast.ts'
 import type { RestoreArguments } from './restore-options.ts'
 import { counted } from './restore-text.ts'
 
@@ -26,7 +26,7 @@ export async function comparisonOf(
   let comparison: Comparison = { text: '', isEqual: false }
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
-    const forecast = await forecastOf(server, given.connector)
+    const forecast = await withOwnReports(await forecastOf(server, given.connector), given.servers, given.connector)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
     if (!isComplete && attempt < ATTEMPTS - 1) continue
     const { text, isEqual } = compare(forecast, await digestsOf(given, server, forecast))
@@ -78,6 +78,9 @@ function compare({ members, node_count }: Forecast, digests: readonly string[]):
 }
 
 function awayText(members: readonly ForecastMember[]): string {
-  const away = members.filter(({ state }) => state === 'silent' || state === 'not serving').map(({ id }) => id)
-  return away.length === 0 ? '' : ` Not reachable, and will sync later: server ${away.join(', ')}.`
+  const listed = (title: string, ...states: string[]): string => {
+    const ids = members.filter(({ state }) => states.includes(state)).map(({ id }) => id)
+    return ids.length === 0 ? '' : ` ${title}: server ${ids.join(', ')}.`
+  }
+  return listed('Not reachable, and will sync later', 'silent', 'not serving') + listed('Not compared', 'unknown')
 }

@@ -25,6 +25,8 @@ export interface Forecast {
   readonly restored_at: number
   /** Missing in earlier releases. */
   readonly skips_epochs?: true
+  /** False if `admin.restore.enabled` forbids the restore. Missing in earlier releases. */
+  readonly is_enabled?: boolean
   /** The milliseconds until this member's rate limit allows a restore. Missing in earlier releases. */
   readonly wait_time?: number
   readonly node_count: number
@@ -47,6 +49,14 @@ export async function forecastOf(server: URL, caller: Caller, hasMarks = false):
   throw new CommandError(
     `${server.host} cannot restore an ensemble (${error ?? 'the command is not supported'}). Check that this is the admin port (8080 by default). Apache's servers and older releases restore only themselves`,
   )
+}
+
+/** A server cannot ask the TLS ports of other members. This adds what those among `servers` report about themselves. */
+export async function withOwnReports(forecast: Forecast, servers: readonly URL[], caller: Caller): Promise<Forecast> {
+  if (servers.length === 1 || forecast.members.every(({ state }) => state !== 'unknown')) return forecast
+  const answers = await Promise.all(servers.map((server) => forecastOf(server, caller).catch(() => null)))
+  const own = answers.flatMap((answer) => answer?.members.find(({ id }) => id === answer.server_id) ?? [])
+  return { ...forecast, members: forecast.members.map((member) => own.find(({ id }) => id === member.id) ?? member) }
 }
 
 /** Whether the asked server and its leader treat a backup of another history as `restore-mark.ts` describes. */

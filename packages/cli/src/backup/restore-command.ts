@@ -21,7 +21,7 @@ import { missingText, pointText } from '../history/past-doubt.ts'
 import { askEnsemble } from '../survey/ask-ensemble.ts'
 import { checkDefaultServer } from '../survey/find-ensemble.ts'
 import { comparisonOf } from './comparison.ts'
-import { type Forecast, forecastOf, skipsEpochs } from './forecast.ts'
+import { type Forecast, forecastOf, skipsEpochs, withOwnReports } from './forecast.ts'
 import { type RestoreArguments, readRestoreArguments } from './restore-options.ts'
 import { backupText, replacedText } from './restore-text.ts'
 import { checkRoom } from './room.ts'
@@ -122,7 +122,12 @@ async function restore(
     environment.out(`Sending ${Math.round(backup.sizeBytes / MIB)} MiB, which the server will pass on to all members ...\n`)
   await upload(given, backup, { server, forecast }, environment)
   environment.progress?.('Comparing the members')
-  const { text, isEqual } = await comparisonOf(given, server, forecast, environment)
+  const { text, isEqual } = await comparisonOf(given, server, forecast, environment).catch((error: unknown) => {
+    if (!(error instanceof CommandError)) throw error
+    // The restored root may be closed to the caller.
+    environment.error(`Warning: after the restore, ${error.message}\n`)
+    return { text: 'Restored. The data was replaced, but the members could not be compared.\n', isEqual: true }
+  })
   environment.out(text)
   return isEqual ? 'restored' : 'members differ'
 }
@@ -143,12 +148,21 @@ async function chooseServer(
       failures.push(error)
     }
   }
-  const waitMs = Math.min(...found.map(({ forecast }) => forecast.wait_time ?? 0))
-  const soonest = found.filter(({ forecast }) => (forecast.wait_time ?? 0) === waitMs)
+  const waitOf = ({ is_enabled, wait_time = 0 }: Forecast): number =>
+    is_enabled === false ? Number.POSITIVE_INFINITY : wait_time
+  const waitMs = Math.min(...found.map(({ forecast }) => waitOf(forecast)))
+  const soonest = found.filter(({ forecast }) => waitOf(forecast) === waitMs)
   const chosen = soonest.find(({ forecast }) => forecast.server_id === forecast.leader_id) ?? soonest[0]
   if (chosen === undefined) throw new CommandError(failures.map(({ message }) => message).join('\n'))
   for (const { message } of failures) environment.error(`${message}\n`)
-  return chosen
+  return {
+    ...chosen,
+    forecast: await withOwnReports(
+      chosen.forecast,
+      found.map(({ server }) => server),
+      connector,
+    ),
+  }
 }
 
 function checkRestorable({ has_quorum, members }: Forecast): void {

@@ -22,6 +22,8 @@ export async function upload(
   { server, forecast: before }: { readonly server: URL; readonly forecast: Forecast },
   environment: Environment,
 ): Promise<void> {
+  // The server would hang up during a large upload, before its refusal is read.
+  if (before.is_enabled === false) throw new CommandError('The backup was not restored: admin.restore.enabled=false')
   let sentBytes = 0
   async function* pieces(): AsyncGenerator<Uint8Array> {
     const transfer = { label: `Sending to ${server.host}`, sizeBytes: backup.sizeBytes }
@@ -41,11 +43,8 @@ export async function upload(
     return { status: STATUS_UNCLEAR_MIN, error: `the connection to ${server.host} broke ${when}`, fields: {} }
   })
   if (error === null) return
-  // `chooseServer` has compared the rate limits of the named members.
-  const areAllAsked =
-    before.wait_time !== undefined && given.servers.length >= before.members.filter(({ state }) => state === 'up').length
   if (!isSent() || status < STATUS_UNCLEAR_MIN || CLEAR_REFUSAL.test(error))
-    throw new CommandError(`The backup was not restored: ${areAllAsked ? error.replace(', or ask another member', '') : error}`)
+    throw new CommandError(`The backup was not restored: ${error}`)
   environment.error(`The restore was not confirmed: ${error}\n`)
   environment.progress?.('Asking for the outcome')
   if (!(await isRestoredSince(before, server, given, environment))) throw new CommandError(unknownText(before))

@@ -14,6 +14,6 @@ export function hoursOf(text: string, origin: string, warn?: (warning: string) =
   if (term?.endsWith('M'))
     warn?.(`${origin} counts as minutes, not months: write ${text.toLowerCase()} for minutes, or days, as in 30d`)
   if (hours <= 24 * INTEGER_MAX) return text.startsWith('-') ? -hours : hours
-  const remedy = `${origin} must be a number of hours, or one with a unit (ms, s, m, h, d), as in 30m`
+  const remedy = `${origin} must be a number of hours, or one with a unit (ms, s, m, h, d, w), as in 30m`
   return parseWholeNumber(text, INTEGER_MIN, INTEGER_MAX, remedy)
 }

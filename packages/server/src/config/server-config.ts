@@ -210,3 +210,9 @@ export function hasClientTls(config: Pick<ServerConfig, 'secureClientPort' | 'cl
 
 /** The compression of new snapshots. */
 export type SnapshotCompression = 'none' | 'gz' | 'snappy'
+
+export function hasSuperUser({ superDigest, clientTls, sasl }: ServerConfig): boolean {
+  return (
+    (superDigest ?? clientTls.superUser ?? sasl.superPassword) !== null || (sasl.loginFile !== null && sasl.superUsers.length > 0)
+  )
+}

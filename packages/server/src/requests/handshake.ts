@@ -73,6 +73,10 @@ export class Handshake {
     return this.parts.awaitsRestore()
   }
 
+  logIfWaiting(): void {
+    if (this.awaitsRestore) this.parts.logger.warn('No client is admitted until tskeeper restore has run (awaitRestore=true)')
+  }
+
   // ConnectRequest: int protocolVersion, long lastZxidSeen, int timeOut, long sessionId, buffer passwd, boolean readOnly (may be missing).
   /** Handles a connect request. Throws `DecodeError` if it is malformed. */
   connect(connection: ClientConnection, request: ByteReader): void {

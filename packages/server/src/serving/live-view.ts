@@ -109,6 +109,7 @@ export class LiveView implements ServerView, MetricReadings {
     this.stack = stack
     this.servingState = state
     this.servingSinceMs = this.monotonicMs()
+    if (state !== 'read-only') stack.handshake.logIfWaiting()
   }
 
   stopServing(): void {

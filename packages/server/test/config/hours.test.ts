@@ -22,5 +22,5 @@ test('a capital M keeps meaning minutes, with a warning', () => {
 })
 
 test.each(['', '1.5', '1y', '1 month', '1M2d', '1h30', '99999999999d'])('"%s" is refused', (text) => {
-  expect(() => hoursOf(text, 'it')).toThrow('it must be a number of hours')
+  expect(() => hoursOf(text, 'it')).toThrow('it must be a number of hours, or one with a unit (ms, s, m, h, d, w)')
 })

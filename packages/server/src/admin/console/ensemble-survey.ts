@@ -97,6 +97,7 @@ function lagBehind(leaderZxid: number, zxid: number): number | null {
 // --- one member ----------------------------------------------------------------------------------
 
 const TLS_ADVICE = 'This server cannot ask a TLS port, but tskeeper status can'
+const FOREIGN_TEXT = 'something other than a ZooKeeper server answers there'
 
 async function ask(view: ServerView, ensemble: EnsembleView, member: Member, outside: Outside): Promise<Finding> {
   const place = placeOf(view, ensemble, member)
@@ -111,8 +112,9 @@ async function ask(view: ServerView, ensemble: EnsembleView, member: Member, out
     return { member, address, state: 'unknown', problem, report: null }
   }
   const answer = await askOther(place, outside)
-  // A TLS port does not answer a plain-text word. If this server's own line names its TLS port, the other lines probably do too.
-  if (answer.isHanging === true && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
+  // A TLS port waits for more than a word, or hangs up. If this server's own line names its TLS port, the others probably do too.
+  const mayBeTls = answer.isHanging === true || answer.problem === FOREIGN_TEXT || answer.problem === SILENCES['ECONNRESET']
+  if (mayBeTls && ensemble.membership.members.get(ensemble.serverId)?.client?.port === view.secureClientPort) {
     const problem = `no answer in plain text at ${address}. It is probably a TLS port, because this server's own line names one. ${TLS_ADVICE}`
     return { member, address, state: 'unknown', problem, report: null }
   }
@@ -144,7 +146,7 @@ async function askOther(place: PortAddress, outside: Outside): Promise<Answer> {
     case 'refused':
       return { state: 'up', problem: 'its 4lw.commands.whitelist does not allow srvr, so there are no figures', report: null }
     case 'foreign':
-      return { state: 'silent', problem: 'something other than a ZooKeeper server answers there', report: null }
+      return { state: 'silent', problem: FOREIGN_TEXT, report: null }
   }
 }
 

@@ -8,12 +8,13 @@ import {
   hasScheme,
   type Identity,
   isAllowed,
+  isPristine,
   NodeField,
   nearestExistingPath,
   OPEN_ACL_ID,
 } from '@tskeeper/core'
 import { type Acl, Perm, parentPath, utf8Bytes } from '@tskeeper/protocol/server'
-import type { ServerConfig } from '../../config/server-config.ts'
+import { hasSuperUser, type ServerConfig } from '../../config/server-config.ts'
 import type { Authentication } from './authentication.ts'
 import { isLoopback } from './ip-provider.ts'
 
@@ -88,6 +89,11 @@ export class AccessControl {
   /** Whether every client that the client port admits may read every node. */
   isTreeOpen(): boolean {
     return new Access(this, [], null).mayReadAll()
+  }
+
+  /** Until the awaited restore, the root may be that of an empty disk, whose open ACL nobody has chosen. */
+  isReservedForSuperUser(): boolean {
+    return this.config.awaitsRestore === true && hasSuperUser(this.config) && isPristine(this.database())
   }
 
   private missingLogin(identities: readonly Identity[], address: string): string | null {
@@ -189,6 +195,7 @@ export class Access {
    * ACL, such as the IP address of a backup job.
    */
   mayAdminister(): boolean {
+    if (this.control.isReservedForSuperUser()) return hasScheme(this.identities, 'super')
     if (this.isUndecidable) return false
     const { tree, acls } = this.control.database()
     const acl = acls.list(tree.nodes.getInt(tree.root, NodeField.ACL_ID))

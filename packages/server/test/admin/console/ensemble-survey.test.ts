@@ -115,3 +115,10 @@ test.each([
   const { members } = await surveyEnsemble(view, { network: { ...networkOf({}), connect }, timers: new ManualTimers() })
   expect(members[1]).toMatchObject({ state, problem: expect.stringContaining(problem) })
 })
+
+test('a member whose TLS port hangs up does not count as down, unlike one whose port is closed', async () => {
+  const view = viewOf('server.1=a:1:2;2281\nserver.2=b:1:2;2281\nserver.3=c:1:2;2281')
+  view.secureClientPort = 2281
+  const { members } = await surveyEnsemble(view, { network: networkOf({ 'b:2281': '' }), timers: new ManualTimers() })
+  expect(members.map(({ state }) => state)).toEqual(['up', 'unknown', 'silent'])
+})

@@ -49,3 +49,12 @@ test.runIf(process.platform !== 'win32')('a data directory is reported if other 
     rmSync(directory, { recursive: true })
   }
 })
+
+test.each([
+  ['', 0],
+  ['ssl.clientAuth=want', 1],
+  ['clientPort=2181', 1],
+])('a TLS port with %j has %i findings of anonymous clients', (line, count) => {
+  const { config } = load(`dataDir=/d\nsecureClientPort=2281\nssl.keyStore.location=/zk.pem\n${line}\n`)
+  expect(securityChecklist(config, new FakeServerView())['anonymous clients']).toHaveLength(count)
+})

@@ -10,6 +10,7 @@ import { type CommandContext, commandResponse } from '../command.ts'
 export async function restoreForecast(
   { view, runtime, data, scheduler, restoreLimit }: CommandContext,
   hasMarks: boolean,
+  isEnabled: boolean,
 ): Promise<HttpResponse> {
   const { members, quorum } = await surveyEnsemble(view, runtime)
   const marks = hasMarks ? await inSteps(data.ephemeralMarks(), scheduler) : null
@@ -23,6 +24,7 @@ export async function restoreForecast(
     last_zxid: view.lastZxid,
     restored_at: restoredAt,
     skips_epochs: true,
+    is_enabled: isEnabled,
     wait_time: Math.ceil(restoreLimit.waitMs(view.monotonicMs())),
     node_count: readings.znodeCount,
     is_root_open: view.openSystemNodes().isRootAdministered,

@@ -1,7 +1,7 @@
 // Checks this server against docs/operating/security.md, for `tskeeper doctor --security`. The result names no user, and no node that a client has made.
 
 import { mayHoldSecret } from '../../../config/hidden-secrets.ts'
-import type { ServerConfig } from '../../../config/server-config.ts'
+import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/machine.ts'
 import { readAuthOptions } from '../../../security/auth/auth-options.ts'
 import { isLoopback } from '../../../security/auth/ip-provider.ts'
@@ -41,13 +41,9 @@ export function securityChecklist(config: ServerConfig, view: ServerView): Secur
   const isAdminRemote = admin.isEnabled && !isLoopback(admin.address)
   // The schemes `ip` and `digest` keep nobody out: every caller has an `ip` identity, and `digest` accepts any name and password.
   const schemes = readAuthOptions(config).mandatorySchemes
-  const admitsAnonymous = schemes.length === 0 || schemes.includes('ip') || schemes.includes('digest')
+  const needsCertificate = config.clientPort === null && clientTls.clientCertificate === 'need'
+  const admitsAnonymous = !needsCertificate && (schemes.length === 0 || schemes.includes('ip') || schemes.includes('digest'))
   const hasFreeBackups = isAdminRemote && (isRootAdministered || config.skipAcl)
-  const hasAdministrator =
-    config.superDigest !== null ||
-    clientTls.superUser !== null ||
-    sasl.superPassword !== null ||
-    (sasl.loginFile !== null && sasl.superUsers.length > 0)
   const areLinksClosed = (peerTls?.isSpoken === true && !peerTls.isPortUnified) || sasl.quorum?.serverRequires === true
   return {
     'restore without login': [
@@ -64,7 +60,7 @@ export function securityChecklist(config: ServerConfig, view: ServerView): Secur
     'data directories': [...new Set([config.dataDir, config.dataLogDir])].filter((path) => isWorldReadable(`${path}/version-2`)),
     'files with secrets': secretFiles(config).filter(isWorldReadable),
     'admin address': when(isAdminRemote, `admin.serverAddress=${admin.address}`),
-    administrator: when(!hasAdministrator, 'no super user'),
+    administrator: when(!hasSuperUser(config), 'no super user'),
     'anonymous clients': when(admitsAnonymous, 'no SASL login or certificate required'),
     'TLS for clients': when(config.clientPort !== null && !isLoopback(config.clientPortAddress), `port ${view.clientPort}`),
     'links between members': when(config.isDistributed && !areLinksClosed, 'neither TLS nor a login required'),

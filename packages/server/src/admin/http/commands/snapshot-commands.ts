@@ -1,6 +1,6 @@
 // Backup and restore: `GET /commands/snapshot` downloads the data, `POST /commands/restore` uploads them.
 
-import { SESSION_ENDINGS, skippedEpochsProblem } from '@tskeeper/core'
+import { hasScheme, SESSION_ENDINGS, skippedEpochsProblem } from '@tskeeper/core'
 import { hexText, messageOf } from '@tskeeper/protocol/basics'
 import { NAMED_PATHS_MAX } from '@tskeeper/storage/snapshot/missing-acls'
 import { UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
@@ -34,6 +34,7 @@ export const snapshot: Command = {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
     if (!config.admin.isSnapshotAllowed) return commandFailure('snapshot', 'admin.snapshot.enabled=false', STATUS_OFF)
+    if (view.awaitsRestore) return commandFailure('snapshot', 'the server waits for a restore, and has no data', STATUS_OFF)
     if (!config.serializeLastProcessedZxid) {
       snapshots.adminSnapshotErrors++
       return commandFailure('snapshot', 'serializeLastProcessedZxid.enabled=false', STATUS_FAILED)
@@ -71,14 +72,14 @@ export const restore: Command = {
   async answer(context, request, access): Promise<HttpResponse> {
     const { config, data, logger, view } = context
     const { snapshots } = view.metrics
+    // `awaitRestore` asks the super user for one restore, which replaces no data.
+    const isEnabled = config.admin.isRestoreAllowed || (view.awaitsRestore && hasScheme(access.identities, 'super'))
     if (request.method !== 'POST') {
       if (request.query.get('forecast') !== 'true') return refuse(405, 'Method Not Allowed')
       const { restoreForecast } = await import('./restore-forecast.ts')
-      return restoreForecast(context, request.query.get('marks') === 'true')
+      return restoreForecast(context, request.query.get('marks') === 'true', isEnabled)
     }
-    // `awaitRestore` asks for one restore, which replaces no data.
-    if (!config.admin.isRestoreAllowed && !view.awaitsRestore)
-      return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
+    if (!isEnabled) return commandFailure('restore', 'admin.restore.enabled=false', STATUS_OFF)
     const asked = request.query.get('end_sessions') ?? 'changed'
     const ending = SESSION_ENDINGS.find((each) => each === asked)
     if (ending === undefined)
@@ -139,5 +140,5 @@ async function* whileAllowed(
 
 function tooSoon({ config, view }: AdminContext, limit: RateLimit): string {
   const seconds = Math.ceil(limit.waitMs(view.monotonicMs()) / 1000)
-  return `only one call is allowed in ${config.admin.rateLimitMs} ms (admin.rateLimiterIntervalInMS): wait ${seconds} s, or ask another member`
+  return `only one call is allowed in ${config.admin.rateLimitMs} ms (admin.rateLimiterIntervalInMS) on each member: wait ${seconds} s`
 }
