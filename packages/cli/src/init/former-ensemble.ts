@@ -70,8 +70,7 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
 function readWithFlags(path: string, environment: Environment): Map<string, string> {
   const { variables } = environment
   const flags = readFlags(path, variables, (problem, advice) => {
-    if (variables['SERVER_JVMFLAGS'] === undefined) throw new CommandError(`${problem} First run: ${advice}`)
-    environment.error(`Warning: ${problem} They are kept only if you have run: ${advice}\n`)
+    throw new CommandError(`${problem} First run: ${advice}`)
   })
   return new Map([...flags, ...readSettings(path)])
 }

@@ -92,19 +92,19 @@ export function readFlags(
   let assigned: Record<string, string> | null = null
   let problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
   try {
-    assigned = flagsAssignedBy(scripts.map((each) => readText(readFileSync(each), each)).join('\n'))
+    assigned = flagsAssignedBy(scripts.map((each) => readText(readFileSync(each), each)).join('\n'), variables)
   } catch (error) {
     problem = `Cannot read the flags in ${scripts.join(' and ')}: ${messageOf(error)}.`
   }
-  if (assigned === null)
-    onUnknown(problem, `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}SERVER_JVMFLAGS=$SERVER_JVMFLAGS; set +a`)
-  return [assigned ?? {}, variables].flatMap((each) => settingsOfFlags(parseLaunchArguments([], each).properties))
+  if (assigned === null && scripts.length > 0 && variables['JVMFLAGS_SOURCED'] !== '1')
+    onUnknown(problem, `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}JVMFLAGS_SOURCED=1; set +a`)
+  return settingsOfFlags(parseLaunchArguments([], { ...variables, ...assigned }).properties)
 }
 
 /** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
-function flagsAssignedBy(script: string): Record<string, string> | null {
+function flagsAssignedBy(script: string, variables: Environment['variables']): Record<string, string> | null {
   const names = ['JVMFLAGS', 'SERVER_JVMFLAGS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS']
-  const values = Object.fromEntries(names.map((name) => [name, '']))
+  const values = Object.fromEntries(names.map((name) => [name, variables[name] ?? '']))
   const statement = /\s+|#.*|export +\w+$|(?:export +)?(\w+)=(?:'([^']*)'|"([^"`\\]*)"|([\w./:=,${}-]*))(?=\s|$)/gmy
   const rest = script.replace(statement, (_, name?: string, literal?: string, ...[inQuotes, bare]: (string | undefined)[]) => {
     const expanded = (inQuotes ?? bare)?.replace(/\$(\w+|\{\w+\})/g, (use) => values[use.replace(/\W/g, '')] ?? use)
@@ -143,8 +143,9 @@ export function currentSettings(path: string, running: readonly Settings[], conn
   const { environment, target } = connector
   const warn = (problem: string, advice: string): void =>
     connector.warn(`${problem} They are kept only if you have run: ${advice}`)
+  const exported = settingsOfFlags(parseLaunchArguments([], environment.variables).properties)
   // The flags of a machine that is no member may be those of a client.
-  const flags = readFlags(path, environment.variables, warn).filter(
+  const flags = [...readFlags(path, environment.variables, warn), ...exported].filter(
     ([key]) => key !== 'acceptLoss' && (running.length === 0 || running.some((each) => each.has(key))),
   )
   const settings = new Map([...flags, ...readSettings(path)])

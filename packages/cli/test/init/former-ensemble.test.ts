@@ -114,11 +114,18 @@ test.each([
 
 test('after a script with a condition has been sourced, only the exported flags count', async () => {
   const files = { 'old/java.env': 'false && JVMFLAGS=-Dzookeeper.skipACL=yes' }
-  const { read, error } = await init(SUPER, { files, variables: { SERVER_JVMFLAGS: '' } })
-  expect([read('server-1/zoo.cfg').includes('skipACL'), error]).toEqual([false, expect.stringContaining('kept only if')])
+  const { read, error } = await init(SUPER, { files, variables: { JVMFLAGS_SOURCED: '1' } })
+  expect([read('server-1/zoo.cfg').includes('skipACL'), error]).toEqual([false, ''])
 })
 
 test('a password after a missing line break is not printed as a file to supply', async () => {
   const { out } = await init('clientPort=2181 ssl.keyStore.location=/k.jksssl.keyStore.password=hush')
   expect([out.includes('(ssl.keyStore.location)'), out.includes('hush')]).toEqual([true, false])
+})
+
+test('exported flags neither outlast a script that overwrites them, nor stand for one that was not sourced', async () => {
+  const variables = { SERVER_JVMFLAGS: '-Dzookeeper.skipACL=yes' }
+  const { read } = await init(SUPER, { variables, files: { 'old/java.env': 'SERVER_JVMFLAGS=-Xmx1g' } })
+  expect(read('server-1/zoo.cfg')).not.toContain('skipACL')
+  expect(await init(SUPER, { variables, files: { 'old/java.env': '. /etc/security.env' } })).toMatchObject({ code: 1 })
 })
