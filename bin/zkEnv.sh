@@ -58,6 +58,8 @@ END
     . "$tskeeper_file"
   fi
   set +a
+  # Commands that copy a server's flags must know whose these are.
+  export JVMFLAGS_SOURCE="$ZOOCFGDIR"
 done
 
 ZOO_LOG_DIR=${ZOO_LOG_DIR:-$ZOOBINDIR/../logs}

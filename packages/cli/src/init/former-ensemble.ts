@@ -13,7 +13,18 @@ import type { Environment } from '../command/environment.ts'
 import { readKeys } from '../command/launch-settings.ts'
 import { readCredentials } from '../connect/logins.ts'
 import { checkPorts, listenerOf, type NewMember } from './init-members.ts'
-import { ADDRESS_KEYS, filesToCopy, idOf, PORT_KEYS, readFlags, readSettings, type Settings, SUPER_DIGEST } from './settings.ts'
+import {
+  ADDRESS_KEYS,
+  filesToCopy,
+  idOf,
+  launcherAdvice,
+  PORT_KEYS,
+  readFlags,
+  readSettings,
+  type Settings,
+  SUPER_DIGEST,
+  scriptsRunFor,
+} from './settings.ts'
 
 /** These are about the old disks and the old list of members. */
 const DROPPED = /^(archive|acceptLoss|dataLogDir|snapshot\.trust\.empty|oraclePath)$/
@@ -69,8 +80,12 @@ export function readFormerEnsemble(path: string, environment: Environment): Form
 /** Adds the -D flags of the environment, and of the scripts next to the file. */
 function readWithFlags(path: string, environment: Environment): Map<string, string> {
   const { variables } = environment
-  const flags = readFlags(path, variables, (problem, advice) => {
-    throw new CommandError(`${problem} First run: ${advice}`)
+  if (scriptsRunFor(path, variables) === 'other')
+    throw new CommandError(
+      `The scripts in ${variables['JVMFLAGS_SOURCE']} may have set another server's flags. ${launcherAdvice(path)}`,
+    )
+  const flags = readFlags(path, variables, (problem) => {
+    throw new CommandError(problem)
   })
   return new Map([...flags, ...readSettings(path)])
 }

@@ -83,12 +83,12 @@ function settingsOfFlags(properties: Iterable<readonly [string, unknown]>): [str
 export function readFlags(
   path: string,
   variables: Environment['variables'],
-  onUnknown: (problem: string, advice: string) => void,
+  onUnknown: (problem: string) => void,
 ): [string, string][] {
   // The packages install them empty, and unreadable for others.
   const scripts = ['zookeeper-env.sh', 'java.env']
     .map((name) => join(path, '..', name))
-    .filter((each) => existsSync(each) && statSync(each).size > 0)
+    .filter((each) => scriptsRunFor(path, variables) !== 'own' && existsSync(each) && statSync(each).size > 0)
   let assigned: Record<string, string> | null = null
   let problem = `Only a shell can tell the flags in ${scripts.join(' and ')}.`
   try {
@@ -96,9 +96,19 @@ export function readFlags(
   } catch (error) {
     problem = `Cannot read the flags in ${scripts.join(' and ')}: ${messageOf(error)}.`
   }
-  if (assigned === null && scripts.length > 0 && variables['JVMFLAGS_SOURCED'] !== '1')
-    onUnknown(problem, `set -a; ${scripts.map((each) => `. ${quoted(each)}; `).join('')}JVMFLAGS_SOURCED=1; set +a`)
+  if (assigned === null && scripts.length > 0) onUnknown(`${problem} ${launcherAdvice(path)}`)
   return settingsOfFlags(parseLaunchArguments([], { ...variables, ...assigned }).properties)
+}
+
+/** Whether the launcher has sourced the scripts next to the file, or those of another directory. */
+export function scriptsRunFor(path: string, variables: Environment['variables']): 'own' | 'other' | 'none' {
+  const directory = variables['JVMFLAGS_SOURCE']
+  if (directory === undefined) return 'none'
+  return resolve(directory) === resolve(path, '..') ? 'own' : 'other'
+}
+
+export function launcherAdvice(path: string): string {
+  return `To keep the right flags, run this command through the launcher bin/tskeeper, with ZOOCFGDIR=${quoted(resolve(path, '..'))}`
 }
 
 /** Null unless the script has only plain assignments. A guess at a condition or an included file could open the ensemble. */
@@ -141,8 +151,7 @@ export function accessDifferences(settings: Settings, running: readonly Settings
 /** The settings of the file and of this machine's -D flags. Throws a `CommandError` if they are not those of the running members. */
 export function currentSettings(path: string, running: readonly Settings[], connector: Connector): Settings {
   const { environment, target } = connector
-  const warn = (problem: string, advice: string): void =>
-    connector.warn(`${problem} They are kept only if you have run: ${advice}`)
+  const warn = (problem: string): void => connector.warn(problem)
   const exported = settingsOfFlags(parseLaunchArguments([], environment.variables).properties)
   // The flags of a machine that is no member may be those of a client.
   const flags = [...readFlags(path, environment.variables, warn), ...exported].filter(

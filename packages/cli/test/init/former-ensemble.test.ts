@@ -112,10 +112,11 @@ test.each([
   expect(await init(lines, { files })).toMatchObject({ code, error: expect.stringContaining(message) })
 })
 
-test('after a script with a condition has been sourced, only the exported flags count', async () => {
-  const files = { 'old/java.env': 'false && JVMFLAGS=-Dzookeeper.skipACL=yes' }
-  const { read, error } = await init(SUPER, { files, variables: { JVMFLAGS_SOURCED: '1' } })
-  expect([read('server-1/zoo.cfg').includes('skipACL'), error]).toEqual([false, ''])
+test('the flags of the scripts in another directory are not taken for those of the old server', async () => {
+  expect(await init(SUPER, { variables: { JVMFLAGS_SOURCE: '/other' } })).toMatchObject({
+    code: 1,
+    error: expect.stringContaining('ZOOCFGDIR='),
+  })
 })
 
 test('a password after a missing line break is not printed as a file to supply', async () => {
