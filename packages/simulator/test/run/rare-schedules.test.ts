@@ -13,7 +13,7 @@ const SCENARIOS = new URL('golden/', import.meta.url)
 const RUN_LIMIT_MS = 300_000
 
 /** The scenario that breaks "a healthy quorum serves" in a way that the manual states. */
-const LIMITED = '8615380-winner-waits-although-the-leader-is-back.json'
+const LIMITED = '8615383-winner-waits-although-the-leader-is-back.json'
 /**
  * An open fault of elections. The leader's quorum port goes mute, and a follower restarts. That follower gives way to the mute server,
  * which is ahead of it, so the two healthy members need more than 5 s to serve.
