@@ -18,6 +18,7 @@ export interface Finder {
 }
 
 const DISK = 'packages/storage/src/disk/node-disk.ts'
+const FILE = 'packages/storage/src/disk/node-file.ts'
 const ACCESS = 'packages/storage/src/disk/node-file-access.ts'
 const TLS = 'packages/server/src/runtime/node/node-tls.ts'
 const ACCEPTOR = 'packages/server/src/runtime/node/tls-acceptor.ts'
@@ -27,44 +28,44 @@ const TLS_TESTS = 'packages/server/test/runtime/node/node-tls.test.ts'
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'fstat-for-datasync',
-    file: DISK,
+    file: FILE,
     text: '    fdatasync(descriptor, ',
     replacement: "    process.getBuiltinModule('node:fs').fstat(descriptor, ",
     finder: { file: 'tests/integration/system-calls.test.ts', tests: /only after the sync/ },
   },
   {
     name: 'sync-reported-early',
-    file: DISK,
+    file: FILE,
     text: "this.beginOperation('sync')",
     replacement: "this.beginOperation('sync'); setImmediate(done, null); done = () => {}",
     finder: { file: DISK_TESTS, tests: /overlapping syncs/ },
   },
   {
     name: 'sync-error-ignored',
-    file: DISK,
+    file: FILE,
     text: "done(error === null ? null : new DiskError('sync', this.path, error))",
     replacement: 'done(null)',
     finder: { file: DISK_TESTS, tests: /does not try again/ },
   },
   {
     name: 'no-blocking-sync',
-    file: DISK,
-    text: 'else fdatasyncSync(this.descriptor)',
+    file: FILE,
+    text: "else runNow(this.call('sync', 'fdatasync'))",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /datasyncNow makes/ },
   },
   {
     name: 'no-directory-sync',
     file: DISK,
-    text: ' fsyncSync(descriptor)',
+    text: "yield* system('fsync', path, descriptor)",
     replacement: '',
     finder: { file: DISK_TESTS, tests: /syncDirectory makes/ },
   },
   {
     name: 'no-background-directory-sync',
     file: DISK,
-    text: 'fsync(descriptor, (syncError)',
-    replacement: "process.getBuiltinModule('node:fs').fstat(descriptor, (syncError)",
+    text: "this.jobs, 'syncDirectory',",
+    replacement: "this.jobs, 'exists',",
     finder: { file: 'tests/integration/system-calls.test.ts', tests: /one log/ },
   },
   {
@@ -76,37 +77,37 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'short-write',
-    file: DISK,
+    file: FILE,
     text: 'while (done < length) done +=',
     replacement: 'done +=',
     finder: { file: DISK_TESTS, tests: /writes the rest/ },
   },
   {
     name: 'short-background-write',
-    file: DISK,
+    file: FILE,
     text: 'else if (written === length)',
     replacement: 'else if (written > 0)',
     finder: { file: DISK_TESTS, tests: /writes the rest/ },
   },
   {
     name: 'closed-during-sync',
-    file: DISK,
-    text: 'if (this.inFlight === 0) this.closeDescriptors()',
-    replacement: 'this.closeDescriptors()',
+    file: FILE,
+    text: 'if (this.inFlight > 0) return',
+    replacement: '',
     finder: { file: DISK_TESTS, tests: /stays open/ },
   },
   {
     name: 'truncate-error-ignored',
-    file: DISK,
-    text: "run('truncate', this.path, () => ftruncateSync(this.descriptor, length))",
-    replacement: 'try { ftruncateSync(this.descriptor, length) } catch {}',
+    file: FILE,
+    text: 'runNow(this.jobs.truncate(length))',
+    replacement: 'runNow(orNull(this.jobs.truncate(length)))',
     finder: { file: DISK_TESTS, tests: /by truncate/ },
   },
   {
     name: 'secret-created-readable',
     file: ACCESS,
-    text: 'source === undefined && !isSecret',
-    replacement: 'source === undefined',
+    text: 'source === null && !isSecret',
+    replacement: 'source === null',
     finder: { file: 'packages/storage/test/disk/node-file-access.test.ts', tests: /begins with/ },
   },
   {

@@ -11,12 +11,12 @@ const FUNCTIONS = {
   read: ['read', 'readSync', 'readFileSync'],
   write: ['write', 'writeSync', 'writeFileSync'],
   sync: ['fsync', 'fsyncSync', 'fdatasync', 'fdatasyncSync'],
-  truncate: ['ftruncateSync'],
-  rename: ['renameSync'],
-  remove: ['unlinkSync', 'rmdirSync'],
-  mkdir: ['mkdirSync'],
-  chmod: ['fchmodSync', 'chmodSync'],
-  chown: ['fchownSync'],
+  truncate: ['ftruncate', 'ftruncateSync'],
+  rename: ['rename', 'renameSync'],
+  remove: ['unlink', 'unlinkSync', 'rmdir', 'rmdirSync'],
+  mkdir: ['mkdir', 'mkdirSync'],
+  chmod: ['fchmod', 'fchmodSync', 'chmodSync'],
+  chown: ['fchown', 'fchownSync'],
 } as const
 
 export type Operation = keyof typeof FUNCTIONS

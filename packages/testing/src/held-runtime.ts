@@ -78,6 +78,7 @@ class HeldTimers implements Timers, Resource {
   }
 }
 
+/** It has no `later`, and writes at once, because a call in Node's pool could change a file after the kill. */
 class HeldDisk implements Disk {
   readonly #life: ServerLife
   readonly #disk: Disk
@@ -166,7 +167,7 @@ class HeldFile implements DiskFile, Resource {
   readonly #file: DiskFile
   readonly #isSynced: boolean
   #isClosed = false
-  /** The number of syncs and writes that the system has not finished. */
+  /** The number of syncs that the system has not finished. */
   #underWay = 0
 
   constructor(life: ServerLife, file: DiskFile, isSynced: boolean) {
@@ -203,8 +204,13 @@ class HeldFile implements DiskFile, Resource {
   }
 
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
-    this.#underWay++
-    this.#living.writeLater(bytes, offset, length, position, (error) => this.#landed(error, done))
+    let failure: Error | null = null
+    try {
+      this.write(bytes, offset, length, position)
+    } catch (error) {
+      failure = error as Error
+    }
+    real.timers.soon(() => this.#life.tell(() => done(failure)))
   }
 
   truncate(length: number): void {
@@ -232,7 +238,7 @@ class HeldFile implements DiskFile, Resource {
 
   held(): void {}
 
-  /** Closes the file when the server dies, as the operating system would, but only after pending writes have finished. */
+  /** Closes the file when the server dies, as the operating system would, but only after pending syncs have finished. */
   lost(): void {
     if (this.#underWay === 0) this.#closeOnce()
   }

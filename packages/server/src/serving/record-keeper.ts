@@ -104,20 +104,22 @@ export class RecordKeeper {
     this.loggedZxid = Math.max(this.syncedZxid, Math.min(this.loggedZxid, change.floor))
   }
 
-  /** `writeFiles` stores the epochs in their own files. A later promise in those would void a record that has missed it. */
-  changeEpochs(epochs: Epochs, writeFiles: () => void): void {
-    const { record } = this
-    if (record === null || (record.acceptedEpoch === epochs.acceptedEpoch && record.currentEpoch === epochs.currentEpoch))
-      return writeFiles()
-    const isRecordFirst = !this.isFollowing || epochs.currentEpoch < record.currentEpoch
-    if (isRecordFirst) {
-      this.change(epochs)
-      this.writeNow()
-    }
-    writeFiles()
-    if (isRecordFirst) return
+  /** Call before the epochs are stored in their own files. A later promise in those would void a record that has missed it. */
+  epochsChanging(epochs: Epochs): void {
+    if (!this.differsFrom(epochs) || (this.isFollowing && epochs.currentEpoch >= (this.record?.currentEpoch ?? 0))) return
+    this.change(epochs)
+    this.writeNow()
+  }
+
+  /** Call when those files are durable. */
+  epochsChanged(epochs: Epochs): void {
+    if (!this.differsFrom(epochs)) return
     this.change(epochs, 'sync')
     this.write(false)
+  }
+
+  private differsFrom({ acceptedEpoch, currentEpoch }: Epochs): boolean {
+    return this.record !== null && (this.record.acceptedEpoch !== acceptedEpoch || this.record.currentEpoch !== currentEpoch)
   }
 
   /** `writeFile` stores the id in its own file. A record that lags must name no id, or a start would bring the old one back. */

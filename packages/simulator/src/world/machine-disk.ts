@@ -1,4 +1,4 @@
-// The disk of a machine. Syncs take time, and a crash keeps all synced data and a random part of the rest.
+// The disk of a machine. Calls take time, and a crash keeps all synced data and a random part of the rest.
 
 import type { SeededRandom } from '@tskeeper/core'
 import { MemoryDisk } from '@tskeeper/server/memory-disk'
@@ -8,31 +8,88 @@ import type { Machine } from './machine.ts'
 export interface DiskPace {
   syncMinMs: number
   syncMaxMs: number
+  /** The longest time of any other call. */
+  callMaxMs: number
+  /** Whether a blocking call pauses the server for that longest time. Otherwise it takes none. */
+  blocks: boolean
 }
+
+/** The methods of disks, files and pins that never wait. */
+const NOT_BLOCKING = /[lL]ater$|^(datasync|prefetch|whenFull|guard)$/
 
 export class MachineDisk {
   disk: MemoryDisk = new MemoryDisk()
-  readonly pace: DiskPace = { syncMinMs: 0.1, syncMaxMs: 2 }
+  readonly pace: DiskPace = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
+  /** Called at each blocking call of the server. */
+  onBlocking: (method: string, path: string) => void = () => {}
+  private isInGuard = false
   private readonly machine: Machine
   private readonly random: SeededRandom
 
   constructor(machine: Machine) {
     this.machine = machine
     this.random = machine.world.forkRandom()
-    this.disk.scheduleSync = (done) => this.delay(done)
+    this.replace(this.disk)
   }
 
   /** Replaces the disk while the machine has no process. */
   replace(disk: MemoryDisk): void {
-    disk.scheduleSync = (done) => this.delay(done)
+    disk.scheduleSync = (done) => this.delay(this.pace.syncMinMs, this.pace.syncMaxMs, done)
+    disk.scheduleCall = (done) => this.delay(0, this.pace.callMaxMs, done)
     this.disk = disk
   }
 
-  private delay(done: () => void): void {
-    const { syncMinMs, syncMaxMs } = this.pace
+  /** The disk as the server gets it. The checks use `disk`, which costs no time. */
+  forServer(): MemoryDisk {
+    return this.watched(this.disk, null)
+  }
+
+  private watched<T extends object>(target: T, ownPath: string | null): T {
+    return new Proxy(target, {
+      get: (_target, name) => {
+        const member: unknown = Reflect.get(target, name)
+        if (typeof member !== 'function' || typeof name !== 'string') return member
+        return (...args: unknown[]) => {
+          if (!NOT_BLOCKING.test(name)) this.block(name, ownPath ?? String(args[0]))
+          return this.resultOf(name, args, member.apply(target, this.argumentsOf(name, args)))
+        }
+      },
+    })
+  }
+
+  private resultOf(method: string, args: readonly unknown[], result: unknown): unknown {
+    return (method === 'open' || method === 'pin') && result instanceof Object ? this.watched(result, String(args[0])) : result
+  }
+
+  private argumentsOf(name: string, given: unknown[]): unknown[] {
+    if (name === 'later') {
+      const [method, args, done] = given as Parameters<MemoryDisk['later']>
+      return [method, args, (error: Error | null, result: unknown) => done(error, this.resultOf(method, args, result))]
+    }
+    if (name !== 'guard') return given
+    // A guard is part of the call that asks it.
+    const [directory, mayChange] = given as Parameters<MemoryDisk['guard']>
+    const ask = (): boolean => {
+      this.isInGuard = true
+      try {
+        return mayChange()
+      } finally {
+        this.isInGuard = false
+      }
+    }
+    return [directory, ask]
+  }
+
+  private block(method: string, path: string): void {
+    if (this.isInGuard) return
+    this.onBlocking(method, path)
+    if (this.pace.blocks) this.machine.block(/sync/.test(method) ? this.pace.syncMaxMs : this.pace.callMaxMs)
+  }
+
+  private delay(minMs: number, maxMs: number, done: () => void): void {
     const { incarnation, world } = this.machine
     // The disk keeps working while the process is paused. Only the callback is delayed.
-    world.after(syncMinMs + this.random.next() * (syncMaxMs - syncMinMs), () => this.machine.deliver(incarnation, done))
+    world.after(minMs + this.random.next() * (maxMs - minMs), () => this.machine.deliver(incarnation, done))
   }
 
   /** The power fails. Each unsynced sector may survive, and so may each unsynced change of a name. */

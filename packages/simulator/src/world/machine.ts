@@ -21,6 +21,8 @@ export class Machine {
   /** The error of the wall clock, in milliseconds. */
   wallOffsetMs = 0
   incarnation: Incarnation
+  /** The world's time at which the main thread returns from its blocking calls. Nothing that it sends leaves earlier. */
+  blockedUntilMs = 0
   private paused: 'process' | 'main-thread' | null = null
   private held: { readonly incarnation: Incarnation; readonly action: () => void }[] = []
 
@@ -61,6 +63,17 @@ export class Machine {
 
   pause(what: 'process' | 'main-thread' = 'process'): void {
     if (this.isUp) this.paused = what
+  }
+
+  /** The main thread spends this time in a call. The rest of its turn runs at once, but takes effect afterwards. */
+  block(durationMs: number): void {
+    const { world } = this
+    const untilMs = Math.max(this.blockedUntilMs, world.nowMs) + durationMs
+    this.blockedUntilMs = untilMs
+    this.pause('main-thread')
+    world.after(untilMs - world.nowMs, () => {
+      if (this.blockedUntilMs === untilMs) this.resume()
+    })
   }
 
   /** Delivers all delayed events in their order. */

@@ -182,7 +182,7 @@ export class ServerNode {
   start(): void {
     const { machine, options } = this
     const incarnation = machine.boot()
-    const runtime = machineRuntime(machine, this.network, this.disk.disk, options.hasFanOut === true)
+    const runtime = machineRuntime(machine, this.network, this.disk.forServer(), options.hasFanOut === true)
     this.ending = null
     this.isStopping = false
     this.startedMs = machine.world.nowMs

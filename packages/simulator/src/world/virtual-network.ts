@@ -561,7 +561,10 @@ class Stream implements NetworkConnection {
     const size = parcel === 'end' ? 1 : parcel.bytes.length
     const bytesPerMs = this.bytesPerMs()
     if (bytesPerMs !== null) this.busyUntilMs = Math.max(this.busyUntilMs, world.nowMs) + size / bytesPerMs
-    const due = Math.max(this.busyUntilMs, world.nowMs) + this.latencyMs() + size / this.network.weather.bytesPerMs
+    const due =
+      Math.max(this.busyUntilMs, this.machine.blockedUntilMs, world.nowMs) +
+      this.latencyMs() +
+      size / this.network.weather.bytesPerMs
     this.arrivesMs = Math.max(due, this.arrivesMs)
     world.after(this.arrivesMs - world.nowMs, () => {
       if (journey === this.journey) this.arrived()

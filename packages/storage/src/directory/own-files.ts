@@ -32,7 +32,14 @@ export class OwnFiles {
     this.disk = disk
     for (const directory of new Set([snapshotDirectory, logDirectory])) {
       this.directories.set(directory, this.pin(directory))
-      if (disk.guard !== undefined) this.guardEnds.push(disk.guard(directory, () => this.mayChange(directory)))
+      if (disk.guard !== undefined)
+        this.guardEnds.push(
+          disk.guard(
+            directory,
+            () => this.mayChange(directory),
+            () => this.directories.get(directory),
+          ),
+        )
     }
   }
 

@@ -1,4 +1,5 @@
-import type { Disk, FileAccess } from './disk.ts'
+import type { Disk, DiskFile, FileAccess } from './disk.ts'
+import { ask, type DiskJob, orNull, runNow } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The suffix of the temporary file. */
@@ -9,27 +10,27 @@ export const ATOMIC_SUFFIX = '.tmp'
  * failure the old content remains and the temporary file is removed. By default the file keeps its owner, group and mode.
  */
 export function writeFileAtomically(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): void {
-  const temporaryPath = path + ATOMIC_SUFFIX
-  try {
-    const file = disk.open(temporaryPath, 'create', access)
-    try {
-      file.write(bytes, 0, bytes.length, 0)
-      file.datasyncNow()
-    } finally {
-      file.close()
-    }
-    disk.rename(temporaryPath, path)
-  } catch (error) {
-    removeQuietly(disk, temporaryPath)
-    throw error
-  }
-  disk.syncDirectory(directoryOf(path))
+  runNow(replaceFile(disk, path, bytes, access))
 }
 
-function removeQuietly(disk: Disk, path: string): void {
+export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access: FileAccess = { like: path }): DiskJob {
+  const temporaryPath = path + ATOMIC_SUFFIX
   try {
-    disk.remove(path)
-  } catch {
-    // Report the original error instead. The next attempt overwrites a leftover file.
+    yield* fillAndClose(yield* ask(disk, 'open', temporaryPath, 'create', access), bytes)
+    yield* ask(disk, 'rename', temporaryPath, path)
+  } catch (error) {
+    // The next attempt overwrites a leftover file.
+    yield* orNull(ask(disk, 'remove', temporaryPath))
+    throw error
+  }
+  yield* ask(disk, 'syncDirectory', directoryOf(path))
+}
+
+function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
+  try {
+    yield* ask(file, 'write', bytes, 0, bytes.length, 0)
+    yield* ask(file, 'datasyncNow')
+  } finally {
+    yield* ask(file, 'close')
   }
 }

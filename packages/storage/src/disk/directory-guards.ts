@@ -1,25 +1,34 @@
 // The guards of `Disk.guard`, for the real disk and the one in memory.
 
-import { DiskError } from './disk.ts'
+import { DiskError, type Pin } from './disk.ts'
+import { ask, type DiskJob } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 
 /** The code of a `DiskError` that a guard has caused. */
 export const FOREIGN_DIRECTORY = 'FOREIGN_DIRECTORY'
 
 export class DirectoryGuards {
-  private readonly guards = new Map<string, () => boolean>()
+  private readonly guards = new Map<string, { mayChange(): boolean; pinOf(): Pin | undefined }>()
 
-  add(directory: string, mayChange: () => boolean): () => void {
-    this.guards.set(directory, mayChange)
+  add(directory: string, mayChange: () => boolean, pinOf: () => Pin | undefined = () => undefined): () => void {
+    this.guards.set(directory, { mayChange, pinOf })
     return () => {
-      if (this.guards.get(directory) === mayChange) this.guards.delete(directory)
+      if (this.guards.get(directory)?.mayChange === mayChange) this.guards.delete(directory)
+    }
+  }
+
+  /** Like `check`, but it blocks only if a directory has been replaced. */
+  *checking(...paths: readonly string[]): DiskJob {
+    for (const path of paths) {
+      const pin = this.guards.get(directoryOf(path))?.pinOf()
+      if (pin === undefined || (yield* ask(pin, 'isReplaced'))) this.check(path)
     }
   }
 
   /** Throws if one of the files must not be changed. */
   check(...paths: readonly string[]): void {
     for (const path of paths) {
-      if (this.guards.get(directoryOf(path))?.() !== false) continue
+      if (this.guards.get(directoryOf(path))?.mayChange() !== false) continue
       const cause = new Error("another directory with data has taken the place of the server's own")
       throw new DiskError('change', path, Object.assign(cause, { code: FOREIGN_DIRECTORY }))
     }

@@ -1,12 +1,21 @@
 import { messageOf } from '@tskeeper/protocol/basics'
 
+export type Done<T = unknown> = (error: Error | null, result?: T) => void
+
+export interface Background {
+  /**
+   * Calls one of the blocking methods without blocking, and gives its result to `done`, perhaps at once. Where this is missing, the
+   * method itself is called.
+   */
+  later?(method: string, args: readonly unknown[], done: Done): void
+}
+
 /**
  * The file system interface. Every method throws a `DiskError` that names the operation and the path.
  *
- * Methods are synchronous, because writing a batch to the page cache takes microseconds. The exceptions are `datasync` and the
- * methods ending in `Later`: syncs and large writes take milliseconds and must not block the server.
+ * Methods without a callback block. Any of them can take seconds on a slow disk, so a server that serves calls them through `later`.
  */
-export interface Disk {
+export interface Disk extends Background {
   /** Creates the directory and its parents if they are missing. With `like`, copies that directory's owner, group and mode. */
   makeDirectory(path: string, like?: string): void
   /** Names in the directory, in no particular order. */
@@ -19,6 +28,8 @@ export interface Disk {
   size(path: string): number
   /** The disk space that the file takes. Logs are sparse, so that is often far below `size`. */
   allocatedBytes?(path: string): number
+  /** The number of hard links to the file; 0 if the path is a symbolic link. */
+  linkCount?(path: string): number
   /** Bytes that may still be written to the file system that holds the directory. */
   freeBytes(path: string): number
   /** The size of that file system. */
@@ -62,12 +73,13 @@ export interface Disk {
   pin?(path: string): Pin
   /**
    * Asks `mayChange` before a file in `directory` is created, opened for writing, renamed or removed. If that returns false, the
-   * operation fails with the code `FOREIGN_DIRECTORY`. Returns a function that ends the guard.
+   * operation fails with the code `FOREIGN_DIRECTORY`. It is not asked while the directory is that of `pinOf`. Returns a
+   * function that ends the guard.
    */
-  guard?(directory: string, mayChange: () => boolean): () => void
+  guard?(directory: string, mayChange: () => boolean, pinOf?: () => Pin | undefined): () => void
 }
 
-export interface Pin {
+export interface Pin extends Background {
   /** Whether the path now leads to another file or directory. False if it leads to none, in doubt, and after `release`. */
   isReplaced(): boolean
   release(): void
@@ -109,7 +121,7 @@ export interface LockRefusal {
   readonly holder: string
 }
 
-export interface DiskFile {
+export interface DiskFile extends Background {
   readonly path: string
   /** Renames the file, which stays open. */
   rename(path: string): void

@@ -5,6 +5,7 @@
 import { posix, resolve, sep } from 'node:path'
 import { bareHexText, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { Disk } from './disk.ts'
+import { ask, type DiskJob, runNow } from './disk-job.ts'
 import { StartupError } from './startup-error.ts'
 
 /** First part of a transaction log's name. */
@@ -58,8 +59,12 @@ export function parseFileZxid(name: string, prefix: string): number {
 
 /** Lists all files named `<prefix>.*`, oldest first. A name without a valid zxid gets -1. */
 export function listNamed(disk: Disk, directory: string, prefix: string): StoredFile[] {
+  return runNow(namedFiles(disk, directory, prefix))
+}
+
+export function* namedFiles(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
   const files: StoredFile[] = []
-  for (const name of filesIn(disk, directory)) {
+  for (const name of yield* fileNames(disk, directory)) {
     if (name.startsWith(`${prefix}.`)) files.push({ name, path: `${directory}/${name}`, zxid: parseFileZxid(name, prefix) })
   }
   return files.sort((a, b) => a.zxid - b.zxid || (a.name < b.name ? -1 : 1))
@@ -67,12 +72,20 @@ export function listNamed(disk: Disk, directory: string, prefix: string): Stored
 
 /** Lists the logs or the snapshots by ascending zxid. Skips names without a zxid. */
 export function listStoredFiles(disk: Disk, directory: string, prefix: string): StoredFile[] {
-  return listNamed(disk, directory, prefix).filter(({ zxid }) => zxid >= 0)
+  return runNow(storedFiles(disk, directory, prefix))
+}
+
+export function* storedFiles(disk: Disk, directory: string, prefix: string): DiskJob<StoredFile[]> {
+  return (yield* namedFiles(disk, directory, prefix)).filter(({ zxid }) => zxid >= 0)
 }
 
 /** Lists only regular files, so that a directory named like a snapshot is ignored. */
 export function filesIn(disk: Disk, directory: string): string[] {
-  return disk.listFiles?.(directory) ?? disk.list(directory)
+  return runNow(fileNames(disk, directory))
+}
+
+export function* fileNames(disk: Disk, directory: string): DiskJob<string[]> {
+  return (yield* ask(disk, 'listFiles', directory)) ?? (yield* ask(disk, 'list', directory))
 }
 
 /** Removes the unfinished files of an earlier run and returns their paths. */

@@ -3,9 +3,10 @@
 // survives a crash.
 
 import { DirectoryGuards } from './directory-guards.ts'
-import type { Disk, DiskFile, LockAttempt, Pin } from './disk.ts'
+import { type Disk, DiskError, type DiskFile, type Done, type LockAttempt, type Pin } from './disk.ts'
 import { type CrashOptions, keepWrites } from './disk-crash.ts'
 import { DiskFaults, type Fault, simulatedError } from './disk-faults.ts'
+import { invoke } from './disk-job.ts'
 import { directoryOf } from './file-names.ts'
 import { FullDisk } from './full-disk.ts'
 import { MemoryFile } from './memory-file.ts'
@@ -25,6 +26,8 @@ export class MemoryDisk implements Disk {
   syncCount = 0
   /** If set, decides when each asynchronous sync completes by calling `done`. If null, `completeSyncs` completes them. */
   scheduleSync: ((done: () => void) => void) | null = null
+  /** The same for all other asynchronous calls. If null, writes complete like syncs, and the rest at once. */
+  scheduleCall: ((done: () => void) => void) | null = null
   /** Called before each modifying operation, so that a test can crash the disk at that point. */
   onChange: (operation: string, path: string) => void = () => {}
   private names = new Map<string, Inode>()
@@ -173,6 +176,10 @@ export class MemoryDisk implements Disk {
 
   // --- Disk -------------------------------------------------------------------------------------
 
+  later(method: string, args: readonly unknown[], done: Done): void {
+    this.beginCall(() => invoke(this, method, args), done)
+  }
+
   makeDirectory(path: string): void {
     this.onChange('makeDirectory', path)
     for (let directory = path; !this.directories.has(directory); directory = directoryOf(directory)) {
@@ -204,6 +211,11 @@ export class MemoryDisk implements Disk {
 
   allocatedBytes(path: string): number {
     return this.inodeAt('look at', path).current.allocated
+  }
+
+  linkCount(path: string): number {
+    const inode = this.inodeAt('look at', path)
+    return [...this.names.values()].filter((each) => each === inode).length
   }
 
   /** All directories share one file system. */
@@ -333,7 +345,8 @@ export class MemoryDisk implements Disk {
     const release = (): void => {
       isHeld = false
     }
-    return { isReplaced: () => isHeld && this.exists(path) && identity() !== held, release }
+    const pin = { isReplaced: () => isHeld && this.exists(path) && identity() !== held, release }
+    return { ...pin, later: (method, args, done) => this.beginCall(() => invoke(pin, method, args), done) }
   }
 
   guard(directory: string, mayChange: () => boolean): () => void {
@@ -360,6 +373,25 @@ export class MemoryDisk implements Disk {
 
   lastSequence(): number {
     return this.sequence
+  }
+
+  /** Does the work when the call completes, unless the power has failed by then. */
+  beginCall(work: () => unknown, done: Done, isWrite = false): void {
+    const { generation } = this
+    const complete = (): void => {
+      if (generation !== this.generation) return
+      let result: unknown
+      try {
+        result = work()
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        return done(error)
+      }
+      done(null, result)
+    }
+    if (this.scheduleCall !== null) this.scheduleCall(complete)
+    else if (isWrite) this.beginSync(complete)
+    else complete()
   }
 
   beginSync(done: () => void): void {

@@ -1,5 +1,6 @@
-import { DiskError, type DiskFile } from './disk.ts'
+import type { DiskFile, Done } from './disk.ts'
 import { type DiskFaults, simulatedError } from './disk-faults.ts'
+import { invoke } from './disk-job.ts'
 import type { FullDisk } from './full-disk.ts'
 import { type DiskChange, type Inode, writeOf } from './memory-inode.ts'
 
@@ -15,6 +16,7 @@ interface DiskOfFile {
   change(inode: Inode, change: DiskChange): void
   freeBytes(): number
   lastSequence(): number
+  beginCall(work: () => unknown, done: Done, isWrite?: boolean): void
   beginSync(done: () => void): void
 }
 
@@ -63,22 +65,15 @@ export class MemoryFile implements DiskFile {
     this.write(bytes, offset, length, position)
   }
 
-  /** The write is scheduled like a sync, and takes effect even if the file has been closed by then. */
+  /** The write takes effect even if the file has been closed by then. */
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
     this.check('write')
     const open = new MemoryFile(this.disk, this.path, this.inode)
-    const { generation } = this.disk
-    this.disk.beginSync(() => {
-      if (generation !== this.disk.generation) return
-      let failure: Error | null = null
-      try {
-        open.write(bytes, offset, length, position)
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error
-        failure = error
-      }
-      done(failure)
-    })
+    this.disk.beginCall(() => open.write(bytes, offset, length, position), done, true)
+  }
+
+  later(method: string, args: readonly unknown[], done: Done): void {
+    this.disk.beginCall(() => invoke(this, method, args), done)
   }
 
   truncate(length: number): void {

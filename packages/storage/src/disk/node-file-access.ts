@@ -1,7 +1,9 @@
 // Creates files and directories with the permissions of an existing one. A new file is never more accessible than its source.
 
-import { closeSync, constants, fchmodSync, fchownSync, fstatSync, openSync, rmSync, type Stats, statSync } from 'node:fs'
+import { constants, type Stats } from 'node:fs'
 import type { FileAccess } from './disk.ts'
+import { type DiskJob, orNull, runNow } from './disk-job.ts'
+import { system, unlessMissing } from './node-calls.ts'
 
 const OWNER = 0o700
 const GROUP = 0o070
@@ -9,45 +11,43 @@ const FILE_BITS = 0o666
 const DIRECTORY_BITS = 0o2777
 
 /** Creates an empty file, replacing any existing one, and returns a descriptor for reading and writing. */
-export function createFile(path: string, { like, isSecret = false }: FileAccess): number {
-  const source = like === undefined ? undefined : statSync(like, { throwIfNoEntry: false })
+export function createFile(path: string, access: FileAccess): number {
+  return runNow(creatingFile(path, access))
+}
+
+export function* creatingFile(path: string, { like, isSecret = false }: FileAccess): DiskJob<number> {
+  const source = like === undefined ? null : yield* unlessMissing(system<Stats>('stat', like))
   // Never reuse an existing file: it has its own mode, may be a link, and may be open in another process.
-  rmSync(path, { force: true })
-  const descriptor = openSync(path, 'wx+', source === undefined && !isSecret ? FILE_BITS : FILE_BITS & OWNER)
-  if (source !== undefined) copyAccess(descriptor, source, isSecret ? FILE_BITS & OWNER : FILE_BITS)
+  yield* system('rm', path, path, { force: true })
+  const descriptor = yield* system<number>(
+    'open',
+    path,
+    path,
+    'wx+',
+    source === null && !isSecret ? FILE_BITS : FILE_BITS & OWNER,
+  )
+  if (source !== null) yield* copyAccess(path, descriptor, source, isSecret ? FILE_BITS & OWNER : FILE_BITS)
   return descriptor
 }
 
 /** Gives a directory that is still empty the owner, group and mode of another one. */
-export function copyDirectoryAccess(path: string, like: string): void {
+export function* copyDirectoryAccess(path: string, like: string): DiskJob {
   // Windows cannot open a directory, and has no modes.
   if (process.platform === 'win32') return
-  const source = statSync(like)
-  const descriptor = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW)
+  const source = yield* system<Stats>('stat', like)
+  const descriptor = yield* system<number>('open', path, path, constants.O_RDONLY | constants.O_NOFOLLOW)
   try {
-    copyAccess(descriptor, source, DIRECTORY_BITS)
+    yield* copyAccess(path, descriptor, source, DIRECTORY_BITS)
   } finally {
-    closeSync(descriptor)
+    yield* system('close', path, descriptor)
   }
 }
 
-function copyAccess(descriptor: number, source: Stats, bits: number): void {
-  const made = fstatSync(descriptor)
-  const hasGroup = made.gid === source.gid || succeeds(() => fchownSync(descriptor, -1, source.gid))
+/** Failures are expected: only root may change a file's owner, and some file systems have neither owners nor modes. */
+function* copyAccess(path: string, descriptor: number, source: Stats, bits: number): DiskJob {
+  const made = yield* system<Stats>('fstat', path, descriptor)
+  const hasGroup = made.gid === source.gid || (yield* orNull(system('fchown', path, descriptor, -1, source.gid))) !== null
   // If the group could not be copied, drop the group's permissions instead of granting them to another group.
-  succeeds(() => fchmodSync(descriptor, source.mode & bits & (hasGroup ? bits : ~GROUP)))
-  if (made.uid !== source.uid) succeeds(() => fchownSync(descriptor, source.uid, -1))
-}
-
-/**
- * Runs `change` and returns whether it succeeded. Failures are expected: only root may change a file's owner, and some file
- * systems have neither owners nor modes.
- */
-function succeeds(change: () => void): boolean {
-  try {
-    change()
-    return true
-  } catch {
-    return false
-  }
+  yield* orNull(system('fchmod', path, descriptor, source.mode & bits & (hasGroup ? bits : ~GROUP)))
+  if (made.uid !== source.uid) yield* orNull(system('fchown', path, descriptor, source.uid, -1))
 }

@@ -2,37 +2,50 @@
 //
 // A remembered inode number would not do: file systems reuse numbers, and some give a file another one when it leaves their cache. An
 // open descriptor prevents both. Where the numbers differ all the same, the timestamps decide, which no copy can reproduce.
+//
+// No caller depends on an answer, so an error, such as a lack of descriptors, only leaves it open.
 
-import { type BigIntStats, closeSync, fstatSync, openSync, statSync } from 'node:fs'
+import type { BigIntStats } from 'node:fs'
 import type { Pin } from './disk.ts'
-import { stalls } from './stalls.ts'
+import { type DiskJob, orNull, runNow } from './disk-job.ts'
+import { runNamed, system } from './node-calls.ts'
 
-export function pinPath(path: string): Pin {
+export function* pinPath(path: string): DiskJob<Pin> {
   // Windows cannot replace an open file, which a server must be able to do with its snapshots.
-  let descriptor = process.platform === 'win32' ? null : unlessFailing(path, () => openSync(path, 'r'))
-  const differs = (held: number): boolean => !isSame(fstatSync(held, { bigint: true }), statSync(path, { bigint: true }))
-  return {
-    isReplaced(): boolean {
-      const held = descriptor
+  let descriptor = process.platform === 'win32' ? null : yield* orNull(system<number>('open', path, path, 'r'))
+  function* differs(): DiskJob<boolean> {
+    // After a release meanwhile, the number may have been that of another file.
+    return descriptor !== null && (yield* orNull(leadsTo(path, path, descriptor))) === false && descriptor !== null
+  }
+  const jobs = {
+    *isReplaced(): DiskJob<boolean> {
       // Twice, because another process may change the timestamps between two calls.
-      return held !== null && unlessFailing(path, () => differs(held) && differs(held)) === true
+      return (yield* differs()) && (yield* differs())
     },
-    release(): void {
+    *release(): DiskJob {
       const held = descriptor
       descriptor = null
-      if (held !== null) unlessFailing(path, () => closeSync(held))
+      if (held !== null) yield* orNull(system('close', path, held))
     },
+  }
+  return {
+    isReplaced: () => runNow(jobs.isReplaced()),
+    release: () => runNow(jobs.release()),
+    later: (method, args, done) => runNamed(jobs, method, args, done),
   }
 }
 
 /** Opens the file of `descriptor` once more, for writing. Returns null if the path no longer leads to it, or if that fails. */
-export function openSameFile(descriptor: number, path: string): number | null {
-  const opened = unlessFailing(path, () => openSync(path, 'r+'))
-  if (opened === null) return null
-  if (unlessFailing(path, () => isSame(fstatSync(descriptor, { bigint: true }), fstatSync(opened, { bigint: true }))) === true)
-    return opened
-  unlessFailing(path, () => closeSync(opened))
+export function* openSameFile(descriptor: number, path: string): DiskJob<number | null> {
+  const opened = yield* orNull(system<number>('open', path, path, 'r+'))
+  if (opened === null || (yield* orNull(leadsTo(path, opened, descriptor)))) return opened
+  yield* orNull(system('close', path, opened))
   return null
+}
+
+function* leadsTo(path: string, way: string | number, descriptor: number): DiskJob<boolean> {
+  const held = yield* system<BigIntStats>('fstat', path, descriptor, { bigint: true })
+  return isSame(held, yield* system<BigIntStats>(typeof way === 'string' ? 'stat' : 'fstat', path, way, { bigint: true }))
 }
 
 function isSame(one: BigIntStats, other: BigIntStats): boolean {
@@ -40,16 +53,4 @@ function isSame(one: BigIntStats, other: BigIntStats): boolean {
   // A snapshot of a volume has the same timestamps, and those of a directory do not show that its files have grown since.
   if (one.dev !== other.dev && one.isDirectory()) return false
   return (['birthtimeNs', 'ctimeNs', 'mtimeNs', 'size'] as const).every((field) => one[field] === other[field])
-}
-
-/** No caller depends on the answer, so an error, such as a lack of descriptors, only leaves it open. */
-function unlessFailing<T>(path: string, work: () => T): T | null {
-  try {
-    stalls.enter(path)
-    return work()
-  } catch {
-    return null
-  } finally {
-    stalls.leave()
-  }
 }

@@ -48,6 +48,10 @@ const DIRECTORY_SYNCS = {
 const content = (): string => readFileSync(path, 'latin1')
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
+async function closed(): Promise<void> {
+  while (disk.pending.some((each) => each.path === path)) await turn()
+}
+
 // Windows cannot sync a directory.
 describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
   beforeEach(() => {
@@ -108,9 +112,8 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
       await WRITES.write()
       results.push(`${name}: ${(await FILE_SYNCS.datasync())?.message.match(/EIO/)?.[0] ?? 'durable'}`)
     })
-    await turn()
-    expect(files.calls.filter((call) => call.startsWith('sync'))).toEqual(Array(3).fill('sync folder/file'))
     const held = [await files.nextSync(), await files.nextSync(), await files.nextSync()]
+    expect(files.calls.filter((call) => call.startsWith('sync'))).toEqual(Array(3).fill('sync folder/file'))
     expect(new Set(held.map(({ descriptor }) => descriptor)).size).toBe(3)
     expect(disk.pending.filter((each) => each.path === path).map(({ operation }) => operation)).toEqual(Array(3).fill('sync'))
     expect(results).toEqual([])
@@ -137,7 +140,9 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
     const ended = later(begin)
     file.close()
     expect(files.openDescriptors.size).toBe(1)
-    expect([await ended, files.openDescriptors.size]).toEqual([null, 0])
+    expect(await ended).toBeNull()
+    await closed()
+    expect(files.openDescriptors.size).toBe(0)
   })
 
   describe.each(Object.entries(DIRECTORY_SYNCS))('%s', (_name, sync) => {
@@ -222,6 +227,7 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
     const written = WRITES.writeLater()
     file.close()
     expect((await written)?.message).toContain('the file was closed before all was written')
+    await closed()
   })
 
   test('a short read returns the number of bytes that it has read', () => {

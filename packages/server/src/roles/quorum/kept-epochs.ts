@@ -1,4 +1,4 @@
-import { assert, remainingEpoch } from '@tskeeper/core'
+import { assert, type Epochs, remainingEpoch } from '@tskeeper/core'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import {
   ACCEPTED_EPOCH_FILE,
@@ -32,7 +32,7 @@ export class KeptEpochs {
 
   private load(lastZxid: number): void {
     const epochs = loadEpochs(this.disk, this.directory, lastZxid)
-    this.record.changeEpochs(epochs, () => {})
+    this.change(epochs, () => {})
     this.accepted = epochs.acceptedEpoch
     this.current = epochs.currentEpoch
   }
@@ -45,8 +45,14 @@ export class KeptEpochs {
     this.load(0)
   }
 
+  private change(epochs: Epochs, write: () => void): void {
+    this.record.epochsChanging(epochs)
+    write()
+    this.record.epochsChanged(epochs)
+  }
+
   accept(epoch: number): void {
-    this.record.changeEpochs({ acceptedEpoch: epoch, currentEpoch: this.current }, () =>
+    this.change({ acceptedEpoch: epoch, currentEpoch: this.current }, () =>
       writeEpochFile(this.disk, this.directory, ACCEPTED_EPOCH_FILE, epoch),
     )
     this.accepted = epoch
@@ -68,7 +74,7 @@ export class KeptEpochs {
 
   adopt(epoch: number): void {
     assert(epoch <= this.accepted, 'an epoch must be accepted before it is adopted')
-    this.record.changeEpochs({ acceptedEpoch: this.accepted, currentEpoch: epoch }, () =>
+    this.change({ acceptedEpoch: this.accepted, currentEpoch: epoch }, () =>
       writeEpochFile(this.disk, this.directory, CURRENT_EPOCH_FILE, epoch),
     )
     this.current = epoch

@@ -1,0 +1,111 @@
+// A job is a sequence of file calls, written once as a generator. A start or a tool runs it with `runNow`, which blocks. A server that
+// serves runs it with `runLater`, so that a slow disk delays only the job. Promises would do only the second, and the simulator
+// could not order them.
+
+import { asError } from '@tskeeper/protocol/basics'
+import type { Background, Disk, DiskFile, Done } from './disk.ts'
+
+/** One call in its two forms. */
+export interface DiskCall<T = unknown> {
+  now(): T
+  later(done: Done<T>): void
+}
+
+export type DiskJob<T = void> = Generator<DiskCall, T, unknown>
+
+type ArgumentsOf<Method> = Method extends (...args: infer Arguments) => unknown ? Arguments : never
+type ResultOf<Method> = Method extends (...args: never[]) => infer Result ? Result : undefined
+
+export function* perform<T>(call: DiskCall<T>): DiskJob<T> {
+  return (yield call) as T
+}
+
+/**
+ * Calls a blocking method of a disk, a file or a pin from a job: `const names = yield* ask(disk, 'list', directory)`. A missing
+ * optional method gives undefined. Anything can happen meanwhile, so check afterwards what the job assumes.
+ */
+export function ask<Target extends Background, Name extends keyof Target & string>(
+  target: Target,
+  method: Name,
+  ...args: ArgumentsOf<Target[Name]>
+): DiskJob<ResultOf<Target[Name]>> {
+  const now = (): unknown => invoke(target, method, args)
+  const later = (done: Done): void => {
+    const twin = TWINS[method]
+    if (twin !== undefined) invoke(target, twin, [...args, done])
+    else if (target.later !== undefined && target[method] !== undefined) target.later(method, args, done)
+    else done(null, now())
+  }
+  return perform({ now, later }) as DiskJob<ResultOf<Target[Name]>>
+}
+
+/** The methods for which every disk has an asynchronous one. */
+const TWINS: Readonly<Record<string, keyof Disk | keyof DiskFile>> = {
+  write: 'writeLater',
+  datasyncNow: 'datasync',
+  syncDirectory: 'syncDirectoryLater',
+}
+
+/** Calls a method by its name, if it exists. */
+export function invoke(target: object, method: string, args: readonly unknown[]): unknown {
+  return (target as Record<string, (...args: unknown[]) => unknown>)[method]?.(...args)
+}
+
+export function runNow<T>(job: DiskJob<T>): T {
+  let step = job.next()
+  while (!step.done) {
+    let result: unknown
+    try {
+      result = step.value.now()
+    } catch (error) {
+      step = job.throw(error)
+      continue
+    }
+    step = job.next(result)
+  }
+  return step.value
+}
+
+/**
+ * Runs the job without blocking. `done` gets whatever it throws, and is called at once if the job never has to wait. `begin` decides
+ * when each call begins.
+ */
+export function runLater<T>(
+  job: DiskJob<T>,
+  done: Done<T>,
+  begin = (call: DiskCall, answer: Done): void => call.later(answer),
+): void {
+  const answers: Parameters<Done>[] = []
+  let isRunning = false
+  // A loop, because a long job whose calls answer at once would overflow the stack.
+  const answer: Done = (...given) => {
+    answers.push(given)
+    if (isRunning) return
+    isRunning = true
+    for (let next = answers.pop(); next !== undefined; next = answers.pop()) {
+      let step: IteratorResult<DiskCall, T>
+      try {
+        step = next[0] === null ? job.next(next[1]) : job.throw(next[0])
+      } catch (error) {
+        return done(asError(error))
+      }
+      if (step.done) return done(null, step.value)
+      try {
+        begin(step.value, answer)
+      } catch (error) {
+        answers.push([asError(error)])
+      }
+    }
+    isRunning = false
+  }
+  answer(null)
+}
+
+/** Runs a job whose failure does not matter, and gives null then. */
+export function* orNull<T>(job: DiskJob<T>): DiskJob<T | null> {
+  try {
+    return yield* job
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,58 @@
+// The functions of `node:fs` as calls of a job, each tracked for a hung disk.
+
+import * as fs from 'node:fs'
+import { DiskError, type Done, errorCodeOf } from './disk.ts'
+import { type DiskJob, invoke, perform, runLater } from './disk-job.ts'
+import type { FullDisk } from './full-disk.ts'
+import { stalls } from './stalls.ts'
+
+type Name = { [Each in keyof typeof fs]: `${Each}Sync` extends keyof typeof fs ? Each : never }[keyof typeof fs]
+
+/** Calls the function, or its blocking twin. `path` names the file in reports, and is the argument if there is no other. */
+export function system<T = void>(name: Name, path: string, ...given: readonly unknown[]): DiskJob<T> {
+  const args = given.length === 0 ? [path] : given
+  return perform({
+    now(): T {
+      try {
+        stalls.enter(path)
+        return invoke(fs, `${name}Sync`, args) as T
+      } finally {
+        stalls.leave()
+      }
+    },
+    later(done: Done<T>): void {
+      const ended: Done<T> = (error, result) => {
+        stalls.end(pending)
+        done(error ?? null, result)
+      }
+      invoke(fs, name, [...args, ended])
+      const pending = stalls.begin(name.endsWith('sync') ? 'sync' : /stat|read|access/.test(name) ? 'read' : 'write', path)
+    },
+  })
+}
+
+/** Turns the job's failure into a `DiskError`. With `full`, it first frees space and tries again. */
+export function* attempt<T>(operation: string, path: string, job: () => DiskJob<T>, full?: FullDisk): DiskJob<T> {
+  for (;;) {
+    try {
+      return yield* job()
+    } catch (error) {
+      if (full?.makeRoomFor(path, error) !== true) throw new DiskError(operation, path, error)
+    }
+  }
+}
+
+/** Null if there is no such file. */
+export function* unlessMissing<T>(job: DiskJob<T>): DiskJob<T | null> {
+  try {
+    return yield* job
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null
+    throw error
+  }
+}
+
+/** `Background.later` for an object that has a job for each blocking method. */
+export function runNamed(jobs: object, method: string, args: readonly unknown[], done: Done): void {
+  runLater(invoke(jobs, method, args) as DiskJob<unknown>, done)
+}

@@ -1,0 +1,202 @@
+import { constants, fdatasync, read, type Stats, write, writeSync } from 'node:fs'
+import type { DirectoryGuards } from './directory-guards.ts'
+import { DiskError, type DiskFile, type Done, type PendingOperation } from './disk.ts'
+import { type DiskJob, orNull, runLater, runNow } from './disk-job.ts'
+import type { FullDisk } from './full-disk.ts'
+import { attempt, runNamed, system } from './node-calls.ts'
+import { openSameFile } from './node-file-identity.ts'
+import { stalls } from './stalls.ts'
+
+/** An open file of the real disk. */
+export class NodeDiskFile implements DiskFile {
+  path: string
+  /** -1 after closing, because the system reuses descriptor numbers. */
+  private openDescriptor: number
+  /** Descriptors with no sync in progress. Linux reports a lost write once per descriptor, so concurrent syncs need one each. */
+  private readonly idleDescriptors: number[]
+  /** Syncs without a descriptor. Each gets a new one, or that of the next sync to end, with its error. */
+  private readonly waitingSyncs: ((descriptor: number, earlier: Error | null) => void)[] = []
+  /** The number of calls in progress. */
+  private inFlight = 0
+  private isClosed = false
+  private readonly isReadOnly: boolean
+  private readonly full: FullDisk
+  private readonly guards: DirectoryGuards
+
+  constructor(path: string, descriptor: number, isReadOnly: boolean, full: FullDisk, guards: DirectoryGuards) {
+    this.isReadOnly = isReadOnly
+    this.path = path
+    this.full = full
+    this.guards = guards
+    this.openDescriptor = descriptor
+    this.idleDescriptors = [descriptor]
+  }
+
+  private get descriptor(): number {
+    if (this.openDescriptor >= 0) return this.openDescriptor
+    throw closedError()
+  }
+
+  later(method: string, args: readonly unknown[], done: Done): void {
+    runNamed(this.jobs, method, args, done)
+  }
+
+  private readonly jobs = {
+    rename: (path: string) => this.renaming(path),
+    size: () => this.sizing(),
+    read: (...args: Parameters<DiskFile['read']>) => this.call<number>('read', 'read', ...args),
+    truncate: (length: number) => this.call<void>('truncate', 'ftruncate', length),
+    close: () => this.closing(),
+  }
+
+  /** The descriptor stays open for the call. */
+  private *call<T>(operation: string, name: Parameters<typeof system>[0], ...args: readonly unknown[]): DiskJob<T> {
+    this.inFlight++
+    try {
+      return yield* attempt(operation, this.path, () => system<T>(name, this.path, this.descriptor, ...args))
+    } finally {
+      this.landed()
+    }
+  }
+
+  rename(path: string): void {
+    runNow(this.renaming(path))
+  }
+
+  private *renaming(path: string): DiskJob {
+    yield* this.guards.checking(this.path, path)
+    yield* attempt('rename', this.path, () => system('rename', this.path, this.path, path))
+    this.path = path
+  }
+
+  size(): number {
+    return runNow(this.sizing())
+  }
+
+  private *sizing(): DiskJob<number> {
+    return (yield* this.call<Stats>('look at', 'fstat')).size
+  }
+
+  read(bytes: Uint8Array, offset: number, length: number, position: number): number {
+    return runNow(this.jobs.read(bytes, offset, length, position))
+  }
+
+  prefetch(position: number, length: number, done: () => void): void {
+    const { descriptor } = this
+    const pending = this.beginOperation('read')
+    read(descriptor, Buffer.allocUnsafe(length), 0, length, position, () => {
+      this.endOperation(pending)
+      done()
+    })
+  }
+
+  write(bytes: Uint8Array, offset: number, length: number, position: number): void {
+    try {
+      stalls.enterWrite(this.path)
+      let done = 0
+      // A write may be short, usually because the disk is filling up. The next call then reports the error.
+      while (done < length) done += writeSync(this.descriptor, bytes, offset + done, length - done, position + done)
+    } catch (error) {
+      if (!this.full.makeRoomFor(this.path, error)) throw new DiskError('write', this.path, error)
+      // Retry the whole write; repeating the part that succeeded is harmless.
+      this.write(bytes, offset, length, position)
+    } finally {
+      stalls.leave()
+    }
+  }
+
+  writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
+    const { descriptor } = this
+    const pending = this.beginOperation('write')
+    write(descriptor, bytes, offset, length, position, (error, written) => {
+      this.endOperation(pending)
+      if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error)) {
+        this.writeLater(bytes, offset, length, position, done)
+      } else if (error !== null) done(new DiskError('write', this.path, error))
+      else if (written === length) done(null)
+      else if (this.isClosed) done(new DiskError('write', this.path, new Error('the file was closed before all was written')))
+      else this.writeLater(bytes, offset + written, length - written, position + written, done)
+    })
+  }
+
+  truncate(length: number): void {
+    runNow(this.jobs.truncate(length))
+  }
+
+  datasync(done: (error: Error | null) => void): void {
+    if (this.openDescriptor < 0) throw new DiskError('sync', this.path, closedError())
+    const idle = this.idleDescriptors.pop()
+    const pending = this.beginOperation('sync')
+    const sync = (descriptor: number, earlier: Error | null): void =>
+      fdatasync(descriptor, (own) => {
+        const error = earlier ?? own
+        this.handOn(descriptor, error)
+        this.endOperation(pending)
+        done(error === null ? null : new DiskError('sync', this.path, error))
+      })
+    if (idle !== undefined) return sync(idle, null)
+    this.waitingSyncs.push(sync)
+    this.inFlight++
+    runLater(openSameFile(this.openDescriptor, this.path), (_error, opened) => {
+      if (typeof opened === 'number') this.handOn(opened, null)
+      this.landed()
+    })
+  }
+
+  private handOn(descriptor: number, error: Error | null): void {
+    const next = this.waitingSyncs.shift()
+    if (next === undefined) this.idleDescriptors.push(descriptor)
+    else next(descriptor, error)
+  }
+
+  datasyncNow(): void {
+    if (this.isReadOnly && process.platform === 'win32') runNow(attempt('sync', this.path, () => syncOnWindows(this.path)))
+    else runNow(this.call('sync', 'fdatasync'))
+  }
+
+  close(): void {
+    runNow(this.closing())
+  }
+
+  private *closing(): DiskJob {
+    this.isClosed = true
+    // Wait for pending calls. Otherwise the descriptor could be reused, and they would act on the wrong file.
+    if (this.inFlight > 0) return
+    this.openDescriptor = -1
+    for (const each of this.idleDescriptors.splice(0)) yield* attempt('close', this.path, () => system('close', this.path, each))
+  }
+
+  private beginOperation(operation: string): PendingOperation {
+    this.inFlight++
+    return stalls.begin(operation, this.path)
+  }
+
+  private endOperation(pending: PendingOperation): void {
+    stalls.end(pending)
+    this.landed()
+  }
+
+  private landed(): void {
+    // Whoever closed the file has gone on, and has synced what it needs.
+    if (--this.inFlight === 0 && this.isClosed) runLater(this.closing(), () => {})
+  }
+}
+
+/** Windows syncs only files that are open for writing. A write-protected file is skipped. */
+function* syncOnWindows(path: string): DiskJob {
+  if (!(yield* isWritable(path))) return
+  const descriptor = yield* system<number>('open', path, path, 'r+')
+  try {
+    yield* system('fdatasync', path, descriptor)
+  } finally {
+    yield* system('close', path, descriptor)
+  }
+}
+
+export function* isWritable(path: string): DiskJob<boolean> {
+  return (yield* orNull(system('access', path, path, constants.W_OK))) !== null
+}
+
+function closedError(): Error {
+  return Object.assign(new Error('EBADF: the file is closed'), { code: 'EBADF' })
+}
