@@ -28,6 +28,7 @@ import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
 import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, logName, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -71,6 +72,9 @@ export class DiskKeeper implements LogWatcher {
   verdict: DiskVerdict = { kind: 'whole' }
   readonly record: RecordKeeper
   readonly store: HistoryStore
+  /** For background jobs in the two directories. They are one queue if the directories are one. */
+  readonly snapshotQueue: DiskQueue = new DiskQueue()
+  readonly logQueue: DiskQueue
   private readonly parts: DiskKeeperParts
   private readonly inspected: InspectedDisk
   private readonly check: FileCheck
@@ -90,6 +94,7 @@ export class DiskKeeper implements LogWatcher {
     const member = own && { id: own.id, isWithoutLog: own.role === 'observer' && !config.quorum.isObserverLogging }
     this.parts = parts
     this.place = place
+    this.logQueue = directories.logDirectory === directories.snapshotDirectory ? this.snapshotQueue : new DiskQueue()
     this.inspected = { disk, directories, member }
     this.store = { disk, directories, clock, logger, onRecordChanged: (change) => this.recordChanged(change) }
     const record = loadRecord(this.inspected)

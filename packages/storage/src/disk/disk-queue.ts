@@ -1,0 +1,46 @@
+// Node's pool has four threads by default, and a call to a hung disk keeps one. So a directory's background jobs share a queue,
+// which makes one call at a time and leaves the other threads to the log and the epochs.
+
+import { Ring } from '@tskeeper/protocol/basics'
+import type { Done } from './disk.ts'
+import { type DiskCall, type DiskJob, perform, runLater, runNow } from './disk-job.ts'
+
+export class DiskQueue {
+  /** At most one call of each job. To bound the queue, start a periodic job only when its previous run has ended. */
+  private readonly waiting = new Ring<() => void>()
+  private isBusy = false
+
+  /** Once `isCancelled`, the job is dropped: it makes no further call, its `finally` blocks do not run, and `done` is not called. */
+  run<T>(job: DiskJob<T>, done: Done<T> = () => {}, isCancelled: () => boolean = () => false): void {
+    runLater(job, done, (call, answer) => {
+      this.waiting.push(() => {
+        if (!isCancelled()) this.begin(call, (...outcome) => isCancelled() || answer(...outcome))
+      })
+      this.advance()
+    })
+  }
+
+  promise<T>(job: DiskJob<T>): Promise<T> {
+    return new Promise((resolve, reject) =>
+      this.run(job, (error, result) => (error === null ? resolve(result as T) : reject(error))),
+    )
+  }
+
+  private begin(call: DiskCall, answer: Done): void {
+    this.isBusy = true
+    runLater(perform(call), (...outcome) => {
+      this.isBusy = false
+      answer(...outcome)
+      this.advance()
+    })
+  }
+
+  private advance(): void {
+    while (!this.isBusy && this.waiting.size > 0) this.waiting.shift()?.()
+  }
+}
+
+/** Makes a job count as one call, so that a queue neither interrupts nor cancels it once it has begun. */
+export function asOneCall<T>(job: DiskJob<T>): DiskJob<T> {
+  return perform({ now: () => runNow(job), later: (done) => runLater(job, done) })
+}
