@@ -16,6 +16,7 @@ import {
   txnZxid,
 } from '@tskeeper/protocol/server'
 import type { Disk, DiskFile } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import { CorruptLogError, REMEDY_FOR_DAMAGE } from './corrupt-log-error.ts'
 import { inspectTail, type LogEnding, SECTOR_SIZE } from './torn-tail.ts'
 import { beginsWithPath } from './transaction-fields.ts'
@@ -77,7 +78,7 @@ export class LogCursor {
   readonly path: string
   readonly file: DiskFile
   /** The size when the file was opened, or at the last seek. */
-  fileSize: number
+  fileSize = 0
   readonly buffer: LogBuffer
   /** The current entry is `buffer.bytes[start, end)`, until `next` is called again. */
   start = 0
@@ -98,21 +99,48 @@ export class LogCursor {
 
   /**
    * Opens the file and checks its header. An entry longer than `entryLengthMax` is accepted only if it is complete and its
-   * checksum matches.
+   * checksum matches. Only `open` passes `file`.
    */
-  constructor(disk: Disk, path: string, entryLengthMax: number, buffer: LogBuffer = new LogBuffer()) {
+  constructor(disk: Disk, path: string, entryLengthMax: number, buffer: LogBuffer = new LogBuffer(), file?: DiskFile) {
     this.disk = disk
     this.path = path
     this.entryLengthMax = entryLengthMax
     this.buffer = buffer
-    this.file = disk.open(path, 'read')
+    this.file = file ?? disk.open(path, 'read')
+    if (file === undefined) runNow(this.begin())
+  }
+
+  /** The constructor as a job. */
+  static *open(disk: Disk, path: string, entryLengthMax: number, buffer?: LogBuffer): DiskJob<LogCursor> {
+    const cursor = new LogCursor(disk, path, entryLengthMax, buffer, yield* ask(disk, 'open', path, 'read'))
+    yield* cursor.begin()
+    return cursor
+  }
+
+  private *begin(): DiskJob {
     try {
-      this.fileSize = this.file.size()
-      this.checkHeader()
+      this.fileSize = yield* ask(this.file, 'size')
+      yield* this.checkHeader()
     } catch (error) {
-      this.file.close()
+      yield* ask(this.file, 'close')
       throw error
     }
+  }
+
+  /** Whether `next` needs no file call. */
+  get isLoaded(): boolean {
+    const count = this.neededBytes()
+    return this.ending !== null || this.filled - this.at >= count || this.fileSize - this.nextOffset < count
+  }
+
+  /** Makes `isLoaded` true. If that takes a read, it has about `aheadBytes`. */
+  *load(aheadBytes: number = READ_AHEAD_MAX): DiskJob {
+    while (!this.isLoaded) yield* this.fill(this.neededBytes(), aheadBytes)
+  }
+
+  private neededBytes(): number {
+    const length = this.filled - this.at < ENTRY_PREFIX_SIZE ? 0 : this.buffer.view.getInt32(this.at + 8)
+    return length > 0 ? length + ENTRY_OVERHEAD : ENTRY_PREFIX_SIZE
   }
 
   /** The time of the current entry. */
@@ -127,8 +155,8 @@ export class LogCursor {
   /**
    * Positions the cursor before the entry at `offset` and discards buffered data. Seek to `nextOffset` to follow a growing file.
    */
-  seek(offset: number): void {
-    this.fileSize = this.file.size()
+  seek(offset: number, fileSize: number = this.file.size()): void {
+    this.fileSize = fileSize
     this.ending = null
     this.nextOffset = offset
     this.bufferOffset = offset
@@ -298,8 +326,8 @@ export class LogCursor {
     return new CorruptLogError(this.path, this.offset, what, REMEDY_FOR_DAMAGE, options)
   }
 
-  private checkHeader(): void {
-    if (!this.fill(LOG_HEADER_SIZE)) {
+  private *checkHeader(): DiskJob {
+    if (!(yield* this.fill(LOG_HEADER_SIZE))) {
       throw new CorruptLogError(this.path, 0, `the file has ${this.fileSize} bytes, less than its header`, REMEDY_FOR_DAMAGE)
     }
     const magic = this.buffer.view.getInt32(0)
@@ -311,16 +339,16 @@ export class LogCursor {
 
   /** Ensures that `count` bytes are buffered from `at` on. Returns false if the file is too short. */
   private has(count: number): boolean {
-    return this.filled - this.at >= count || this.fill(count)
+    return this.filled - this.at >= count || runNow(this.fill(count))
   }
 
-  private fill(count: number): boolean {
+  private *fill(count: number, aheadBytes: number = this.readAhead): DiskJob<boolean> {
     const position = this.bufferOffset + this.at
     // Check before allocating, because a damaged length can be huge.
     if (this.fileSize - position < count) return false
     const kept = this.filled - this.at
     if (kept > 0) this.buffer.bytes.copyWithin(0, this.at, this.filled)
-    const wanted = Math.min(Math.max(count, this.readAhead), this.fileSize - position)
+    const wanted = Math.min(Math.max(count, aheadBytes), this.fileSize - position)
     this.readAhead = Math.min(8 * this.readAhead, READ_AHEAD_MAX)
     if (wanted > this.buffer.bytes.length) this.buffer.grow(wanted + (wanted >> 2), kept)
     this.bufferOffset = position
@@ -329,8 +357,11 @@ export class LogCursor {
     const bytes = this.buffer.bytes
     while (this.filled < count) {
       const from = this.bufferOffset + this.filled
-      const read = this.file.read(bytes, this.filled, wanted - this.filled, from)
-      if (read === 0) return false
+      const read = yield* ask(this.file, 'read', bytes, this.filled, wanted - this.filled, from)
+      if (read === 0) {
+        this.fileSize = from
+        return false
+      }
       this.filled += read
     }
     return true
