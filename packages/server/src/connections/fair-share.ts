@@ -1,13 +1,22 @@
+// Limits how long the requests of clients keep a thread from its timers, its tasks and the other members.
+//
 // One chunk of input can hold thousands of requests, and the event loop reads up to 32 chunks from a socket before it reads the next socket.
 // So a connection may use the thread only for the time budget of one turn. It then yields to the other clients, and continues as a task.
+//
+// All connections together have the same budget, because libuv polls up to 48 times in a turn while 1,024 sockets are ready. Once the turn
+// is full, input is only buffered, and the connections are served in the order of their arrival. Their clients get no replies
+// meanwhile, so they stop sending and the poll ends.
 
 import { Op } from '@tskeeper/protocol/server'
-import { Priority, type Scheduler } from '../runtime/scheduler.ts'
+import { ActionQueue, Priority, type Scheduler } from '../runtime/scheduler.ts'
+import { PauseReason, type ReadPause } from './listener/read-pause.ts'
 
 /** For the time budget, every 2^8 bytes of a request count as one additional quick request. */
 const BYTES_SHIFT = 8
 /** A shorter chunk means that the socket is empty, so the event loop moves on to other sockets. TLS delivers at most 16 KiB at a time. */
 const FULL_CHUNK_BYTES = 16_000
+/** A chunk counts as this many quick requests, because of its system calls. */
+const CHUNK_WORK = 4
 
 export class FairShare {
   private readonly scheduler: Scheduler
@@ -18,9 +27,22 @@ export class FairShare {
   private sinceMs = 0
   /** The work since the clock was last read, counted in quick requests. */
   private work = 0
+  /** If true, the current connection must handle no request and call `enqueue`. */
+  isTurnFull = false
+  private readonly queue: ActionQueue
+  private queuedCount = 0
+  /** The monotonic time from which the current turn is measured; -1 if it is not. */
+  private turnSinceMs = -1
+  /** The work since the last measured turn, counted in quick requests. */
+  private unmeasuredWork = 0
+  private readonly turnEnded = (): void => {
+    this.turnSinceMs = -1
+    this.unmeasuredWork = 0
+  }
 
   constructor(scheduler: Scheduler) {
     this.scheduler = scheduler
+    this.queue = new ActionQueue(scheduler, Priority.REQUESTS)
     this.requestsPerClockRead = scheduler.limits.requestsPerClockRead
   }
 
@@ -31,6 +53,35 @@ export class FairShare {
       this.work = 0
     }
     this.streaming = chunkBytes >= FULL_CHUNK_BYTES ? connection : null
+    this.isTurnFull = chunkBytes > 0 && (this.queuedCount > 0 || !this.hasTime(nowMs))
+  }
+
+  private hasTime(nowMs: number): boolean {
+    const { turnMs, limits } = this.scheduler
+    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < turnMs
+    // It takes a task to notice the end of a turn. A lone client would pay for one with each request.
+    this.unmeasuredWork += CHUNK_WORK
+    if (this.unmeasuredWork < this.requestsPerClockRead && turnMs === limits.turnMs) return true
+    this.turnSinceMs = nowMs
+    this.queue.add(this.turnEnded)
+    return true
+  }
+
+  /** Continues the connection after those that already wait. */
+  enqueue(connection: { continueInput(): void }, pause: ReadPause): void {
+    // Pausing a socket takes two system calls, so it is only done to a client that keeps sending.
+    if (pause.isQueued) {
+      pause.add(PauseReason.TURN_FULL)
+      return
+    }
+    pause.isQueued = true
+    this.queuedCount++
+    this.queue.add(() => {
+      this.queuedCount--
+      pause.isQueued = false
+      pause.remove(PauseReason.TURN_FULL)
+      connection.continueInput()
+    })
   }
 
   handled(op: number, frameLength: number): void {
@@ -46,8 +97,8 @@ export class FairShare {
   isUsedUp(): boolean {
     if (this.work < this.requestsPerClockRead) return false
     this.work = 0
-    const { clock, limits } = this.scheduler
-    return clock.monotonicMs() - this.sinceMs >= limits.turnMs
+    const { clock, turnMs } = this.scheduler
+    return clock.monotonicMs() - this.sinceMs >= turnMs
   }
 
   resumeLater(resume: () => void): void {

@@ -241,6 +241,11 @@ export class RequestReader {
         pause.add(PauseReason.WRITE_WAITS)
         break
       }
+      // A connect request has already waited to be accepted.
+      if (share.isTurnFull && connection.state !== ConnectionState.FRESH) {
+        share.enqueue(connection, pause)
+        break
+      }
       if (share.isUsedUp()) {
         this.yieldThread(connection)
         break

@@ -1,4 +1,4 @@
-// Runs long work in short steps, so that the event loop serves clients in between. Each thread has one scheduler, and all its tasks share
+// Runs long work in short steps, so that the event loop serves clients in between. Each thread has one scheduler, and its tasks share
 // one time budget per turn of the event loop.
 //
 // A turn goes through the priorities from high to low, and through the tasks of one priority in round-robin order. Each priority gets at
@@ -14,6 +14,8 @@ export const Priority = {
   NORMAL: 1,
   /** Snapshots and work for operators. All these tasks together get exactly one step per turn. */
   LOW: 2,
+  /** Requests that did not fit into the turn in which they arrived. They have a budget of their own, which tasks cannot use up. */
+  REQUESTS: 3,
 } as const
 export type Priority = (typeof Priority)[keyof typeof Priority]
 
@@ -27,7 +29,7 @@ export interface Limits {
    * The delay between two slices of a task, by priority. Only the simulator needs a delay: its virtual time would otherwise stand
    * still until all tasks had ended.
    */
-  readonly sliceDelaysMs: readonly [high: number, normal: number, low: number]
+  readonly sliceDelaysMs: readonly [high: number, normal: number, low: number, requests?: number]
   /** A connection reads the clock only once per this many requests, because a reading costs as much as a quick request. */
   readonly requestsPerClockRead: number
   /** Work on more nodes than this is done in slices. */
@@ -58,6 +60,9 @@ export const DEFAULT_LIMITS: Limits = {
   threadBatchBytes: 256 * 1024,
   epochLength: COUNTER_EXHAUSTED - 1,
 }
+
+/** The part of the budgets that a short turn has. It takes about as long as opening a session, so each side gets half of the thread. */
+const SHORT_TURN_SHARE = 1 / 4
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */
 export type TaskSteps = Generator<typeof OTHERS_FIRST | number | undefined, void, boolean>
@@ -95,8 +100,9 @@ export class Scheduler {
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
   private readonly timers: Timers
   /** The tasks that can take a step, by priority. */
-  private readonly ready = [new Ring<ScheduledTask>(), new Ring<ScheduledTask>(), new Ring<ScheduledTask>()] as const
+  private readonly ready = Object.values(Priority).map(() => new Ring<ScheduledTask>())
   private isTurnRequested = false
+  private turnShare = 1
   /** The budget of the current turn. */
   private deadlineMs = 0
   private stepsLeft = 0
@@ -132,8 +138,22 @@ export class Scheduler {
     return new Promise((resolve) => this.adminQueue.add(resolve))
   }
 
+  /**
+   * Call after accepting a connection. Libuv accepts only one for each port and turn, so the turns must be short while more may be
+   * waiting in the kernel.
+   */
+  shortenTurn(): void {
+    this.turnShare = SHORT_TURN_SHARE
+    this.requestTurn()
+  }
+
+  /** The time budget of the current turn. */
+  get turnMs(): number {
+    return this.limits.turnMs * this.turnShare
+  }
+
   private enqueue(task: ScheduledTask): void {
-    this.ready[task.priority].push(task)
+    this.ready[task.priority]?.push(task)
     this.requestTurn()
   }
 
@@ -144,17 +164,24 @@ export class Scheduler {
   }
 
   private turn(): void {
-    this.deadlineMs = this.clock.monotonicMs() + this.limits.turnMs
-    this.stepsLeft = this.limits.stepsPerTurn
     // Tasks that become ready during this turn wait for the next one.
     const counts = this.ready.map(({ size }) => size)
     try {
-      for (const [priority, tasks] of this.ready.entries()) this.runTasks(tasks, counts[priority] as number)
+      for (const [priority, tasks] of this.ready.entries()) {
+        if (priority === Priority.HIGH || priority === Priority.REQUESTS) this.renewBudget()
+        this.runTasks(tasks, counts[priority] as number)
+      }
     } finally {
       // An exception in one task must not stop the others: several servers in a process share the scheduler.
       this.isTurnRequested = false
+      this.turnShare = 1
       if (this.ready.some(({ size }) => size > 0)) this.requestTurn()
     }
+  }
+
+  private renewBudget(): void {
+    this.deadlineMs = this.clock.monotonicMs() + this.turnMs
+    this.stepsLeft = this.limits.stepsPerTurn * this.turnShare
   }
 
   private runTasks(tasks: Ring<ScheduledTask>, count: number): void {
@@ -167,7 +194,7 @@ export class Scheduler {
   }
 
   private runSlice(task: ScheduledTask): void {
-    let delayMs = this.limits.sliceDelaysMs[task.priority]
+    let delayMs = this.limits.sliceDelaysMs[task.priority] ?? 0
     task.slice(false, (yielded) => {
       this.stepsLeft--
       if (typeof yielded === 'number') delayMs += yielded

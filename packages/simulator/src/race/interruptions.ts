@@ -29,7 +29,7 @@ export class Interruptions {
       ...NODE_LOOKS.map((name) => around(nodeTable, name, (look) => this.look(look))),
       ...['current', 'isStill'].map((name) => around(TreeVersionReader, name, (look) => this.look(look))),
       around(SharedReads, 'answer', (answer) => this.read(answer)),
-      ...['onData', 'onDrain', 'onEnd', 'onClose', 'onTurn'].map((name) =>
+      ...['onData', 'onDrain', 'onEnd', 'onClose', 'onTurn', 'continueInput'].map((name) =>
         around(IoConnection, name, (event) => this.inTurn(event)),
       ),
     ]

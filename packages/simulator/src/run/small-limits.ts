@@ -21,7 +21,7 @@ export function shrinkLimits(world: World, sliceIntervalMs = 10, replyIntervalMs
   world.limits = {
     ...DEFAULT_LIMITS,
     turnMs: 0,
-    sliceDelaysMs: [sliceIntervalMs, replyIntervalMs, sliceIntervalMs],
+    sliceDelaysMs: [sliceIntervalMs, replyIntervalMs, sliceIntervalMs, 1],
     requestsPerClockRead: 1,
     sliceNodes: 1,
     snapshotPauseMs: 0,

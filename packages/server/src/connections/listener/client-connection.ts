@@ -155,7 +155,7 @@ export class ClientConnection implements ConnectionHandler, Watcher, MemoryHolde
   get isWaitingForServer(): boolean {
     const { pause } = this
     if (!this.isOpen || this.hasClientLeft || pause.has(PauseReason.REPLIES_UNREAD)) return false
-    return this.state === ConnectionState.CONNECTING || this.queue.size > 0 || pause.isPaused || this.isBlocked
+    return this.state === ConnectionState.CONNECTING || this.queue.size > 0 || pause.isPaused || pause.isQueued || this.isBlocked
   }
 
   /** The monotonic time from which the client counts as silent. */

@@ -18,17 +18,19 @@ export const PauseReason = {
   SLOT_OPEN: 32,
   /** The next request is a write, and it waits for its turn because the server's `WriteBudget` is used up. */
   WRITE_BUDGET: 64,
+  /** The connection waits in the queue of `FairShare`, and further input has arrived. */
+  TURN_FULL: 128,
 
-  // An I/O thread uses `REPLIES_UNREAD` and the following reasons.
+  // An I/O thread uses `REPLIES_UNREAD`, `TURN_FULL` and the following reasons.
 
   /** The connection has used up its time, and waits for the scheduler to resume it. */
-  SHARE_USED: 128,
+  SHARE_USED: 256,
   /** The main thread has one of its own reasons. */
-  PAUSED_BY_MAIN: 256,
+  PAUSED_BY_MAIN: 512,
   /** The main thread has yet to read too much of the forwarded input. */
-  INPUT_UNREAD: 512,
+  INPUT_UNREAD: 1024,
   /** The thread holds much memory, and the memory guard has not yet approved the growth of this connection's buffers. */
-  MEMORY_UNAPPROVED: 1024,
+  MEMORY_UNAPPROVED: 2048,
 } as const
 export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason]
 export type OutputReason = typeof PauseReason.REPLIES_UNREAD | typeof PauseReason.SLOT_OPEN
@@ -47,6 +49,8 @@ const HOLDS_REQUESTS = BLOCKS_OUTPUT | PauseReason.WRITE_WAITS | PauseReason.REQ
  */
 export class ReadPause {
   isPaused = false
+  /** The connection waits in the queue of `FairShare`. That alone does not pause its socket. */
+  isQueued = false
   private reasons = 0
 
   has(reason: PauseReason): boolean {

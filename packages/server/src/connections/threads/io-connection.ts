@@ -120,7 +120,7 @@ export class IoConnection implements ConnectionHandler {
     const { input } = this
     if (input.size > 0) {
       input.append(bytes, 0, length)
-      this.continueInput(length)
+      this.handleInput(length)
       return
     }
     this.begin(length)
@@ -129,7 +129,7 @@ export class IoConnection implements ConnectionHandler {
     this.finish()
   }
 
-  private continueInput(chunkBytes: number): void {
+  private handleInput(chunkBytes: number): void {
     const { input } = this
     this.begin(chunkBytes)
     input.start = this.handleFrames(input.bytes, input.view, input.start, input.limit)
@@ -153,11 +153,11 @@ export class IoConnection implements ConnectionHandler {
 
   private onTurn(): void {
     this.readPause.remove(PauseReason.SHARE_USED)
-    this.resume()
+    this.continueInput()
   }
 
-  private resume(): void {
-    if (this.input.size > 0 && this.state !== State.CLOSED) this.continueInput(0)
+  continueInput(): void {
+    if (this.input.size > 0 && this.state !== State.CLOSED) this.handleInput(0)
     else this.settle()
   }
 
@@ -181,6 +181,10 @@ export class IoConnection implements ConnectionHandler {
       // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
       this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && foreignProtocol(length) !== null)
       if (this.isRaw || next > end) break
+      if (this.parts.share.isTurnFull) {
+        this.parts.share.enqueue(this, this.readPause)
+        break
+      }
       if (this.parts.share.isUsedUp()) {
         this.yieldThread()
         break
@@ -262,7 +266,7 @@ export class IoConnection implements ConnectionHandler {
 
   onDrain(): void {
     this.output.drained()
-    this.resume()
+    this.continueInput()
   }
 
   onClose(): void {
@@ -337,7 +341,7 @@ export class IoConnection implements ConnectionHandler {
     if (!this.output.isBlocked) {
       if (this.isConfirmationDue) this.send(ToMain.TAKEN)
       this.isConfirmationDue = false
-      if (this.isEndDue && !this.hasYielded) this.reportEnd()
+      if (this.isEndDue && !this.hasYielded && !this.readPause.isQueued) this.reportEnd()
       if (this.state === State.ENDING) this.socket.end()
     }
     this.reportHeld()

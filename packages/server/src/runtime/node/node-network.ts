@@ -49,6 +49,7 @@ export class NodeNetwork implements Network {
       if (binding !== null)
         for (const server of group.servers)
           takeConnections(server, (handle) => {
+            nodeScheduler.shortenTurn()
             if (isRefused(ceiling, handle.fd)) handle.close(() => {})
             else accept(listener.open(handle, binding, keepAlive))
           })
@@ -83,8 +84,9 @@ function isRefused(ceiling: DescriptorCeiling | undefined, descriptor: number): 
   return true
 }
 
-/** Wraps a paused socket that was accepted elsewhere. */
+/** Wraps a paused socket that has just been accepted. */
 export function connectionOver(socket: Socket): NetworkConnection {
+  nodeScheduler.shortenTurn()
   const connection: NodeConnection = new NodeConnection(
     receiveEvents(socket, (bytes, view, length) => connection.handler.onData(bytes, view, length)),
   )
