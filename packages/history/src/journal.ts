@@ -7,7 +7,9 @@
 import { asError, type Clock, type Logger, shownText, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
 import { HEARTBEAT_NAME, type Heartbeat, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
 import { type Disk, DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
-import { filesIn, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
+import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { fileNames, LOG_PREFIX, listNamed } from '@tskeeper/storage/disk/file-names'
 import { boundedText } from './bounded-text.ts'
 import type { JournalEntry, JournalEvent } from './journal-event.ts'
 
@@ -46,6 +48,7 @@ export class Journal {
   /** Why the journal is off, or null. */
   problem: string | null = null
   private readonly parts: JournalParts
+  private readonly queue = new DiskQueue()
   private lines: string[] = []
   private waitingBytes = 0
   private file: DiskFile | null = null
@@ -72,7 +75,7 @@ export class Journal {
   open(): void {
     if (this.state !== 'waiting') return
     this.state = 'open'
-    this.writeSoon()
+    this.writeNow()
   }
 
   note(event: JournalEvent): void {
@@ -109,51 +112,50 @@ export class Journal {
   /** Updates the heartbeat file: at `timeMs` the ensemble had committed nothing after `zxid`. */
   noteCurrent(heartbeat: Heartbeat): void {
     if (this.state !== 'open' || this.isWritingHeartbeat) return
-    try {
-      this.heartbeatFile ??= this.parts.disk.open(`${this.parts.directory}/${HEARTBEAT_NAME}`, 'create')
-      const bytes = heartbeatBytes(heartbeat)
-      this.isWritingHeartbeat = true
-      // Errors are ignored, because the previous heartbeat is still true.
-      this.heartbeatFile.writeLater(bytes, 0, bytes.length, 0, () => {
-        this.isWritingHeartbeat = false
-        if (this.state === 'over') this.heartbeatFile?.close()
-      })
-    } catch (error) {
-      // The next heartbeat retries.
-      if (!(error instanceof DiskError)) throw error
-    }
+    this.isWritingHeartbeat = true
+    // Errors are ignored, because the previous heartbeat is still true.
+    this.queue.run(this.writeHeartbeat(heartbeatBytes(heartbeat)), () => {
+      this.isWritingHeartbeat = false
+      if (this.state === 'over') this.release(this.heartbeatFile)
+    })
+  }
+
+  private *writeHeartbeat(bytes: Uint8Array): DiskJob {
+    this.heartbeatFile ??= yield* ask(this.parts.disk, 'open', `${this.parts.directory}/${HEARTBEAT_NAME}`, 'create')
+    yield* ask(this.heartbeatFile, 'write', bytes, 0, bytes.length, 0)
   }
 
   /** Writes the buffered lines and closes the journal. */
   close(): void {
     if (this.state !== 'open') return
+    this.writeNow()
+    this.end()
+  }
+
+  private writeNow(): void {
     try {
-      const bytes = this.takeLines()
-      if (bytes.length > 0) this.openFile().write(bytes, 0, bytes.length, this.fileBytes)
+      runNow(this.write())
     } catch (error) {
-      // No journal error may interrupt the shutdown.
+      // No journal error may interrupt a start or a shutdown.
       this.fail(asError(error))
     }
-    this.end()
   }
 
   private writeSoon(): void {
     if (this.state !== 'open' || this.writing !== 'no' || this.batchTimer !== null || this.lines.length === 0) return
     this.writing = 'soon'
-    this.parts.timers.soon(() => this.attempt(() => this.write()))
+    this.parts.timers.soon(() => {
+      this.writing = 'under way'
+      this.queue.run(this.write(), (error) => this.written(error))
+    })
   }
 
-  private write(): void {
-    if (this.lines.length === 0) {
-      this.written(null)
-      return
-    }
-    const file = this.openFile()
+  private *write(): DiskJob {
+    if (this.lines.length === 0) return
+    const file = this.file ?? (yield* this.openFile())
     const bytes = this.takeLines()
-    const position = this.fileBytes
     this.fileBytes += bytes.length
-    this.writing = 'under way'
-    file.writeLater(bytes, 0, bytes.length, position, (error) => this.written(error))
+    yield* ask(file, 'write', bytes, 0, bytes.length, this.fileBytes - bytes.length)
   }
 
   private written(error: Error | null): void {
@@ -186,54 +188,52 @@ export class Journal {
   }
 
   /** Appends to the newest file if it has room, and otherwise creates a new one. */
-  private openFile(): DiskFile {
-    if (this.file !== null) return this.file
+  private *openFile(): DiskJob<DiskFile> {
     const { disk, directory, clock, server } = this.parts
-    const paths = listJournals(disk, directory)
+    const paths = yield* journalPaths(disk, directory)
     const newest = paths.at(-1)
-    if (newest !== undefined && disk.size(newest) < this.fileBytesMax) {
-      this.file = disk.open(newest, 'update')
-      this.fileBytes = this.file.size()
-      // Start a new line, in case a crash left the last one incomplete.
-      if (this.fileBytes > 0) this.file.write(LINE_END, 0, 1, this.fileBytes++)
-      return this.file
-    }
-    this.removeOldest(paths)
-    const nowMs = clock.nowMs()
-    this.file = disk.open(`${directory}/${JOURNAL_PREFIX}${nowMs}`, 'create')
-    const head: JournalEntry = { ms: nowMs, event: 'server', server }
-    const bytes = Buffer.from(`${JSON.stringify(head)}\n`)
-    this.file.write(bytes, 0, bytes.length, 0)
-    this.fileBytes = bytes.length
-    return this.file
+    const size = newest === undefined ? 0 : yield* ask(disk, 'size', newest)
+    const hasRoom = newest !== undefined && size < this.fileBytesMax
+    if (!hasRoom) yield* this.removeOldest(paths)
+    // `close` has overtaken this job, and written its lines.
+    if (this.state === 'over') throw new Error('the journal is closed')
+    const head: JournalEntry = { ms: clock.nowMs(), event: 'server', server }
+    const file = yield* ask(
+      disk,
+      'open',
+      hasRoom ? newest : `${directory}/${JOURNAL_PREFIX}${head.ms}`,
+      hasRoom ? 'update' : 'create',
+    )
+    this.closeFile()
+    this.file = file
+    this.fileBytes = hasRoom ? size : 0
+    // Start a new line, in case a crash left the last one incomplete.
+    if (this.state === 'open') this.lines.unshift(this.fileBytes > 0 ? '\n' : `${JSON.stringify(head)}\n`)
+    return file
   }
 
   /**
    * Makes room for a new file. The total size is checked as well as the count, because each file ends slightly above
    * `fileBytesMax`.
    */
-  private removeOldest(paths: readonly string[]): void {
+  private *removeOldest(paths: readonly string[]): DiskJob {
     const { disk } = this.parts
     let room = FILES_MAX * FILE_BYTES - this.fileBytesMax - 2 * WAITING_BYTES_MAX
     for (const [index, path] of paths.toReversed().entries()) {
-      room -= disk.size(path)
-      if (room < 0 || index >= FILES_MAX - 1) disk.remove(path)
+      room -= yield* ask(disk, 'size', path)
+      if (room < 0 || index >= FILES_MAX - 1) yield* ask(disk, 'remove', path)
     }
   }
 
   private closeFile(): void {
-    this.file?.close()
+    this.release(this.file)
     this.file = null
   }
 
-  private attempt(action: () => void): void {
-    try {
-      action()
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      this.writing = 'no'
-      this.fail(error)
-    }
+  private release(file: DiskFile | null): void {
+    if (file === null) return
+    if (this.state === 'over') runNow(orNull(ask(file, 'close')))
+    else this.queue.run(ask(file, 'close'))
   }
 
   private fail(error: Error): void {
@@ -244,8 +244,9 @@ export class Journal {
   }
 
   private end(): void {
-    if (this.state !== 'over' && !this.isWritingHeartbeat) this.heartbeatFile?.close()
+    if (this.state === 'over') return
     this.state = 'over'
+    if (!this.isWritingHeartbeat) this.release(this.heartbeatFile)
     this.lines = []
     this.batchTimer?.cancel()
     if (this.writing !== 'under way') this.closeFile()
@@ -256,8 +257,6 @@ function boundTexts(_key: string, value: unknown): unknown {
   return typeof value === 'string' && value.length > TEXT_LENGTH_MAX ? boundedText(value, TEXT_LENGTH_MAX) : value
 }
 
-const LINE_END = new Uint8Array([0x0a])
-
 /** The first zxid of the newest log; 0 if there is none. Every server, Apache's too, begins a new log after its start. */
 export function newestLog(disk: Disk, directory: string): number {
   return listNamed(disk, directory, LOG_PREFIX).reduce((newest, { zxid }) => Math.max(newest, zxid), 0)
@@ -265,8 +264,12 @@ export function newestLog(disk: Disk, directory: string): number {
 
 /** The paths of the journal files in a directory, oldest first. */
 export function listJournals(disk: Disk, directory: string): string[] {
+  return runNow(journalPaths(disk, directory))
+}
+
+function* journalPaths(disk: Disk, directory: string): DiskJob<string[]> {
   const begun = (name: string): number => Number(name.slice(JOURNAL_PREFIX.length))
-  return filesIn(disk, directory)
+  return (yield* fileNames(disk, directory))
     .filter((name) => name.startsWith(JOURNAL_PREFIX) && /^\d{1,15}$/.test(name.slice(JOURNAL_PREFIX.length)))
     .sort((left, right) => begun(left) - begun(right))
     .map((name) => `${directory}/${name}`)

@@ -17,7 +17,7 @@ class Fixture {
 
   constructor() {
     this.disk.makeDirectory(DIRECTORY)
-    this.disk.scheduleSync = (done) => this.timers.soon(done)
+    this.disk.scheduleCall = this.disk.scheduleSync = (done) => this.timers.soon(done)
   }
 
   journal(fileBytes?: number): Journal {
@@ -48,8 +48,8 @@ test('events are written in the background once the journal is open, with the id
   journal.note({ event: 'start', server: 2, version: '1' })
   fixture.timers.run()
   expect(listJournals(fixture.disk, DIRECTORY)).toEqual([])
-  journal.open()
   fixture.clock.advance(5)
+  journal.open()
   journal.note(connected('0x1', 'a:1'))
   journal.note(connected('0x2', 'b:2'))
   fixture.timers.run()

@@ -115,7 +115,7 @@ test('planted bug: the followers may give up a leader that puts a backup in plac
 
 test('whenever the leader is paused during a restore, all members have the data that the answer names', async () => {
   const outcomes = new Set<string>()
-  for (let atMs = 0; atMs < 8; atMs++) {
+  for (let atMs = 0; atMs < 16; atMs++) {
     const { trio, leader, restore, settle } = await startSite()
     const call = restore('leader')
     await trio.pass(atMs)

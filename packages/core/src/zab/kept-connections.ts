@@ -13,6 +13,8 @@ import type { Session } from '../session/session.ts'
 
 /** A member without a leader closes its connections after this time, so that their clients can move to a member that serves. */
 export const LEADERLESS_MS = 5000
+/** The same, if its log is still not synced. It cannot vote before that, and on such a disk a failover outlasts `LEADERLESS_MS`. */
+const UNSYNCED_MS = 1000
 /** A member that is receiving its leader's history waits up to this many times as long. */
 const CATCHING_UP_FACTOR = 3
 
@@ -27,6 +29,7 @@ export const NOT_KEPT = {
   unlogged: 'a leader runs another release, or has keepConnections=false',
   master: 'the observer master has changed',
   leaderless: 'this server has had no leader for 5 s',
+  disk: 'this server has no leader, and waits for its disk',
   readOnly: 'this server enters read-only mode',
   notServing: 'this server leads and has leaderServes=no',
   keeper: 'the new leader differs in keeper.extensions, so ClickHouse must ask for the features again',
@@ -54,6 +57,7 @@ export interface KeptConnection {
 
 export interface ConnectionEffects {
   hasClients(): boolean
+  isLogSyncing(): boolean
   /** Whether the session's createSession is applied. */
   hasSession(sessionId: bigint): boolean
   closeAll(reason: NotKept): void
@@ -72,7 +76,7 @@ export class KeptConnections {
   /** The setting `keepConnections`. */
   private readonly isEnabled: boolean
   private state: 'leaderless' | 'catchingUp' | 'served' = 'leaderless'
-  /** The periods of `LEADERLESS_MS` that have passed since the member lost its leader. */
+  /** The periods of `LEADERLESS_MS` that have passed since the member lost its leader; -1 until `UNSYNCED_MS`. */
   private waitedCount = 0
   /** The leader under which the connections were last served. Only `attach` sets it. */
   servedTerm: LeaderTerm | null = null
@@ -92,8 +96,9 @@ export class KeptConnections {
     if (!this.isEnabled) this.effects.closeAll('off')
     else if (lost.unloggedEpoch === lost.epoch) this.effects.closeAll('unlogged')
     else this.effects.closeEach((connection, isConnecting) => this.reasonToClose(connection, isConnecting))
-    this.waitedCount = 0
-    this.effects.startTimer(LEADERLESS_MS)
+    const isSyncing = this.effects.isLogSyncing()
+    this.waitedCount = isSyncing ? -1 : 0
+    this.effects.startTimer(isSyncing ? UNSYNCED_MS : LEADERLESS_MS)
   }
 
   private reasonToClose(connection: KeptConnection, isConnecting: boolean): NotKept | null {
@@ -107,7 +112,11 @@ export class KeptConnections {
   }
 
   timerFired(): void {
-    if (this.state === 'catchingUp' && ++this.waitedCount < CATCHING_UP_FACTOR) this.effects.startTimer(LEADERLESS_MS)
+    if (this.waitedCount < 0) {
+      this.waitedCount = 0
+      if (this.state === 'leaderless' && this.effects.isLogSyncing()) this.effects.closeAll('disk')
+      this.effects.startTimer(LEADERLESS_MS - UNSYNCED_MS)
+    } else if (this.state === 'catchingUp' && ++this.waitedCount < CATCHING_UP_FACTOR) this.effects.startTimer(LEADERLESS_MS)
     else this.effects.closeAll('leaderless')
   }
 

@@ -190,6 +190,12 @@ export class Leader<Link extends object> {
     return [...this.learners].flatMap(([, { sid, phase }]) => (sid === null || phase === 'broadcast' ? [] : [sid]))
   }
 
+  /** The learners that wait only because this server is storing its epoch. */
+  get awaitingDisk(): Link[] {
+    if (this.state === 'epoch' || this.isEpochStored) return []
+    return [...this.learners].flatMap(([link, learner]) => (learner.owesPackets ? [] : [link]))
+  }
+
   /** Whether this server does not lead yet, and lacks the connection of this voter. */
   awaitsVoter(sid: number): boolean {
     return this.broadcast === null && this.configs.committed.voters.has(sid) && !this.synchronisingSids().includes(sid)

@@ -30,6 +30,11 @@ const NO_QUORUM_MS = 1500
  * other voters have lost the leader too.
  */
 const NO_COMMIT_MS = 1500
+/**
+ * A winner that stores its epoch sends signs for this long after each answer of its disk. Its followers then wait for their own limit,
+ * so a sync may take 3.3 s by default, and a hung winner is still replaced within 5 s.
+ */
+const DISK_PATIENCE_MS = 1500
 
 export interface LifeSignSettings {
   readonly serverId: number
@@ -54,7 +59,7 @@ export class LifeSigns<Link extends object> {
   private readonly settings: LifeSignSettings
   private readonly leader: Leader<Link>
   private readonly effects: LifeSignEffects<Link>
-  /** Until the leader serves, it only records which servers it hears. */
+  /** Until the leader serves, it records which servers it hears, and signs only while its disk works. */
   private stage: 'listening' | 'signing' | 'over' = 'listening'
   /**
    * Time is measured by counting timer intervals, so that a pause of this process is not mistaken for silence of the other
@@ -64,6 +69,7 @@ export class LifeSigns<Link extends object> {
   /** The interval in which each server was last heard. Infinity for Apache's servers, which never leave a leader early. */
   private readonly heardIn = new Map<number, number>()
   private readonly ackedZxids = new WeakMap<Link, number>()
+  private diskIntervalsLeft = 0
   private committedZxid = -1
   /** The last interval in which a proposal was committed, or in which none was pending. */
   private progressIn = 0
@@ -78,10 +84,26 @@ export class LifeSigns<Link extends object> {
   start(): void {
     if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
     this.stage = 'signing'
+    if (this.diskIntervalsLeft > 0) this.effects.cancelTimer()
     this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
   }
 
+  /** The winner has begun a write or a sync of its epoch. */
+  diskWorks(): void {
+    if (this.stage !== 'listening' || this.settings.leaderSilenceLimitMs === 0) return
+    if (this.diskIntervalsLeft === 0) this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+    this.diskIntervalsLeft = DISK_PATIENCE_MS / LIFE_SIGN_INTERVAL_MS
+  }
+
+  /** Only releases with leases take a sign before their synchronisation. Apache's followers would exit. */
+  private signForDisk(): void {
+    const { effects } = this
+    if (--this.diskIntervalsLeft > 0) effects.startTimer(LIFE_SIGN_INTERVAL_MS)
+    for (const link of this.leader.awaitingDisk) if (effects.abilitiesOf(link).hasLeases) effects.sendSign(link, true, false)
+  }
+
   intervalPassed(): void {
+    if (this.stage === 'listening') return this.signForDisk()
     this.effects.startTimer(LIFE_SIGN_INTERVAL_MS)
     this.interval++
     this.noteProgress()

@@ -19,6 +19,7 @@ function serving(facts: Facts = {}) {
   const kept = new KeptConnections(
     {
       hasClients: () => facts.hasClients ?? true,
+      isLogSyncing: () => false,
       hasSession: (id) => id === SESSION.id,
       closeAll: (reason) => effects.push(reason),
       closeEach: (reasonOf) => effects.push(reasonOf({ ...CONNECTION, ...facts }, facts.isConnecting ?? false) ?? 'kept'),

@@ -208,6 +208,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   // --- LeaderEffects ---------------------------------------------------------------------------
 
   persistAcceptedEpoch(epoch: number): void {
+    this.signs.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.accept(this.host.disk, epoch)
       this.host.note('decides an epoch')
@@ -217,6 +218,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
 
   persistCurrentEpoch(epoch: number): void {
     this.host.shared.ledger.promised(epoch)
+    this.signs.diskWorks()
     this.host.afterEpoch(() => {
       this.host.shared.ledger.adopt(this.host.disk, epoch)
       this.host.note('has promises')

@@ -68,7 +68,7 @@ export class Wire implements ConnectionHandler {
     while (this.isOpen && !this.host.isWaiting) {
       const packet = this.inbox.shift()
       if (packet === undefined) return
-      this.greeting ??= packet
+      if (packet.enclosure.sign === undefined) this.greeting ??= packet
       this.host.packet(this, packet)
     }
   }

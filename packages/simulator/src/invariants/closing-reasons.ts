@@ -16,6 +16,7 @@ const CLOCK_RATE_MAX = 1.02
 const REQUEST_BYTES_MAX = 0xfffff
 /** The shortest search for a leader before read-only mode. */
 const READ_ONLY_AFTER_MS = 2000
+const UNSYNCED_MS = 1000
 /** The reasons that follow from a member's settings, so that they are allowed even if a scenario must keep connections. */
 const CONFIGURED: readonly string[] = ['off', 'unlogged', 'notServing']
 
@@ -135,6 +136,8 @@ export class ClosingReasons {
         return this.isEndProposed(connection) || (hasLed && this.isSilent(connection))
       case 'leaderless':
         return this.isLeaderless(connection, member)
+      case 'disk':
+        return !member.isServing && this.hasPassed(UNSYNCED_MS, member.losses.at(-1)?.atMs ?? 0)
       case 'readOnly':
         return traits.isReadOnlyServed && !member.isServing && this.hasPassed(READ_ONLY_AFTER_MS, member.losses.at(-1)?.atMs ?? 0)
       case 'master':

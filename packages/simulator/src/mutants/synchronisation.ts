@@ -5,9 +5,11 @@ import { LeaderRole, LearnerRole, MemoryGuard, Replica, SnapshotService, SyncSen
 import { type Mutant, mutant } from './mutant.ts'
 
 interface LearnerRoleFields {
-  readonly parts: { readonly runtime: { readonly timers: { soon(callback: () => void): void } } }
+  readonly parts: {
+    readonly epochs: { storeNow(name: string, epoch: number): void }
+    readonly runtime: { readonly timers: { soon(callback: () => void): void } }
+  }
   readonly learner: { logFlushed(): void; snapshotWritten(): void; readonly leaderEpoch: number }
-  adopt(epoch: number): void
   releaseUnlessWaiting(): void
 }
 
@@ -62,7 +64,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'flushLog',
     (own) =>
       function (this: LearnerRoleFields): void {
-        this.adopt(this.learner.leaderEpoch)
+        this.parts.epochs.storeNow('currentEpoch', this.learner.leaderEpoch)
         own.call(this)
       },
   ),

@@ -12,7 +12,7 @@ const ARRIVAL_MS = 5
 const LEADS_ALONE = { 'group.1': '1:2:3', 'weight.1': '0', 'weight.2': '0', 'weight.3': '1' }
 
 function breakFile(peers: FakePeers, pathPart: string): void {
-  peers.node.disk.disk.failNext({ operation: 'rename', code: 'EIO', pathPart })
+  peers.node.disk.disk.failNext({ operation: 'write', code: 'EIO', pathPart })
 }
 
 async function untilEnded(peers: FakePeers): Promise<void> {
@@ -70,7 +70,9 @@ test('a leader that is a quorum by itself does not adopt an epoch that it could 
 test('a leader that cannot remove the file that approves new disks exits without serving', async () => {
   const peers = new FakePeers(LEADS_ALONE)
   await peers.until(() => peers.says('LOOKING'))
+  peers.node.killProcess()
   peers.node.disk.disk.writeFile('/data/initialize', new Uint8Array(0))
+  peers.node.start()
   peers.node.disk.disk.failNext({ operation: 'remove', code: 'EIO', pathPart: 'initialize' })
   await untilEnded(peers)
   expect(peers.says('LEADING in epoch')).toBe(false)

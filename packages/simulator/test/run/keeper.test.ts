@@ -9,7 +9,7 @@ const RUN_LIMIT_MS = 300_000
 test(
   "each of Keeper's operations equals the model, in slices and through changes of leader",
   async () => {
-    const { failure, keeperReplies, epochCount } = await simulate(scenarioWith(3, 'keeper', 'slices', 'smooth-changes'))
+    const { failure, keeperReplies, epochCount } = await simulate(scenarioWith(4, 'keeper', 'slices', 'smooth-changes'))
     expect(failure).toBeNull()
     expect(epochCount).toBeGreaterThan(1)
     for (const op of [...Object.values(KeeperOp), Op.multi, Op.multiRead])

@@ -3,7 +3,7 @@
 
 import { type Epochs, type FoundEpoch, judgeEpochs } from '@tskeeper/core'
 import { epochOf } from '@tskeeper/protocol/basics'
-import { utf8Read, utf8Write } from '@tskeeper/protocol/server'
+import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
 import { ATOMIC_SUFFIX, writeFileAtomically } from '../disk/atomic-file.ts'
 import { type Disk, DiskError } from '../disk/disk.ts'
 import { StartupError } from '../disk/startup-error.ts'
@@ -76,10 +76,20 @@ function remedyFor(directory: string): string {
 
 /** Writes the epoch durably. Update the value in memory only after this returns. */
 export function writeEpochFile(disk: Disk, directory: string, name: string, epoch: number): void {
-  const text = String(epoch)
-  const bytes = new Uint8Array(text.length)
-  utf8Write(text, bytes, 0)
-  writeFileAtomically(disk, `${directory}/${name}`, bytes)
+  writeFileAtomically(disk, `${directory}/${name}`, utf8Bytes(`${epoch}`))
+}
+
+/** A killed process may have left an epoch only in the page cache. A start must not act on it before it is durable. */
+export function syncEpochFiles(disk: Disk, directory: string): void {
+  for (const name of [ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE]) {
+    const file = disk.open(`${directory}/${name}`, 'read')
+    try {
+      file.datasyncNow()
+    } finally {
+      file.close()
+    }
+  }
+  disk.syncDirectory(directory)
 }
 
 /**

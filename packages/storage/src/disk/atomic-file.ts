@@ -26,6 +26,20 @@ export function* replaceFile(disk: Disk, path: string, bytes: Uint8Array, access
   yield* ask(disk, 'syncDirectory', directoryOf(path))
 }
 
+/**
+ * Like `replaceFile` for at most one sector, which disks write atomically. If the length stays, the file is overwritten in place, with
+ * one sync instead of two. A file with other names is not, because they may belong to a backup.
+ */
+export function* replaceSector(disk: Disk, path: string, bytes: Uint8Array): DiskJob {
+  const file = yield* orNull(openInPlace(disk, path, bytes.length))
+  yield* file === null ? replaceFile(disk, path, bytes) : fillAndClose(file, bytes)
+}
+
+function* openInPlace(disk: Disk, path: string, length: number): DiskJob<DiskFile | null> {
+  if ((yield* ask(disk, 'linkCount', path)) !== 1 || (yield* ask(disk, 'size', path)) !== length) return null
+  return yield* ask(disk, 'open', path, 'update')
+}
+
 function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
     yield* ask(file, 'write', bytes, 0, bytes.length, 0)

@@ -43,6 +43,7 @@ export class ClientSide {
     this.parts = parts
     const effects: ConnectionEffects = {
       hasClients: () => this.hasClients,
+      isLogSyncing: () => this.parts.replica.log.isSyncing,
       hasSession: (sessionId) => parts.replica.database.sessions.has(sessionId),
       closeAll: (reason) => this.closeAll(reason),
       closeEach: (reasonOf) => this.closeEach(reasonOf),

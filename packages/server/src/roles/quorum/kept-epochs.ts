@@ -1,22 +1,21 @@
 import { assert, type Epochs, remainingEpoch } from '@tskeeper/core'
+import { utf8Bytes } from '@tskeeper/protocol/server'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
-import {
-  ACCEPTED_EPOCH_FILE,
-  CURRENT_EPOCH_FILE,
-  loadEpochs,
-  raiseEpochs,
-  writeEpochFile,
-} from '@tskeeper/storage/directory/epoch-files'
+import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
+import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import { runLater } from '@tskeeper/storage/disk/disk-job'
 import type { RecordKeeper } from '../../serving/record-keeper.ts'
 
-/** The accepted and current epoch of a member. Each change is durable when the method returns. */
+/** The accepted and current epoch of a member. The fields change when the new value is durable. */
 export class KeptEpochs {
   accepted = 0
   current = 0
   private readonly disk: Disk
   private readonly directory: string
   private readonly record: RecordKeeper
+  /** Set while `storeLater` waits for the disk. */
+  private pending: { onIdle?: () => void } | null = null
 
   /** Throws a `StartupError` if the files cannot belong to this server. */
   constructor(disk: Disk, directory: string, lastZxid: number, record: RecordKeeper) {
@@ -26,13 +25,19 @@ export class KeptEpochs {
     if (hasServedAlone(disk, directory)) raiseEpochs(disk, directory, lastZxid)
     this.load(lastZxid)
     if (record.current?.isUnlogged !== true) return
-    if (remainingEpoch(lastZxid) < this.current) this.adopt(remainingEpoch(lastZxid))
+    if (remainingEpoch(lastZxid) < this.current) this.storeNow('currentEpoch', remainingEpoch(lastZxid))
     record.setUnlogged(false)
   }
 
   private load(lastZxid: number): void {
     const epochs = loadEpochs(this.disk, this.directory, lastZxid)
-    this.change(epochs, () => {})
+    syncEpochFiles(this.disk, this.directory)
+    this.record.epochsChanging(epochs)
+    this.take(epochs)
+  }
+
+  private take(epochs: Epochs): void {
+    this.record.epochsChanged(epochs)
     this.accepted = epochs.acceptedEpoch
     this.current = epochs.currentEpoch
   }
@@ -45,17 +50,46 @@ export class KeptEpochs {
     this.load(0)
   }
 
-  private change(epochs: Epochs, write: () => void): void {
+  private prepare(name: keyof Epochs, epoch: number): Epochs {
+    const epochs = { acceptedEpoch: this.accepted, currentEpoch: this.current, [name]: epoch }
+    assert(this.pending === null, 'epochs must be stored one after the other')
+    assert(epochs.currentEpoch <= epochs.acceptedEpoch, 'an epoch must be accepted before it is adopted')
     this.record.epochsChanging(epochs)
-    write()
-    this.record.epochsChanged(epochs)
+    return epochs
   }
 
-  accept(epoch: number): void {
-    this.change({ acceptedEpoch: epoch, currentEpoch: this.current }, () =>
-      writeEpochFile(this.disk, this.directory, ACCEPTED_EPOCH_FILE, epoch),
-    )
-    this.accepted = epoch
+  /** Blocks, so it is only for rare events. */
+  storeNow(name: keyof Epochs, epoch: number): void {
+    const epochs = this.prepare(name, epoch)
+    writeEpochFile(this.disk, this.directory, name, epoch)
+    this.take(epochs)
+  }
+
+  /** `onProgress` is called as each file call begins. */
+  storeLater(name: keyof Epochs, epoch: number, onProgress: () => void, done: (error: Error | null) => void): void {
+    const epochs = this.prepare(name, epoch)
+    this.pending = {}
+    const stored = (error: Error | null): void => {
+      const onIdle = this.pending?.onIdle
+      this.pending = null
+      if (error === null) this.take(epochs)
+      done(error)
+      onIdle?.()
+    }
+    runLater(replaceSector(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`)), stored, (call, answer) => {
+      onProgress()
+      call.later(answer)
+    })
+  }
+
+  get isStoring(): boolean {
+    return this.pending !== null
+  }
+
+  /** The next vote or role must wait for this, or a late write could overtake its own. */
+  whenIdle(onIdle: () => void): void {
+    if (this.pending === null) onIdle()
+    else this.pending.onIdle = onIdle
   }
 
   /**
@@ -64,19 +98,11 @@ export class KeptEpochs {
    */
   tryWrite(): string | null {
     try {
-      this.accept(this.accepted)
+      this.storeNow('acceptedEpoch', this.accepted)
       return null
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       return `the leader cannot write to its dataDir (${error.code})`
     }
-  }
-
-  adopt(epoch: number): void {
-    assert(epoch <= this.accepted, 'an epoch must be accepted before it is adopted')
-    this.change({ acceptedEpoch: this.accepted, currentEpoch: epoch }, () =>
-      writeEpochFile(this.disk, this.directory, CURRENT_EPOCH_FILE, epoch),
-    )
-    this.current = epoch
   }
 }

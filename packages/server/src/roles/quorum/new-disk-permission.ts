@@ -3,7 +3,9 @@
 
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 
 /** A script may create the file just before it stops and empties the server. */
 const UNUSED_CHECKS_MAX = 10
@@ -13,6 +15,10 @@ export class NewDiskPermission {
   private readonly paths: readonly string[]
   private readonly logger: Logger
   private isGiven: boolean
+  /** Whether the last poll has found the file. */
+  private isPresent = false
+  private isPolling = false
+  private useCount = 0
   private unusedChecks = 0
 
   /** `wasGiven` is true if the file existed at startup. The first snapshot may have deleted it since. */
@@ -28,9 +34,8 @@ export class NewDiskPermission {
     return this.paths[0] ?? 'initialize'
   }
 
-  /** Checks the disk at each call until the operator has given the permission. */
   isGranted(): boolean {
-    if (!this.isGiven && this.paths.some((path) => this.disk.exists(path))) {
+    if (!this.isGiven && this.isPresent) {
       this.isGiven = true
       this.logger.warn(
         'An operator has allowed members with new disks to count towards a quorum. Writes that exist only on a missing member will be lost',
@@ -39,22 +44,41 @@ export class NewDiskPermission {
     return this.isGiven
   }
 
-  /** Call each second while the member serves. A file that comes too late for one loss must not accept the next. */
-  dropUnused(): void {
-    this.unusedChecks = this.paths.some((path) => this.disk.exists(path)) ? this.unusedChecks + 1 : 0
+  /** Call each second. */
+  poll(queue: DiskQueue, isServing: () => boolean): void {
+    if (this.isPolling) return
+    this.isPolling = true
+    queue.run(this.check(isServing), () => {
+      this.isPolling = false
+    })
+  }
+
+  private *check(isServing: () => boolean): DiskJob {
+    const { useCount } = this
+    let isFound = false
+    for (const path of this.paths) isFound ||= yield* ask(this.disk, 'exists', path)
+    this.isPresent = isFound && useCount === this.useCount
+    if (!isServing()) return
+    // A file that comes too late for one loss must not accept the next.
+    this.unusedChecks = this.isPresent ? this.unusedChecks + 1 : 0
     if (this.unusedChecks !== UNUSED_CHECKS_MAX) return
     try {
-      this.use()
+      yield* this.remove()
       this.logger.warn('Removed the file initialize: this server has the data of the ensemble, and needs no permission')
     } catch (error) {
-      if (!(error instanceof DiskError)) throw error
       this.logger.warn('Remove the file initialize: it would accept a later loss of data', { error })
     }
   }
 
   /** Consumes the permission when the member begins to serve, so that it does not apply again. Throws on disk errors. */
   use(): void {
+    if (this.isGiven || this.isPresent) runNow(this.remove())
+  }
+
+  private *remove(): DiskJob {
     this.isGiven = false
-    for (const path of this.paths) if (this.disk.exists(path)) this.disk.remove(path)
+    this.isPresent = false
+    this.useCount++
+    for (const path of this.paths) if (yield* ask(this.disk, 'exists', path)) yield* ask(this.disk, 'remove', path)
   }
 }

@@ -4,12 +4,15 @@
 import { type CommittedWindow, fingerprintOf, type Joining, lastHeldUpTo, type OwnTransaction } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
 import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
+import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
+import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { LOG_PREFIX, SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import type { RecordKeeper } from '../../serving/record-keeper.ts'
+import { type QuorumLink } from './link/quorum-link.ts'
 
 /** The most marks of recent transactions to send: the last one, and earlier ones at growing distances. */
 const MARKS_MAX = 16
@@ -42,6 +45,8 @@ export class OwnLineage {
   private readonly parts: OwnLineageParts
   /** Where the last scan has reached the limit. A learner's marks are close together, and must not each repeat that scan. */
   private scanLimit: { readonly path: string; readonly zxid: number } | null = null
+  /** The results of `lookUpMarks`, while its callback runs. */
+  private lookedUp: ReadonlyMap<number, OwnTransaction> | null = null
 
   constructor(parts: OwnLineageParts) {
     this.parts = parts
@@ -58,18 +63,49 @@ export class OwnLineage {
     this.id = id
   }
 
-  /** Returns marks of recent transactions, newest first. Empty if this server has no log. */
-  latestMarks(): TransactionMark[] {
-    return this.fromDisk(() => this.collectMarks(), [])
+  /** Runs a lookup without blocking. `take` is called at once if memory has the answer, and never if the link closes first. */
+  runFor<T>(link: QuorumLink, job: DiskJob<T>, take: (result: T) => void): void {
+    runLater(job, (error, result) => {
+      if (error !== null) throw error
+      if (link.isOpen) take(result as T)
+    })
   }
 
-  private collectMarks(): TransactionMark[] {
+  /** Holds a learner's link until `transactionAt` can compare the marks in the data of its ACKEPOCH without the disk. */
+  lookUpMarks(link: QuorumLink, ackEpoch: Uint8Array, deliver: (data: Uint8Array) => void): void {
+    const data = new Uint8Array(ackEpoch)
+    // The facts follow the epoch.
+    const marks = readHistoryFacts(new ByteReader(data.subarray(4)))?.marks ?? []
+    link.hold()
+    this.runFor(link, this.findFirst(marks), (lookedUp) => {
+      this.lookedUp = lookedUp
+      deliver(data)
+      this.lookedUp = null
+      link.release()
+    })
+  }
+
+  private *findFirst(marks: readonly TransactionMark[]): DiskJob<Map<number, OwnTransaction>> {
+    const found = new Map<number, OwnTransaction>()
+    for (const { zxid } of marks) {
+      found.set(zxid, yield* this.find(zxid))
+      if (typeof found.get(zxid) === 'number') break
+    }
+    return found
+  }
+
+  /** Returns marks of recent transactions, newest first. Empty if this server has no log. */
+  latestMarks(): DiskJob<TransactionMark[]> {
+    return this.fromDisk(this.collectMarks(), [])
+  }
+
+  private *collectMarks(): DiskJob<TransactionMark[]> {
     const { window, disk, logDirectory } = this.parts
-    const marks = window.size === 0 ? this.marksOfLastLog() : this.marksInMemory()
+    const marks = window.size === 0 ? yield* this.marksOfLastLog() : this.marksInMemory()
     const oldest = marks.at(-1)?.zxid ?? 0
-    const older = listStoredFiles(disk, logDirectory, LOG_PREFIX).filter(({ zxid }) => zxid < oldest)
+    const older = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).filter(({ zxid }) => zxid < oldest)
     for (const { path } of older.slice(-LOGS_MAX).reverse()) {
-      this.scan(path, (mark) => {
+      yield* this.scan(path, (mark) => {
         marks.push(mark)
         return false
       })
@@ -78,14 +114,16 @@ export class OwnLineage {
   }
 
   /** The last transaction; null if there is none. */
-  lastMark(): TransactionMark | null {
+  *lastMark(): DiskJob<TransactionMark | null> {
     const { window } = this.parts
-    return window.size === 0 ? (this.latestMarks()[0] ?? null) : this.markAt(window.size - 1)
+    const logged = window.size === 0 ? yield* this.fromDisk(this.marksOfLastLog(), []) : []
+    // A transaction may have come meanwhile.
+    return window.size === 0 ? (logged[0] ?? null) : this.markAt(window.size - 1)
   }
 
   /** Compares another server's transaction with the one that this server has under the same zxid. */
-  agreementWith({ zxid, fingerprint }: TransactionMark): Agreement {
-    const own = this.transactionAt(zxid)
+  *agreementWith({ zxid, fingerprint }: TransactionMark): DiskJob<Agreement> {
+    const own = yield* this.find(zxid)
     if (typeof own !== 'number') return 'unknown'
     return own === fingerprint ? 'same' : 'other'
   }
@@ -104,24 +142,32 @@ export class OwnLineage {
     return { zxid: window.zxidAt(index), fingerprint: fingerprintOf(window.chunkAt(index), window.startAt(index)) }
   }
 
-  /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
+  /** Like `find`, but blocks if it needs the disk. */
   transactionAt(zxid: number): OwnTransaction {
-    const own = this.fromDisk(() => this.lookUp(zxid), 'unknown')
+    return this.inMemory(zxid) ?? this.lookedUp?.get(zxid) ?? runNow(this.find(zxid))
+  }
+
+  /** Returns the fingerprint of this server's transaction with this zxid, or `absent` or `unknown`. */
+  private *find(zxid: number): DiskJob<OwnTransaction> {
+    const own = yield* this.fromDisk(this.lookUp(zxid), 'unknown')
     // A transaction that a damaged log has lost is no sign of another history.
     return own === 'absent' && lastHeldUpTo(zxid, this.parts.heldZxids()) === zxid ? 'unknown' : own
   }
 
-  private lookUp(zxid: number): OwnTransaction {
-    const { window, disk, logDirectory } = this.parts
+  private inMemory(zxid: number): number | null {
+    const { window } = this.parts
     const index = window.indexAfter(zxid) - 1
-    if (index >= 0) {
-      return window.zxidAt(index) === zxid ? fingerprintOf(window.chunkAt(index), window.startAt(index)) : 'absent'
-    }
-    const file = selectLogFiles(listStoredFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
-    if (file === undefined || file.zxid > zxid) return this.isKeptFromTheBeginning() ? 'absent' : 'unknown'
+    return index >= 0 && window.zxidAt(index) === zxid ? this.markAt(index).fingerprint : null
+  }
+
+  private *lookUp(zxid: number): DiskJob<OwnTransaction> {
+    const { window, disk, logDirectory } = this.parts
+    if (window.indexAfter(zxid) > 0) return this.inMemory(zxid) ?? 'absent'
+    const file = selectLogFiles(yield* storedFiles(disk, logDirectory, LOG_PREFIX), zxid)[0]
+    if (file === undefined || file.zxid > zxid) return (yield* this.isKeptFromTheBeginning()) ? 'absent' : 'unknown'
     if (file.path === this.scanLimit?.path && zxid > this.scanLimit.zxid) return 'unknown'
     let own: OwnTransaction = 'unknown'
-    const isRead = this.scan(file.path, (found) => {
+    const isRead = yield* this.scan(file.path, (found) => {
       if (found.zxid === zxid) own = found.fingerprint
       return found.zxid < zxid
     })
@@ -132,9 +178,9 @@ export class OwnLineage {
    * After a disk error the result counts as unknown and the server continues, because no acknowledged data depends on a
    * comparison.
    */
-  private fromDisk<T>(read: () => T, otherwise: T): T {
+  private *fromDisk<T>(read: DiskJob<T>, otherwise: T): DiskJob<T> {
     try {
-      return read()
+      return yield* read
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       this.parts.logger.warn('Cannot compare the history of this server with that of other members', { error })
@@ -143,17 +189,17 @@ export class OwnLineage {
   }
 
   /** True if the initial snapshot of the empty database still exists. In that case no log has been deleted or set aside. */
-  private isKeptFromTheBeginning(): boolean {
+  private *isKeptFromTheBeginning(): DiskJob<boolean> {
     const { disk, snapshotDirectory } = this.parts
-    return listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)[0]?.zxid === 0
+    return (yield* storedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX))[0]?.zxid === 0
   }
 
-  private marksOfLastLog(): TransactionMark[] {
+  private *marksOfLastLog(): DiskJob<TransactionMark[]> {
     const { disk, logDirectory } = this.parts
-    const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
+    const newest = (yield* storedFiles(disk, logDirectory, LOG_PREFIX)).at(-1)
     const marks: TransactionMark[] = []
     if (newest === undefined) return marks
-    this.scan(newest.path, (mark) => {
+    yield* this.scan(newest.path, (mark) => {
       marks.push(mark)
       if (marks.length > MARKS_MAX) marks.shift()
       return true
@@ -165,20 +211,21 @@ export class OwnLineage {
    * Passes the transactions of a log file to `take` until it returns false. Returns false after a read error or at the scan
    * limit.
    */
-  private scan(path: string, take: (mark: TransactionMark) => boolean): boolean {
+  private *scan(path: string, take: (mark: TransactionMark) => boolean): DiskJob<boolean> {
     const { disk, entryLengthMax, logger } = this.parts
     try {
-      const reader = new LogCursor(disk, path, entryLengthMax)
+      const reader = yield* LogCursor.open(disk, path, entryLengthMax)
       try {
-        while (reader.next()) {
+        for (;;) {
+          if (!reader.isLoaded) yield* reader.load()
+          if (!reader.next()) return true
           if (!take({ zxid: reader.zxid, fingerprint: fingerprintOf(reader.buffer.bytes, reader.start) })) return true
           if (reader.offset <= SCANNED_BYTES_MAX) continue
           this.scanLimit = { path, zxid: reader.zxid }
           return false
         }
-        return true
       } finally {
-        reader.close()
+        yield* ask(reader.file, 'close')
       }
     } catch (error) {
       logger.warn(`Cannot compare the history in ${path} with that of other members`, { error })

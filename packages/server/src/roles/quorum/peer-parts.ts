@@ -229,7 +229,7 @@ export class PeerParts implements MemberFacts {
       onPortProblem: (problem) => this.leadingPort.failed(problem),
       reportLeaderMissed: () => election.reportLeaderMissed(),
       onEnding: (stalledUntilMs) => election.beginLooking(stalledUntilMs),
-      onEnded: () => host.ended(),
+      onEnded: () => this.epochs.whenIdle(() => host.ended()),
     }
   }
 

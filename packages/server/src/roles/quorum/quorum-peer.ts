@@ -135,9 +135,7 @@ class QuorumPeer implements RunningServer, PeerHost {
     await this.parts.awaitClientAddress()
     await this.endpoints.listen()
     this.endpoints.startMeasuring()
-    this.replica.startUpkeep(() => {
-      if (this.role?.contact != null) newDiskPermission.dropUnused()
-    })
+    this.replica.startUpkeep(() => newDiskPermission.poll(this.replica.disk.snapshotQueue, () => this.role?.contact != null))
     this.parts.membershipStore?.retry()
     this.options.peerTls?.start(this.metrics)
     this.options.logger.info(
@@ -160,7 +158,7 @@ class QuorumPeer implements RunningServer, PeerHost {
   }
 
   storeCurrentEpoch(epoch: number): void {
-    if (this.store(() => this.parts.epochs.adopt(epoch))) this.member.epochStored()
+    if (this.store(() => this.parts.epochs.storeNow('currentEpoch', epoch))) this.member.epochStored()
   }
 
   acceptLoss(): void {

@@ -1,4 +1,4 @@
-import type { Admission, MemberLifecycle, SyncKind } from '@tskeeper/core'
+import type { Admission, Epochs, MemberLifecycle, SyncKind } from '@tskeeper/core'
 import { asError } from '@tskeeper/protocol/basics'
 import { DecodeError } from '@tskeeper/protocol/server'
 import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
@@ -111,6 +111,19 @@ export function orFail<T>(parts: Pick<RoleParts, 'onFailure'>, action: () => T, 
 /** Like `orFail`, for a write without a result. Returns false if it has failed, which has ended the role. */
 export function store(parts: Pick<RoleParts, 'onFailure'>, write: () => void): boolean {
   return orFail(parts, write, null) !== null
+}
+
+/** Stores an epoch without blocking. `stored` follows even if the role has ended, unless the disk has failed. */
+export function storeEpoch(
+  parts: RoleParts,
+  name: keyof Epochs,
+  epoch: number,
+  stored: () => void,
+  onProgress: () => void = () => {},
+): void {
+  store(parts, () =>
+    parts.epochs.storeLater(name, epoch, onProgress, (error) => (error === null ? stored() : parts.onFailure(error))),
+  )
 }
 
 /** Reports a bug that was caught before it could harm stored data. The caller ends the role. */

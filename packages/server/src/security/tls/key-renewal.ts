@@ -1,5 +1,6 @@
 import type { Logger } from '@tskeeper/protocol/basics'
-import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import type { StoreSettings, TlsSettings } from '../../config/tls-settings.ts'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 import type { SecureNetwork } from '../../runtime/tls.ts'
@@ -27,7 +28,7 @@ export class KeyRenewal {
   problem: string | null = null
   private readonly parts: KeyRenewalParts
   private readonly paths: readonly string[]
-  private contents: string | null
+  private contents: string
   private timer: TimerHandle | null = null
 
   constructor(parts: KeyRenewalParts) {
@@ -35,25 +36,28 @@ export class KeyRenewal {
     const { keyStore, trustStore } = parts.settings
     const pathsOf = ({ path, passwordPath }: StoreSettings): (string | null)[] => [path, passwordPath]
     this.paths = [...pathsOf(keyStore), ...pathsOf(trustStore)].filter((path) => path !== null)
-    this.contents = this.read()
+    this.contents = runNow(this.read())
   }
 
   /** Does nothing unless reloading is enabled. */
   start(): void {
     if (!this.parts.settings.isReloaded) return
-    this.timer = this.parts.timers.after(INTERVAL_MS, () => {
-      this.reloadIfChanged()
-      this.start()
-    })
+    this.timer = this.parts.timers.after(INTERVAL_MS, () =>
+      runLater(this.read(), (_error, contents = this.contents) => {
+        if (this.timer === null) return
+        if (contents !== this.contents) this.reload(contents)
+        this.start()
+      }),
+    )
   }
 
   stop(): void {
     this.timer?.cancel()
+    this.timer = null
   }
 
-  private reloadIfChanged(): void {
-    const contents = this.read()
-    if (contents === null || contents === this.contents) return
+  /** Blocks, but the files have just been read. */
+  private reload(contents: string): void {
     this.contents = contents
     const { settings, disk, logger, network, watch } = this.parts
     try {
@@ -69,24 +73,12 @@ export class KeyRenewal {
     }
   }
 
-  /**
-   * Returns the combined contents of all files, or null while a file system hangs. A missing file is not an error, because an
-   * operator may be replacing it.
-   */
-  private read(): string | null {
-    const { disk } = this.parts
-    const textOf = (path: string): string | null => {
-      try {
-        return Buffer.from(disk.readFileOrTimeOut?.(path) ?? disk.readFile(path)).toString('base64')
-      } catch (error) {
-        return error instanceof DiskError && error.code === 'ETIMEDOUT' ? null : 'missing'
-      }
-    }
+  /** Returns the combined contents of all files. A missing file is not an error, because an operator may be replacing it. */
+  private *read(): DiskJob<string> {
     let contents = ''
     for (const path of this.paths) {
-      const text = textOf(path)
-      if (text === null) return null
-      contents += `${text} `
+      const bytes = yield* orNull(ask(this.parts.disk, 'readFile', path))
+      contents += `${bytes === null ? 'missing' : Buffer.from(bytes).toString('base64')} `
     }
     return contents
   }

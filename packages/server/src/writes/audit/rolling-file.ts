@@ -8,6 +8,8 @@
 import { dirname } from 'node:path'
 import { type Logger, messageOf } from '@tskeeper/protocol/basics'
 import type { Disk, DiskFile } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { TimerHandle, Timers } from '../../runtime/runtime.ts'
 
 export interface RollingFileOptions {
@@ -30,7 +32,8 @@ export interface RollingFileOptions {
 interface Batch {
   readonly bytes: Uint8Array
   readonly lineCount: number
-  readonly position: number
+  /** Null until the file is open and has room. */
+  position: number | null
 }
 
 /** A buffer with this many characters is written without delay. Encoding more at once would stall the server. */
@@ -46,7 +49,7 @@ export class RollingFile {
   private flushTimer: TimerHandle | null = null
   /** The write in progress. */
   private writing: Batch | null = null
-  private isTouching = false
+  private readonly queue = new DiskQueue()
   /** The number of lines lost since the last successful write. */
   private lostLineCount = 0
   private isClosed = false
@@ -68,7 +71,7 @@ export class RollingFile {
   }
 
   private scheduleFlush(): void {
-    if (this.writing !== null || this.isTouching || this.waiting.length === 0) return
+    if (this.writing !== null || this.waiting.length === 0) return
     if (this.waitingLength >= GATHERED_LENGTH_MAX) {
       this.flushTimer?.cancel()
       this.flushTimer = null
@@ -82,107 +85,72 @@ export class RollingFile {
     })
   }
 
-  /**
-   * Opening, measuring and rotating the file are blocking calls. To avoid blocking on a hung disk, first check asynchronously
-   * that the file system responds.
-   */
   private flush(): void {
-    const { disk, path } = this.options
-    if (disk.touchLater === undefined) {
-      this.writeWaiting()
-      return
-    }
-    this.isTouching = true
-    disk.touchLater(path, () => {
-      this.isTouching = false
-      if (!this.isClosed) this.writeWaiting()
-    })
-  }
-
-  private writeWaiting(): void {
-    const lineCount = this.waiting.length
-    const bytes = this.takeWaiting()
-    try {
-      const file = this.fileFor(bytes.length)
-      const batch = { bytes, lineCount, position: file.size() }
-      this.writing = batch
-      file.writeLater(bytes, 0, bytes.length, batch.position, (error) => this.written(batch, error))
-    } catch (error) {
+    this.writing = this.takeWaiting()
+    const written = (): void => {
       this.writing = null
-      this.fail(lineCount, error)
+      this.scheduleFlush()
     }
+    this.queue.run(this.write(this.writing), written, () => this.isClosed)
   }
 
-  private takeWaiting(): Uint8Array {
-    const bytes = new TextEncoder().encode(this.waiting.join(''))
+  private takeWaiting(): Batch {
+    const lines = this.waiting
     this.waiting = []
     this.waitingLength = 0
-    return bytes
+    return { bytes: new TextEncoder().encode(lines.join('')), lineCount: lines.length, position: null }
   }
 
-  private written(batch: Batch, error: Error | null): void {
-    if (this.isClosed) return
-    this.writing = null
-    if (error === null) this.recover()
-    else {
-      this.dropPart(batch.position)
-      this.fail(batch.lineCount, error)
-    }
-    this.scheduleFlush()
-  }
-
-  /** Truncates the file at `position`, to remove the partial output of a failed write. */
-  private dropPart(position: number): void {
+  private *write(batch: Batch): DiskJob {
+    const { bytes } = batch
     try {
-      this.file?.truncate(position)
-    } catch {
-      // A partial line remains. The loss of lines is reported anyway.
+      this.file ??= yield* this.open()
+      if (batch.position === null) {
+        const size = yield* ask(this.file, 'size')
+        const isFull = size > 0 && size + bytes.length > this.options.lengthMax
+        if (isFull) this.file = yield* this.rotate()
+        batch.position = isFull ? 0 : size
+      }
+      yield* ask(this.file, 'write', bytes, 0, bytes.length, batch.position)
+      this.recover()
+    } catch (error) {
+      this.lose(batch.lineCount, messageOf(error))
+      // Remove the partial output. Reopening the file may fix the problem.
+      if (this.file !== null && batch.position !== null) yield* orNull(ask(this.file, 'truncate', batch.position))
+      yield* orNull(this.closeFile())
     }
   }
 
-  /** Returns the open file, after rotating it if `length` more bytes do not fit. */
-  private fileFor(length: number): DiskFile {
-    this.file ??= this.open()
-    const size = this.file.size()
-    if (size === 0 || size + length <= this.options.lengthMax) return this.file
-    this.closeFile()
-    this.shift()
-    this.file = this.open()
-    return this.file
-  }
-
-  private open(): DiskFile {
+  private *open(): DiskJob<DiskFile> {
     const { disk, path } = this.options
-    disk.makeDirectory(dirname(path))
-    if (disk.exists(path)) return disk.open(path, 'update')
+    if (yield* ask(disk, 'exists', path)) return yield* ask(disk, 'open', path, 'update')
+    yield* ask(disk, 'makeDirectory', dirname(path))
     // Lines contain password digests, so only the owner may read the first file. After a rotation, the new file copies the
     // permissions of the previous one, which an operator may have changed.
     const previous = `${path}.1`
-    return disk.open(path, 'create', disk.exists(previous) ? { like: previous } : { isSecret: true })
+    return yield* ask(
+      disk,
+      'open',
+      path,
+      'create',
+      (yield* ask(disk, 'exists', previous)) ? { like: previous } : { isSecret: true },
+    )
   }
 
-  private closeFile(): void {
+  private *closeFile(): DiskJob {
     const { file } = this
     this.file = null
-    file?.close()
+    if (file !== null) yield* ask(file, 'close')
   }
 
-  private shift(): void {
+  private *rotate(): DiskJob<DiskFile> {
     const { disk, path, fullFilesMax } = this.options
+    yield* this.closeFile()
     for (let number = fullFilesMax - 1; number >= 0; number--) {
       const from = number === 0 ? path : `${path}.${number}`
-      if (disk.exists(from)) disk.rename(from, `${path}.${number + 1}`)
+      if (yield* ask(disk, 'exists', from)) yield* ask(disk, 'rename', from, `${path}.${number + 1}`)
     }
-  }
-
-  private fail(lineCount: number, error: unknown): void {
-    this.lose(lineCount, messageOf(error))
-    // Reopening the file may fix the problem.
-    try {
-      this.closeFile()
-    } catch {
-      // The file is being discarded anyway.
-    }
+    return yield* this.open()
   }
 
   private lose(lineCount: number, reason: string): void {
@@ -204,18 +172,9 @@ export class RollingFile {
     if (this.isClosed) return
     this.isClosed = true
     this.flushTimer?.cancel()
-    const lineCount = this.waiting.length + (this.writing?.lineCount ?? 0)
-    try {
-      // The process may exit before the asynchronous write completes, so repeat it at the same position.
-      if (this.writing !== null) this.file?.write(this.writing.bytes, 0, this.writing.bytes.length, this.writing.position)
-      const bytes = this.takeWaiting()
-      if (bytes.length > 0) {
-        const file = this.fileFor(bytes.length)
-        file.write(bytes, 0, bytes.length, file.size())
-      }
-      this.closeFile()
-    } catch (error) {
-      this.fail(lineCount, error)
-    }
+    // The process may exit before the asynchronous write completes, so repeat it at the same position.
+    if (this.writing !== null) runNow(this.write(this.writing))
+    if (this.waiting.length > 0) runNow(this.write(this.takeWaiting()))
+    runNow(orNull(this.closeFile()))
   }
 }

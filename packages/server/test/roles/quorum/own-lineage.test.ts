@@ -1,5 +1,6 @@
 import { CommittedWindow, fingerprintOf } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
+import { runNow } from '@tskeeper/storage/disk/disk-job'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { compareLineages } from '../../../../core/src/zab/lineage-marks.ts'
@@ -35,18 +36,14 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
 
 test('the marks start with the last transaction, followed by earlier ones at growing distances', () => {
   const zxids = Array.from({ length: 100 }, (_, index) => index + 1)
-  expect(
-    historyOf(zxids)
-      .latestMarks()
-      .map(({ zxid }) => zxid),
-  ).toEqual([100, 99, 97, 93, 85, 69, 37])
+  expect(runNow(historyOf(zxids).latestMarks()).map(({ zxid }) => zxid)).toEqual([100, 99, 97, 93, 85, 69, 37])
 })
 
 test('a transaction of another lineage is distinguished from a local transaction with the same zxid', () => {
   const history = historyOf([1, 2, 3])
-  expect(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2), 0) })).toBe('same')
-  expect(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2, 7), 0) })).toBe('other')
-  expect(history.agreementWith({ zxid: 4, fingerprint: 1 })).toBe('unknown')
+  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2), 0) }))).toBe('same')
+  expect(runNow(history.agreementWith({ zxid: 2, fingerprint: fingerprintOf(transaction(2, 7), 0) }))).toBe('other')
+  expect(runNow(history.agreementWith({ zxid: 4, fingerprint: 1 }))).toBe('unknown')
 })
 
 test('wherever a log is cut, only transactions that the server never had are absent', () => {

@@ -172,6 +172,10 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
   linkPacket(link: QuorumLink, packet: QuorumPacketSpan, bytes: Uint8Array, view: DataView): void {
     const { type, zxid, dataStart, dataLength, end } = packet
     const dataEnd = dataStart + Math.max(dataLength, 0)
+    if (type === QuorumPacketType.ackEpoch) {
+      const deliver = (data: Uint8Array): unknown => this.master.packet(link, type, zxid, data, 0, data.length)
+      return this.parts.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
+    }
     const isForShell = this.master.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) this.parts.limits.greeted(link, bytes.subarray(dataStart, dataEnd), true)
     if (!isForShell) return
@@ -256,15 +260,17 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
     const { upstream, parts } = this
-    writeLeaderInfo(link.out, zxid, {
-      readableBytes: upstream.requestBytesMax,
-      lastTransaction: parts.lineage.lastMark(),
-      hasLeases: upstream.areSyncsConfirmed,
-      hasKeeper: upstream.hasKeeper,
-      aclInherit: upstream.aclInherit,
-      unloggedEpoch: upstream.unloggedEpoch,
+    parts.lineage.runFor(link, parts.lineage.lastMark(), (lastTransaction) => {
+      writeLeaderInfo(link.out, zxid, {
+        readableBytes: upstream.requestBytesMax,
+        lastTransaction,
+        hasLeases: upstream.areSyncsConfirmed,
+        hasKeeper: upstream.hasKeeper,
+        aclInherit: upstream.aclInherit,
+        unloggedEpoch: upstream.unloggedEpoch,
+      })
+      link.flushLater()
     })
-    link.flushLater()
   }
 
   synchronise(link: QuorumLink, learner: LearnerLineage): void {

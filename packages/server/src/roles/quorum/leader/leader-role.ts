@@ -20,6 +20,7 @@ import {
   type SyncKind,
 } from '@tskeeper/core'
 import { counterOf, epochOf } from '@tskeeper/protocol/basics'
+import { type TransactionMark } from '@tskeeper/protocol/server'
 import { newLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
@@ -31,7 +32,7 @@ import { Heartbeats } from '../heartbeats.ts'
 import { makeLifeSigns } from '../life-signs.ts'
 import { writeLeaderInfo, writeNewLeader, writePing, writeSyncAnswer, writeUpToDate } from '../link/master-packets.ts'
 import { type QuorumLink, TRUSTED_LENGTH_MAX } from '../link/quorum-link.ts'
-import { type Leadership, type Role, type RoleParts, reportViolation, SERVER_STOPS, store } from '../role-parts.ts'
+import { type Leadership, type Role, type RoleParts, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role-parts.ts'
 import { LeaderServing } from './leader-serving.ts'
 import { DisloyalVoters } from './leader-timeouts.ts'
 import { LearnerConnections } from './learner-connections.ts'
@@ -145,6 +146,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   get obstacle(): string | null {
+    if (this.parts.epochs.isStoring) return 'its disk, which has not stored an epoch yet'
     return this.phase.name === 'over' && this.parts.replica.log.isSyncing
       ? 'its disk, which has not finished a sync of the log'
       : this.leader.obstacle
@@ -269,16 +271,19 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { epochs, metrics, replica } = this.parts
     metrics.stateObserver?.assume(epoch > epochOf(replica.lastZxid), 'a new epoch is later than all in the log')
     if (!this.holds(epoch > epochs.accepted, 'a new epoch is later than the accepted one')) return
-    if (store(this.parts, () => epochs.accept(epoch))) this.leader.epochStored()
+    const stored = (): void => this.leader.epochStored()
+    storeEpoch(this.parts, 'acceptedEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
   }
 
   persistCurrentEpoch(epoch: number): void {
     const { epochs, clients } = this.parts
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
-    if (!store(this.parts, () => epochs.adopt(epoch))) return
-    clients.kept.adopt(this.termOf(epoch))
-    this.leader.epochStored()
+    const stored = (): void => {
+      clients.kept.adopt(this.termOf(epoch))
+      this.leader.epochStored()
+    }
+    storeEpoch(this.parts, 'currentEpoch', epoch, stored, () => this.lifeSigns.diskWorks())
   }
 
   closeRoot(): void {
@@ -305,7 +310,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       epochOf(zxid) <= this.parts.epochs.accepted,
       'an epoch is durable before it is announced',
     )
-    const lastTransaction = this.parts.lineage.lastMark()
+    const { lineage } = this.parts
+    lineage.runFor(link, lineage.lastMark(), (lastTransaction) => this.greet(link, zxid, lastTransaction))
+  }
+
+  private greet(link: QuorumLink, zxid: number, lastTransaction: TransactionMark | null): void {
     const { unloggedEpoch } = this
     const features = { hasLeases: true, knowsHandover: true, hasKeeper: this.parts.config.hasKeeperExtensions, unloggedEpoch }
     const aclInherit = this.parts.config.inheritingPaths.join()

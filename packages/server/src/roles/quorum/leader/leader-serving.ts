@@ -350,7 +350,7 @@ export class LeaderServing {
     const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
     if (epoch === null || !this.preparer.mayReconfigure(requester) || epochs.tryWrite() !== null) return false
     this.pipeline.close()
-    if (store(this.parts, () => epochs.accept(Math.max(epoch, epochs.accepted))))
+    if (store(this.parts, () => epochs.storeNow('acceptedEpoch', Math.max(epoch, epochs.accepted))))
       this.handover.begin('a reconfig needs an epoch after that of the list of members')
     return true
   }

@@ -201,6 +201,10 @@ export class LearnerConnections implements LinkHost {
     // The answer to a probe is also a session report, so processing continues after this call.
     facts.limitProbe?.take(packet, view)
     const dataEnd = dataStart + Math.max(dataLength, 0)
+    if (type === QuorumPacketType.ackEpoch) {
+      const deliver = (data: Uint8Array): unknown => this.leader.packet(link, type, zxid, data, 0, data.length)
+      return this.parts.lineage.lookUpMarks(link, bytes.subarray(dataStart, dataEnd), deliver)
+    }
     const isForShell = this.leader.packet(link, type, zxid, bytes, dataStart, dataEnd)
     if (isIntroduction(type) && link.isOpen) {
       link.learnerId = this.leader.sidOf(link)

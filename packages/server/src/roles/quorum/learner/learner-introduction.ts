@@ -4,11 +4,16 @@ import {
   EPOCH_ALREADY_ACKED,
   type Extension,
   type FirstRoot,
+  type HistoryFacts,
   type TransactionMark,
 } from '@tskeeper/protocol/server'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { readableBytesMax } from '../../../writes/transaction-limits.ts'
 import { writeAckEpoch, writeLearnerInfo } from '../link/learner-packets.ts'
+import { type QuorumLink } from '../link/quorum-link.ts'
 import type { MasterSearchParts } from './master-search.ts'
+
+type Comparison = Pick<HistoryFacts, 'agreement' | 'marks'>
 
 /** Describes a learner and its data to its leader, so that the leader can check that both have the same lineage. */
 export class LearnerIntroduction {
@@ -21,6 +26,9 @@ export class LearnerIntroduction {
   /** Only tskeeper leaders compare lineages. */
   private comparesHistories = false
   private wasApproved = false
+  /** Null until the logs are read. That happens while the accepted epoch is stored. */
+  private comparison: Comparison | null = null
+  private onCompared: (() => void) | null = null
 
   constructor(parts: MasterSearchParts) {
     this.joining = { leaderId: parts.leaderId, currentEpoch: parts.epochs.current }
@@ -36,19 +44,36 @@ export class LearnerIntroduction {
   }
 
   /** `extension` is null for an Apache leader. */
-  leaderGreeted(extension: Extension | null): void {
+  leaderGreeted(link: QuorumLink, extension: Extension | null): void {
     this.leadersLast = extension?.lastTransaction ?? null
     this.comparesHistories = extension !== null
+    this.parts.lineage.runFor(link, this.compare(), (comparison) => {
+      this.comparison = comparison
+      this.onCompared?.()
+    })
+  }
+
+  private *compare(): DiskJob<Comparison> {
+    const { lineage } = this.parts
+    const agreement = this.leadersLast === null ? 'unknown' : yield* lineage.agreementWith(this.leadersLast)
+    return { agreement, marks: yield* lineage.latestMarks() }
+  }
+
+  /** Whether ACKEPOCH waits for this server's disk. */
+  get isWaiting(): boolean {
+    return this.onCompared !== null
   }
 
   /** Whether an operator has approved the disk since ACKEPOCH, which alone can tell the leader. */
   get isOutdated(): boolean {
-    return !this.wasApproved && this.parts.newDiskPermission.isGranted()
+    return !this.isWaiting && !this.wasApproved && this.parts.newDiskPermission.isGranted()
   }
 
-  writeAckEpoch(out: ByteWriter, lastZxid: number, epoch: number): void {
+  sendAckEpoch(link: QuorumLink, lastZxid: number, epoch: number): void {
+    this.onCompared = this.comparison === null ? () => this.sendAckEpoch(link, lastZxid, epoch) : null
+    if (this.comparison === null) return
     const { newDiskPermission, lineage, member, admission, policy } = this.parts
-    const agreement = this.leadersLast === null ? 'unknown' : lineage.agreementWith(this.leadersLast)
+    const { agreement, marks } = this.comparison
     if (agreement === 'other') member.foreignData({ kind: 'contradicted' })
     this.wasApproved = newDiskPermission.isGranted()
     const promise = promiseOf(member.disk, {
@@ -61,13 +86,14 @@ export class LearnerIntroduction {
       mayKeepOtherRoot: this.leadersLast === null && (this.firstRoot === 'closed' || !this.comparesHistories),
       wantsReplacement: policy.needsSnapshot || hasRefusedTruncation(this.joining, lineage.refusedTruncation),
     })
-    writeAckEpoch(out, promise.lastZxid, promise.currentEpoch, {
+    writeAckEpoch(link.out, promise.lastZxid, promise.currentEpoch, {
       ...promise,
       firstRoot: this.firstRoot,
       agreement,
       historyId: lineage.id,
       isNewDiskApproved: this.wasApproved,
-      marks: lineage.latestMarks(),
+      marks,
     })
+    link.flushLater()
   }
 }

@@ -19,7 +19,7 @@ import { LinkQueue } from '../link/link-metrics.ts'
 import { isLifeSign, isUnheard } from '../link/master-packets.ts'
 import { type LinkHost, QuorumLink } from '../link/quorum-link.ts'
 import { SnapshotReceiver } from '../link/snapshot-stream.ts'
-import { type Role, reportViolation, SERVER_STOPS, store } from '../role-parts.ts'
+import { type Role, reportViolation, SERVER_STOPS, store, storeEpoch } from '../role-parts.ts'
 import { LeaderLivenessCheck } from './leader-liveness-check.ts'
 import { LeaderUpstream, type UpstreamLearner } from './leader-upstream.ts'
 import { installSnapshot, settleData } from './learner-data.ts'
@@ -87,7 +87,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       serverId: parts.serverId,
       limitMs: parts.isObserver ? 0 : config.quorum.leaderSilenceLimitMs,
       verifier: () => parts.membership.committed,
-      isListening: () => this.serving?.flow.isPaused !== true && (this.phase.name === 'loading' || !this.learner.isWaiting),
+      isListening: () =>
+        this.serving?.flow.isPaused !== true &&
+        !this.introduction.isWaiting &&
+        (this.phase.name === 'loading' || !this.learner.isWaiting),
       report: () => parts.reportLeaderMissed(),
       // Deferred, because the election is the caller, and ending the role would re-enter it.
       onGivenUp: () => parts.runtime.timers.soon(() => this.giveLeaderUp()),
@@ -258,7 +261,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (this.phase.name === 'connecting') this.enter({ name: 'greeted', serving: null })
     if (input.remaining() >= 4) input.readInt()
     const extension = readExtension(input)
-    this.introduction.leaderGreeted(extension)
+    this.introduction.leaderGreeted(this.openedLink(), extension)
     this.upstream.leaderGreeted(extension)
     this.leadersHistoryId = extension?.historyId ?? 0
     return !this.isRefused(this.parts.policy.leaderGreeted(extension?.historyId))
@@ -323,28 +326,30 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   persistAcceptedEpoch(epoch: number): void {
-    const { epochs } = this.parts
-    if (this.holds(epoch > epochs.accepted, 'the accepted epoch only rises')) store(this.parts, () => epochs.accept(epoch))
-    // After a failure the state machine is stopped, and sends nothing.
+    this.link?.hold()
+    if (this.holds(epoch > this.parts.epochs.accepted, 'the accepted epoch only rises'))
+      storeEpoch(this.parts, 'acceptedEpoch', epoch, () => this.epochStored())
+  }
+
+  private epochStored(): void {
     this.learner.epochStored()
+    this.releaseUnlessWaiting()
   }
 
   persistCurrentEpoch(epoch: number): void {
     const isOnDisk = this.phase.name === 'syncing' && !this.isDatabaseBroken
-    if (this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) this.adopt(epoch)
-    this.learner.epochStored()
-  }
-
-  private adopt(epoch: number): void {
+    this.link?.hold()
+    if (!this.holds(isOnDisk, 'a learner adopts an epoch only with its tree on disk')) return
     this.parts.metrics.stateObserver?.adopted(epoch, this.historyEnd)
     this.parts.policy.synced(this.historyEnd)
-    const { lineage, epochs, clients } = this.parts
-    const adopt = (): void => {
-      // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
-      if (lineage.id !== 0 && this.leadersHistoryId !== 0) lineage.adoptId(this.leadersHistoryId)
-      epochs.adopt(epoch)
-    }
-    if (store(this.parts, adopt)) clients.kept.adopt(this.upstream.termOf(epoch))
+    const { lineage, clients } = this.parts
+    // UPTODATE brings the id, but may never come. The id of a replaced history must not stay with the leader's data.
+    if (lineage.id !== 0 && this.leadersHistoryId !== 0 && !store(this.parts, () => lineage.adoptId(this.leadersHistoryId)))
+      return
+    storeEpoch(this.parts, 'currentEpoch', epoch, () => {
+      clients.kept.adopt(this.upstream.termOf(epoch))
+      this.epochStored()
+    })
   }
 
   private get historyEnd(): number {
@@ -355,8 +360,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (!this.holds(lastZxid === this.parts.replica.lastTransactionZxid, 'a learner reports the end of its log')) return
     this.parts.clients.kept.catchUp()
     this.parts.metrics.stateObserver?.promised(this.learner.leaderEpoch)
-    this.introduction.writeAckEpoch(this.openedLink().out, lastZxid, epoch)
-    this.link?.flushLater()
+    this.introduction.sendAckEpoch(this.openedLink(), lastZxid, epoch)
   }
 
   sendAck(zxid: number): void {
