@@ -7,6 +7,7 @@
  */
 
 export { LogCursor } from '@tskeeper/storage/log/log-cursor'
+export { OpenLog } from '@tskeeper/storage/log/open-log'
 export { TxnLog } from '@tskeeper/storage/log/txn-log'
 export { LogReading } from '@tskeeper/storage/log/txn-log-reader'
 export { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
@@ -38,7 +39,7 @@ export { ElectionService, electionSettingsOf } from './roles/quorum/election/ele
 export { EnsembleMembership } from './roles/quorum/ensemble-membership.ts'
 export { MemberLimits } from './roles/quorum/feeding/member-limits.ts'
 export { ObserverService } from './roles/quorum/feeding/observer-service.ts'
-export { LogEntries, SyncSender } from './roles/quorum/feeding/sync-sender.ts'
+export { SyncSender } from './roles/quorum/feeding/sync-sender.ts'
 export { Heartbeats } from './roles/quorum/heartbeats.ts'
 export { JoinState } from './roles/quorum/join-state.ts'
 export { LeaderRole } from './roles/quorum/leader/leader-role.ts'

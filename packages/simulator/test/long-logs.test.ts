@@ -43,10 +43,10 @@ test.each([
   onTestFinished(
     insteadOf(
       SyncSender,
-      'readRest',
+      'pause',
       (own) =>
-        function* (this: object, log: object) {
-          for (const _ of own.call(this, log) as Iterable<unknown>) yield SLICE_MS
+        function (this: object, resume: () => void) {
+          own.call(this, () => trio.world.after(SLICE_MS, resume))
         },
     ),
   )

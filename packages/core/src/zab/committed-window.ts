@@ -48,6 +48,8 @@ export class CommittedWindow {
   isExtended = false
   /** Returns the bytes that the server's memory allows for a window that now has `heldBytes`. */
   roomOf: (heldBytes: number) => number = () => Number.POSITIVE_INFINITY
+  /** The log's files may lack later transactions. The window keeps them, and this one as the link between the two. */
+  readableZxid: () => number = () => Number.POSITIVE_INFINITY
   private roomBytes = 0
   private bytesUntilReview = 0
 
@@ -74,7 +76,7 @@ export class CommittedWindow {
 
   /** How many of the entries, from the oldest on, are there only because the window is extended, or the tree lacks them. */
   get extraCount(): number {
-    return Math.max(0, this.committed - this.entriesMax)
+    return Math.max(0, Math.min(this.committed - this.entriesMax, this.indexAfter(this.readableZxid()) - 1))
   }
 
   /** Bytes of all entries. */
@@ -133,7 +135,8 @@ export class CommittedWindow {
    */
   commit(zxid: number, appliedZxid: number = zxid): void {
     while (this.committed < this.count && this.zxidAt(this.committed) <= zxid) this.committed++
-    while (this.isOverfull() && this.zxidAt(0) <= appliedZxid) this.evictOldest()
+    const evictableZxid = Math.min(appliedZxid, this.readableZxid() - 1)
+    while (this.isOverfull() && this.zxidAt(0) <= evictableZxid) this.evictOldest()
   }
 
   private isOverfull(): boolean {

@@ -29,7 +29,7 @@ import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
-import { directoryOf, logName, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
@@ -234,19 +234,25 @@ export class DiskKeeper implements LogWatcher {
 
   // --- what the server writes ------------------------------------------------------------------
 
-  begun(firstZxid: number, timeMs: number): void {
+  makeWay(path: string): void {
     // A log that cannot be created ends the server.
     const { disk, directories } = this.store
     if (!disk.exists(directories.logDirectory)) this.attempt(() => this.makeDirectories())
     // A server without transactions had better end, and start again with the operator's files.
-    if (this.writtenZxid > 0) this.attempt(() => this.setAsideIfForeign(`${directories.logDirectory}/${logName(firstZxid)}`))
+    if (this.writtenZxid > 0) this.attempt(() => this.setAsideIfForeign(path))
+  }
+
+  begun(firstZxid: number, timeMs: number): void {
     this.predecessors.set(firstZxid, this.record.loggedZxid)
     this.record.begun(firstZxid, timeMs)
   }
 
   appended(lastZxid: number): void {
     this.record.appended(lastZxid)
-    if (!this.parts.config.forceSync) this.writtenZxid = lastZxid
+  }
+
+  written(zxid: number): void {
+    this.writtenZxid = zxid
   }
 
   named(path: string, firstZxid: number): void {

@@ -28,6 +28,7 @@ import { DAMAGED, type SetAsideReason } from '@tskeeper/storage/directory/set-as
 import { saveTree } from '@tskeeper/storage/directory/swapped-directory'
 import { truncateLogs } from '@tskeeper/storage/directory/txn-log-truncate'
 import { DiskError } from '@tskeeper/storage/disk/disk'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { listStoredFiles, parseFileZxid, SNAPSHOT_PREFIX, stagedName } from '@tskeeper/storage/disk/file-names'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
@@ -75,6 +76,8 @@ export class Replica {
   readonly history: HistoryWatch
   /** The most recent transactions, for learners that are only slightly behind. Empty in a standalone server. */
   readonly window: CommittedWindow
+  /** A learner that keeps connecting to a server with a hung disk must not use up the thread pool. */
+  readonly learnerReads: DiskQueue = new DiskQueue()
   database: Database
   log: TxnLog
   /**
@@ -111,6 +114,7 @@ export class Replica {
     this.loadedZxid = recovery.snapshotZxid
     this.window = window
     this.log = this.openLog()
+    window.readableZxid = () => this.log.readableZxid
     const { runtime, config, logger, metrics, onFailure } = parts
     this.tooLongReports = new TooLongReports(runtime.clock, logger)
     this.memory = memory
@@ -541,7 +545,7 @@ export class Replica {
   close(): Error | null {
     try {
       this.disk.checkFiles()
-      const isHealthy = this.log.failure === null
+      const isHealthy = this.log.failure === null && !this.log.isSyncing
       if (this.disk.damage !== null && isHealthy && this.isTreeOfDisk && this.disk.swap === null) this.repairNow()
       this.log.close()
       if (isHealthy) this.disk.close()
@@ -573,6 +577,8 @@ export class Replica {
       snapSizeLimitBytes: config.snapSizeLimitKb * KIB,
       fileSizeLimitBytes: config.txnLogSizeLimitKb * KIB,
       fsyncWarningThresholdMs: config.fsyncWarningThresholdMs,
+      mayBlock: !config.isDistributed,
+      backlogBytesMax: () => this.window.limitBytes,
       watcher: this.disk,
       onSynced: (durationMs) => {
         metrics.log.syncTimeMs.record(durationMs)

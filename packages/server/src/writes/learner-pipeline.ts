@@ -33,6 +33,8 @@ export interface PacketFlow {
   pause(): void
   /** Resumes the delivery in a later turn of the event loop. */
   resumeSoon(): void
+  /** Stops or resumes reading from the leader, whether or not the delivery is paused. */
+  throttle(isThrottled: boolean): void
 }
 
 export interface LearnerPipelineParts {
@@ -104,7 +106,7 @@ export class LearnerPipeline {
   /** Stores a copy of a transaction from the leader. */
   receive(zxid: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.isLastSealed) {
-      const batch = this.spares.pop() ?? new ReceivedBatch()
+      const batch = this.syncs.takeSpare(this.spares) ?? new ReceivedBatch()
       batch.receivedMs = this.parts.metrics.slowRequests?.clock.monotonicMs() ?? 0
       batch.position = this.receivedCount
       this.received.push(batch)
@@ -123,6 +125,7 @@ export class LearnerPipeline {
   chunkDone(): void {
     this.seal()
     this.append()
+    this.throttle()
     this.parts.times.chunkDone()
     // A long transaction still needs its batch, and its request is not answered yet. This method runs again when the flow resumes.
     if (!this.parts.commits.isBusy) {
@@ -130,6 +133,11 @@ export class LearnerPipeline {
       this.parts.requests.tellWaiters()
     }
     this.parts.commits.sendReplies()
+  }
+
+  private throttle(): void {
+    const { flow, log, database } = this.parts
+    flow.throttle(log.isBacklogged(database.lastTransactionZxid))
   }
 
   private seal(): void {
@@ -176,7 +184,7 @@ export class LearnerPipeline {
     if (!this.parts.isLogging) return
     try {
       const bytes = batch.logBytes(from, to)
-      this.parts.log.append(bytes, bytes.length, firstZxid, lastZxid, to - from)
+      this.parts.log.append(bytes, bytes.length, firstZxid, lastZxid, to - from, true)
     } catch (error) {
       this.fail(error)
     }
@@ -203,6 +211,7 @@ export class LearnerPipeline {
     this.sync()
     if (!this.isStopped) this.parts.onSynced(zxid)
     if (!this.syncs.isBusy) this.becomeIdle()
+    this.throttle()
   }
 
   private becomeIdle(): void {

@@ -41,6 +41,12 @@ export class LogSyncs {
     this.waitingCount += count
   }
 
+  /** Takes an empty batch whose buffer is free. A quorum can commit a batch before this server has written it. */
+  takeSpare<Batch extends { readonly entries: { readonly bytes: Uint8Array } }>(spares: Batch[]): Batch | undefined {
+    const index = spares.findLastIndex(({ entries }) => !this.parts.log.borrows(entries.bytes))
+    return index < 0 ? undefined : spares.splice(index, 1)[0]
+  }
+
   /** True if a sync should begin now, assuming that `extraCount` more transactions are appended first. */
   isDue(extraCount = 0): boolean {
     const count = this.waitingCount + extraCount

@@ -184,6 +184,12 @@ export class ProposingPipeline implements WritePath {
   /** The epoch is ending, so further writes are dropped. Their members submit them to the next leader. */
   close(): void {
     this.isClosed = true
+    this.throttle()
+  }
+
+  /** A handover must not wait for this server's disk, and has a bounded number of writes left. */
+  private throttle(): void {
+    this.prepare.queue.throttle(!this.isClosed && this.parts.log.isBacklogged(this.committedZxid))
   }
 
   /** See `WriteQueue.hold`. */
@@ -217,7 +223,7 @@ export class ProposingPipeline implements WritePath {
   private seal(): void {
     if (this.prepare.gathering.count === 0) return
     this.sealed.push(this.prepare.gathering)
-    this.prepare.gathering = this.spares.pop() ?? new WriteBatch()
+    this.prepare.gathering = this.syncs.takeSpare(this.spares) ?? new WriteBatch()
   }
 
   /** Flushes at the end of the turn, so that the writes of all connections in this turn share a batch. */
@@ -264,7 +270,7 @@ export class ProposingPipeline implements WritePath {
   /** Returns false if the log has failed. */
   private append({ entries, firstZxid, lastZxid, count }: WriteBatch): boolean {
     try {
-      this.parts.log.append(entries.bytes, entries.position, firstZxid, lastZxid, count)
+      this.parts.log.append(entries.bytes, entries.position, firstZxid, lastZxid, count, true)
     } catch (error) {
       this.fail(error)
       return false
@@ -289,6 +295,7 @@ export class ProposingPipeline implements WritePath {
     // The disk works on the next batch while the server applies this one.
     if (this.replication.isAlone) this.flush(false)
     this.sync()
+    this.throttle()
     if (this.isStopped) this.reportIdle()
     else if (!this.hasFailed) this.replication.synced(zxid, nowMs)
   }
@@ -300,6 +307,7 @@ export class ProposingPipeline implements WritePath {
     assert(this.committedZxid < zxid && zxid <= this.proposedZxid, 'commits must follow the order of the proposals')
     this.committedZxid = zxid
     this.committedMs = nowMs
+    this.throttle()
     this.applyCommitted()
   }
 

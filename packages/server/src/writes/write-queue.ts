@@ -1,8 +1,9 @@
-// The FIFO queue of writes that wait to be prepared. It is usually empty. Writes wait in three cases:
+// The FIFO queue of writes that wait to be prepared. It is usually empty. Writes wait in four cases:
 //
 // - The writes in process are already as much work as one turn of the event loop can apply.
 // - A long write is waiting or in process. It is prepared and applied in steps, with no other write in process.
 // - A leader is about to restore a backup.
+// - A leader's log is too far behind those of its followers.
 
 import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'
 import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
@@ -47,6 +48,7 @@ export class WriteQueue {
   private lastWaitingZxid = 0
   private isStopped = false
   private isHeld = false
+  private isThrottled = false
 
   constructor(preparer: Preparer, scheduler: Scheduler, loadMax: number) {
     this.loadMax = loadMax
@@ -60,7 +62,7 @@ export class WriteQueue {
 
   /** True if a short write may be prepared at once. */
   get isOpen(): boolean {
-    return this.waiting.size === 0 && this.load < this.loadMax && !this.isHeld
+    return this.waiting.size === 0 && this.load < this.loadMax && !this.isHeld && !this.isThrottled
   }
 
   /** The zxid that the last write has, or will have. */
@@ -94,6 +96,11 @@ export class WriteQueue {
     return this.load === 0 && this.task?.isActive !== true
   }
 
+  throttle(isThrottled: boolean): void {
+    this.isThrottled = isThrottled
+    this.wake()
+  }
+
   private wake(): void {
     if (!this.task?.isActive && this.next() !== null) this.task = this.scheduler.run(this.prepareAll(), Priority.HIGH)
   }
@@ -101,7 +108,7 @@ export class WriteQueue {
   /** Returns the first write if it may be prepared now, or else null. */
   private next(): WaitingWrite | null {
     const first = this.waiting.peek()
-    if (first === null || this.isStopped || this.isHeld) return null
+    if (first === null || this.isStopped || this.isHeld || this.isThrottled) return null
     const hasRoom = first.long?.isNeeded() === true ? this.load === 0 : this.load < this.loadMax
     return hasRoom ? first : null
   }

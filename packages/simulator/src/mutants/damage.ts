@@ -1,6 +1,6 @@
 // Bugs in the record of what a disk must hold, and in its uses.
 
-import { DiskKeeper, LearnerRole, LogEntries, LogReading, RecordKeeper } from '@tskeeper/server/internals'
+import { DiskKeeper, LearnerRole, LogReading, RecordKeeper, SyncSender } from '@tskeeper/server/internals'
 import { type Mutant, mutant } from './mutant.ts'
 
 export const DAMAGE: readonly Mutant[] = [
@@ -19,9 +19,13 @@ export const DAMAGE: readonly Mutant[] = [
   mutant(
     'log-ends-are-ignored',
     'a leader sends logs of which one has lost its end',
-    LogEntries,
+    SyncSender,
     'isVouchedFor',
-    () => () => true,
+    (own) =>
+      function* (this: object, ...args: unknown[]) {
+        yield* own.apply(this, args) as Generator
+        return true
+      },
   ),
   mutant(
     'floor-before-sync',

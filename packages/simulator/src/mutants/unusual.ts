@@ -28,13 +28,12 @@ interface AloneFields {
 }
 
 interface SyncOfLog {
-  readonly files: readonly { readonly nameDue: string | null }[]
   isOver: boolean
 }
 
 interface TxnLogFields {
   readonly syncs: readonly SyncOfLog[]
-  giveName(file: unknown, name: string): void
+  giveName(file: unknown): Generator
   finishSync(sync: SyncOfLog): void
 }
 
@@ -112,11 +111,10 @@ export const UNUSUAL: readonly Mutant[] = [
     'acks-unnamed-log',
     'the first entries of a log count as durable before the directory is synced',
     TxnLog,
-    'filesSynced',
+    'giveNames',
     () =>
-      function (this: TxnLogFields, sync: SyncOfLog): void {
-        for (const file of sync.files) if (file.nameDue !== null) this.giveName(file, file.nameDue)
-        this.finishSync(sync)
+      function* (this: TxnLogFields, files: readonly { readonly isNamed: boolean }[]): Generator {
+        for (const file of files) if (!file.isNamed) yield* this.giveName(file)
       },
   ),
   mutant(

@@ -92,7 +92,8 @@ export class NodeDiskFile implements DiskFile {
 
   write(bytes: Uint8Array, offset: number, length: number, position: number): void {
     try {
-      stalls.enterWrite(this.path)
+      stalls.countWrite()
+      stalls.enter(this.path)
       let done = 0
       // A write may be short, usually because the disk is filling up. The next call then reports the error.
       while (done < length) done += writeSync(this.descriptor, bytes, offset + done, length - done, position + done)
@@ -107,6 +108,7 @@ export class NodeDiskFile implements DiskFile {
 
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
     const { descriptor } = this
+    stalls.countWrite()
     const pending = this.beginOperation('write')
     write(descriptor, bytes, offset, length, position, (error, written) => {
       this.endOperation(pending)

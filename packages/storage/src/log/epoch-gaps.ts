@@ -23,10 +23,10 @@ export class EpochGaps {
   private readonly loggedZxids: readonly number[]
 
   /** `loggedZxids` are transactions that the server is known to have had. */
-  constructor(disk: Disk, snapshotDirectory: string, loggedZxids: readonly number[] = []) {
+  constructor(disk: Disk, snapshotDirectory: string, loggedZxids: readonly number[] = [], snapshots?: readonly StoredFile[]) {
     this.loggedZxids = loggedZxids
     this.disk = disk
-    this.snapshots = listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)
+    this.snapshots = snapshots ?? listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)
   }
 
   /** Checks for missing transactions between two adjacent log entries. */

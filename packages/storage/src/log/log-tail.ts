@@ -1,28 +1,32 @@
-// Follows the log that this server is writing, like `tail -f`. Each read resumes where the last one stopped, and moves on to the
-// next file.
+// Follows the log that this server is writing, like `tail -f`. `load` reads from the disk, and `advance` moves through what it has read.
 
 import type { Disk } from '../disk/disk.ts'
-import { LOG_PREFIX, listStoredFiles } from '../disk/file-names.ts'
+import { ask, type DiskJob, runLater } from '../disk/disk-job.ts'
+import { LOG_PREFIX, type StoredFile, storedFiles } from '../disk/file-names.ts'
 import { ANY_ENTRY_LENGTH, LogCursor } from './log-cursor.ts'
+import type { TxnLog } from './txn-log.ts'
 import { selectLogFiles } from './txn-log-reader.ts'
 
-/** The bytes to deliver per `read` call, rounded up to a whole entry. */
-const SLICE_BYTES = 128 * 1024
-
-/** Receives an entry; `bytes[start, end)` is valid only during the call. Return false to get the entry again in the next read. */
-export type TakeEntry = (zxid: number, bytes: Uint8Array, start: number, end: number) => boolean
+/** Each read takes turns of the event loop, and must bring more than a busy leader commits meanwhile. */
+const READ_BYTES_MAX = 4 << 20
+const READ_BYTES_MIN = 64 << 10
 
 export interface LogTailOptions {
   readonly disk: Disk
   readonly directory: string
+  readonly log: Pick<TxnLog, 'readableBytes'>
+  readonly entryLengthMax?: number
 }
 
 export class LogTail {
+  /** The current entry. Null if `load` must find it. */
+  entry: LogCursor | null = null
   private readonly options: LogTailOptions
   private readonly fromZxid: number
   /** The current file (null before the first), and the zxid in its name. */
   private cursor: LogCursor | null = null
   private fileZxid = -1
+  private laterFiles: StoredFile[] = []
 
   /** Starts at the beginning of the file that contains the entry after `zxid`, so earlier entries are delivered, too. */
   constructor(options: LogTailOptions, zxid: number) {
@@ -30,38 +34,43 @@ export class LogTail {
     this.fromZxid = zxid + 1
   }
 
-  /**
-   * Passes the next entries to `take` until it declines one. Returns false if there are no new entries. Throws if the log is
-   * corrupt.
-   */
-  read(take: TakeEntry): boolean {
+  /** Throws if the log is corrupt. */
+  advance(): void {
     const { cursor } = this
-    if (cursor === null) return this.openNext() && this.read(take)
-    const from = cursor.nextOffset
-    cursor.seek(from)
-    while (cursor.nextOffset - from < SLICE_BYTES && cursor.next()) {
-      if (take(cursor.zxid, cursor.buffer.bytes, cursor.start, cursor.end)) continue
-      cursor.seek(cursor.offset)
-      return true
+    this.entry = cursor?.isLoaded === true && cursor.next() ? cursor : null
+  }
+
+  /** Returns `entry`, which stays null only if the log has no new one. */
+  *load(): DiskJob<LogCursor | null> {
+    const { disk, directory, entryLengthMax = ANY_ENTRY_LENGTH } = this.options
+    while (this.entry === null && !(yield* this.readOn())) {
+      if (this.laterFiles.length === 0) {
+        const files = yield* storedFiles(disk, directory, LOG_PREFIX)
+        this.laterFiles = selectLogFiles(files, this.fromZxid).filter(({ zxid }) => zxid > this.fileZxid)
+        // A file is complete only once a later one has its name.
+        if (yield* this.readOn()) break
+      }
+      const next = this.laterFiles.shift()
+      if (next === undefined) break
+      this.close()
+      this.cursor = yield* LogCursor.open(disk, next.path, entryLengthMax)
+      this.fileZxid = next.zxid
     }
-    return cursor.nextOffset > from || this.openNext()
+    return this.entry
   }
 
-  /** Moves to the next file, if there is one. The current file is then complete. */
-  private openNext(): boolean {
-    const { disk, directory } = this.options
-    const before = this.fileZxid
-    const files = listStoredFiles(disk, directory, LOG_PREFIX)
-    const next = before < 0 ? selectLogFiles(files, this.fromZxid)[0] : files.find(({ zxid }) => zxid > before)
-    if (next === undefined) return false
-    const cursor = new LogCursor(disk, next.path, ANY_ENTRY_LENGTH)
-    this.close()
-    this.cursor = cursor
-    this.fileZxid = next.zxid
-    return true
+  private *readOn(): DiskJob<boolean> {
+    const { cursor } = this
+    if (cursor === null) return false
+    cursor.seek(cursor.nextOffset, this.options.log.readableBytes(this.fileZxid) ?? (yield* ask(cursor.file, 'size')))
+    yield* cursor.load(Math.min(READ_BYTES_MIN + 4 * cursor.nextOffset, READ_BYTES_MAX))
+    this.advance()
+    return this.entry !== null
   }
 
+  /** Not during `load`. */
   close(): void {
-    this.cursor?.close()
+    if (this.cursor !== null) runLater(ask(this.cursor.file, 'close'), () => {})
+    this.cursor = null
   }
 }

@@ -1,4 +1,5 @@
-// The log file that entries are appended to.
+// The log file that entries are appended to. They wait in memory until a sync writes them. Only one write is in progress at a time,
+// so a killed process leaves no gap, and zeros never land on later entries.
 //
 // A sync is fastest when no file metadata has changed. Two techniques achieve that:
 //
@@ -8,9 +9,10 @@
 // So zeros are written ahead of the entries in small chunks. On ext4 with an SSD, appending and syncing 4 KiB took 0.20 ms into a
 // hole and 0.14 ms into zeros (64 KiB: 0.28 and 0.21 ms). Chunks of 4 MiB caused pauses of 5 to 10 ms.
 
-import { assert } from '@tskeeper/protocol/basics'
+import { assert, NO_BYTES } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
-import { type Disk, DiskError, type DiskFile } from '../disk/disk.ts'
+import type { DiskFile, Done } from '../disk/disk.ts'
+import { ask, type DiskJob, orNull, runNow } from '../disk/disk-job.ts'
 import { LOG_HEADER_SIZE } from './log-cursor.ts'
 
 /**
@@ -29,51 +31,57 @@ const GROWTH_MARGIN_BYTES = 4096
 const SAMPLES_MAX = 16
 const SAMPLE_BYTES = 16
 
-export class OpenLog {
-  /**
-   * The file's final name, which it gets once its entries and all earlier ones are durable. Null after the rename, or if the file
-   * is discarded.
-   */
-  nameDue: string | null = null
+/** The size of the largest buffer that is kept for reuse. */
+const KEPT_BYTES_MAX = 4 * 1024 * 1024
 
-  private readonly file: DiskFile
+export interface OpenLogParts {
+  readonly firstZxid: number
+  readonly create: () => DiskJob<DiskFile>
+  /** Runs a job in the background, or perhaps at once if it only writes. */
+  readonly run: (job: DiskJob, done: Done<void>, isWrite: boolean) => void
+  readonly isSyncForced: boolean
+  /** The preallocation step. 0 or less disables preallocation. */
+  readonly growthBytes: number
+  /** A random number from 0 to 1 that shortens the first chunk of zeros. */
+  readonly draw: number
+}
+
+export class OpenLog {
+  readonly firstZxid: number
+  /** The file gets its final name once its entries and all earlier ones are durable. */
+  isNamed = false
+  /** Null until the first write. */
+  file: DiskFile | null = null
+  /** Everything before this offset is in the file. */
+  writtenTo = 0
+
+  private readonly parts: OpenLogParts
   /** The offset of the next entry. */
   private position: number = LOG_HEADER_SIZE
-  /** Everything before this offset is durable. */
+  /** Everything before this offset is durable, or with `forceSync=no`, written. */
   private syncedTo: number = LOG_HEADER_SIZE
-  /** The preallocation step. 0 or less disables preallocation. */
-  private readonly growthBytes: number
-  /** The preallocated length. A batch larger than one step may extend the file beyond it. */
+  /** The length to preallocate. A batch larger than one step may extend the file beyond it. */
   private size: number = LOG_HEADER_SIZE
-  /** The range [position, zeroedTo) is filled with zeros. The rest of the file is a hole. */
-  private zeroedTo: number = LOG_HEADER_SIZE
-  /** The size of the first chunk of zeros. */
-  private readonly firstZeroBytes: number
+  private grownTo = 0
+  /** The range [writtenTo, zeroedTo) is filled with zeros. The rest of the file is a hole. */
+  private zeroedTo = 0
+  /** The entries that no sync covers yet. */
+  private gathering = new PendingWrite()
+  /** The first is in progress. It stays if it fails, so that no later one begins. */
+  private readonly writes: { readonly write: PendingWrite; readonly done: Done<void> }[] = []
+  private readonly spares: PendingWrite[] = []
+  /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
+  private samples: { readonly end: number; readonly bytes: Uint8Array }[] = []
 
-  /** The last bytes of the batch before the last call of `isOverwritten`, and of the first batches since. */
-  private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
-  private readonly sampleEnds: number[] = []
-
-  /** Creates the file and writes its header. `draw` is a random number from 0 to 1 that shortens the first chunk of zeros. */
-  constructor(disk: Disk, path: string, growthBytes: number, draw: number) {
-    this.growthBytes = growthBytes
-    this.firstZeroBytes = ZERO_CHUNK_BYTES - Math.floor(draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES))
-    this.file = disk.open(path, 'create')
-    try {
-      this.file.write(logHeader(), 0, LOG_HEADER_SIZE, 0)
-    } catch (error) {
-      this.file.close()
-      throw error
-    }
-  }
-
-  get path(): string {
-    return this.file.path
+  constructor(parts: OpenLogParts) {
+    this.parts = parts
+    this.firstZxid = parts.firstZxid
+    this.gathering.add(logHeader(), true)
   }
 
   /** Whether the file's content and name would survive a power failure. */
   get isDurable(): boolean {
-    return this.nameDue === null && this.syncedTo === this.position
+    return this.isNamed && this.syncedTo === this.position
   }
 
   get hasDurableEntries(): boolean {
@@ -85,87 +93,139 @@ export class OpenLog {
     return Math.max(this.size, this.position)
   }
 
-  /** Appends `bytes[0, length)`. */
-  append(bytes: Uint8Array, length: number): void {
-    this.grow()
-    this.file.write(bytes, 0, length, this.position)
-    this.position += length
-    this.writeZerosAhead(length)
-    // The last slot always has the latest batch.
-    const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
-    this.sampleEnds[slot] = this.position
-    for (let at = 0; at < SAMPLE_BYTES; at++) this.samples[slot * SAMPLE_BYTES + at] = bytes[length - SAMPLE_BYTES + at] ?? 0
+  get opened(): DiskFile {
+    assert(this.file !== null, 'the first write of a log must have created its file')
+    return this.file
+  }
+
+  append(bytes: Uint8Array, isLent: boolean): void {
+    const step = this.parts.growthBytes
+    if (step > 0 && this.position + GROWTH_MARGIN_BYTES >= this.size)
+      this.size = this.position > this.size ? Math.floor((this.position + step) / step) * step : this.size + step
+    this.gathering.add(bytes, isLent)
+    this.position += bytes.length
+  }
+
+  borrows(buffer: ArrayBufferLike): boolean {
+    return this.gathering.bytes.buffer === buffer || this.writes.some(({ write }) => write.bytes.buffer === buffer)
+  }
+
+  /** Makes the appended entries durable. `done` gets each failure, or one success. */
+  sync(done: Done<void>): void {
+    this.writes.push({ write: this.gathering, done })
+    this.gathering = this.spares.pop() ?? new PendingWrite()
+    if (this.writes.length === 1) this.writeNext()
+  }
+
+  private writeNext(): void {
+    if (this.writes[0] === undefined) return
+    const { write, done } = this.writes[0]
+    const { run } = this.parts
+    const { length } = write.bytes
+    let remaining = 2
+    const ended: Done<void> = (error) => {
+      if (error !== null || --remaining === 0) done(error)
+    }
+    const padded: Done<void> = (error) => {
+      if (error !== null) return done(error)
+      this.writes.shift()
+      this.spares.push(write)
+      this.writeNext()
+      ended(null)
+    }
+    const written: Done<void> = (error) => {
+      if (error !== null) return done(error)
+      // Side by side, so that the padding adds no delay on a slow disk.
+      run(this.syncWritten(), ended, false)
+      run(this.pad(length), padded, true)
+    }
+    run(this.write(write), written, this.file !== null)
+  }
+
+  /** Like `sync`, but blocking. */
+  syncNow(): void {
+    assert(this.writes.length === 0, 'a blocking write of a log must not overtake an asynchronous one')
+    const { length } = this.gathering.bytes
+    runNow(this.write(this.gathering))
+    runNow(this.pad(length))
+    runNow(this.syncWritten())
+  }
+
+  private *write(write: PendingWrite): DiskJob {
+    const { bytes } = write
+    if (bytes.length === 0) return
+    this.file ??= yield* this.parts.create()
+    yield* ask(this.file, 'write', bytes, 0, bytes.length, this.writtenTo)
+    this.writtenTo += bytes.length
+    // The last slot always has the latest write.
+    const slot = Math.min(this.samples.length, SAMPLES_MAX - 1)
+    this.samples[slot] = { end: this.writtenTo, bytes: new Uint8Array(bytes.subarray(-SAMPLE_BYTES)) }
+    write.clear()
+  }
+
+  private *syncWritten(): DiskJob {
+    const { writtenTo } = this
+    if (this.parts.isSyncForced) yield* ask(this.opened, 'datasyncNow')
+    this.syncedTo = Math.max(this.syncedTo, writtenTo)
+  }
+
+  /**
+   * Grows the file, or else writes the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk takes
+   * several times longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk has
+   * a random size to prevent that.
+   */
+  private *pad(length: number): DiskJob {
+    const { size, writtenTo, zeroedTo } = this
+    const from = Math.max(zeroedTo, writtenTo)
+    // No preallocated space is left if preallocation is off, or after a batch larger than one step.
+    if (size <= from) return
+    if (this.grownTo < size) {
+      this.grownTo = size
+      yield* ask(this.opened, 'write', ZEROS, 0, 1, size - 1)
+    } else if (zeroedTo - writtenTo < ZEROS_AHEAD_MIN_BYTES && length <= ZERO_CHUNK_BYTES / 2) {
+      const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
+      this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
+      yield* ask(this.opened, 'write', ZEROS, 0, this.zeroedTo - from, from)
+    }
   }
 
   /**
    * Whether recent entries are gone from the file. `cp` puts an older copy into the same inode, and with preallocation it has the same
    * length, so only the content shows that.
    */
-  isOverwritten(): boolean {
-    const { samples, sampleEnds } = this
+  *isOverwritten(): DiskJob<boolean> {
+    const samples = [...this.samples]
     const found = new Uint8Array(SAMPLE_BYTES)
-    const differs = (end: number, slot: number): boolean =>
-      this.file.read(found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES) < SAMPLE_BYTES ||
-      found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])
-    try {
-      if (sampleEnds.some(differs)) return true
-    } catch (error) {
+    for (const { end, bytes } of samples) {
+      const count = yield* orNull(ask(this.opened, 'read', found, 0, bytes.length, end - bytes.length))
       // The check of all content reports a disk that cannot read.
-      if (!(error instanceof DiskError)) throw error
+      if (count === null) break
+      if (count < bytes.length || bytes.some((byte, at) => byte !== found[at])) return true
     }
-    const latest = Math.max(sampleEnds.length - 1, 0)
-    samples.copyWithin(0, latest * SAMPLE_BYTES)
-    sampleEnds.splice(0, latest)
+    this.samples = this.samples.filter(({ end }) => end >= (samples.at(-1)?.end ?? 0))
     return false
   }
+}
 
-  /**
-   * Writes the next chunk of zeros, if needed, after a batch of `length` bytes. A sync that includes a chunk takes several times
-   * longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk has a
-   * random size to prevent that.
-   */
-  private writeZerosAhead(length: number): void {
-    if (this.zeroedTo - this.position >= ZEROS_AHEAD_MIN_BYTES || length > ZERO_CHUNK_BYTES / 2) return
-    const from = Math.max(this.zeroedTo, this.position)
-    const isFirst = this.zeroedTo === LOG_HEADER_SIZE
-    const to = Math.min(from + (isFirst ? this.firstZeroBytes : ZERO_CHUNK_BYTES), this.size)
-    // No preallocated space is left if preallocation is off, or after a batch larger than one step.
-    if (to <= from) return
-    this.file.write(ZEROS, 0, to - from, from)
-    this.zeroedTo = to
+/** The bytes of one write. A single lent batch is written from its owner's buffer. */
+class PendingWrite {
+  bytes: Uint8Array = NO_BYTES
+  private copy = new ByteWriter()
+
+  add(bytes: Uint8Array, isLent: boolean): void {
+    const { copy } = this
+    if (isLent && this.bytes.length === 0) this.bytes = bytes
+    else {
+      if (copy.position === 0) copy.writeBytes(this.bytes)
+      copy.writeBytes(bytes)
+      this.bytes = copy.written()
+    }
   }
 
-  private grow(): void {
-    const step = this.growthBytes
-    if (step <= 0 || this.position + GROWTH_MARGIN_BYTES < this.size) return
-    this.size = this.position > this.size ? Math.floor((this.position + step) / step) * step : this.size + step
-    assert(this.size > this.position, 'preallocation must not overwrite an entry')
-    this.file.write(ZEROS, 0, 1, this.size - 1)
-  }
-
-  /** Makes the appended entries durable without blocking. */
-  sync(done: (error: Error | null) => void): void {
-    const { position } = this
-    this.file.datasync((error) => {
-      if (error === null) this.syncedTo = Math.max(this.syncedTo, position)
-      assert(this.syncedTo <= this.position, 'the synced offset of a log must not exceed its written offset')
-      done(error)
-    })
-  }
-
-  /** Like `sync`, but blocking. */
-  syncNow(): void {
-    this.file.datasyncNow()
-    this.syncedTo = this.position
-  }
-
-  /** Renames the file, which stays open. */
-  rename(path: string): void {
-    this.file.rename(path)
-  }
-
-  close(): void {
-    this.file.close()
+  clear(): void {
+    this.bytes = NO_BYTES
+    if (this.copy.bytes.length > KEPT_BYTES_MAX) this.copy = new ByteWriter()
+    else this.copy.reset()
   }
 }
 

@@ -1,5 +1,5 @@
 // The writer of the transaction log. The pipeline appends batches of entries that are already in file format (txn-log-entry.ts),
-// and a sync makes all earlier appends durable.
+// and a sync writes all earlier appends and makes them durable.
 //
 // A new file has a temporary name. Its first sync also syncs the earlier files, renames the file, and syncs the directory before
 // it reports success. So after a power failure, a log under its final name has no gap before it. A file under a temporary name
@@ -10,8 +10,9 @@
 import { assert } from '@tskeeper/core'
 import { asError, type Clock, hexText, type Logger, type Timers } from '@tskeeper/protocol/basics'
 import { txnTimeMs } from '@tskeeper/protocol/server'
-import { type Disk } from '../disk/disk.ts'
-import { LOG_PREFIX, logName, parseFileZxid, unfinishedName } from '../disk/file-names.ts'
+import type { Disk, DiskFile, Done } from '../disk/disk.ts'
+import { ask, type DiskJob, orNull, runLater, runNow } from '../disk/disk-job.ts'
+import { logName, unfinishedName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { LOG_HEADER_SIZE, LogCursor } from './log-cursor.ts'
@@ -20,12 +21,19 @@ import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** The maximum number of concurrent syncs. */
 const SYNCS_MAX = 2
+/** After a sync that took this long with its write, no write blocks for `SLOW_PERIOD_MS`. */
+const SLOW_MS = 100
+const SLOW_PERIOD_MS = 60_000
 
 /** Follows what the files hold. */
 export interface LogWatcher {
   /** The next append begins a file. `timeMs` is that of its first entry. */
   begun(firstZxid: number, timeMs: number): void
+  /** A new file needs this path, which is taken, or the file could not be created. One more attempt follows. */
+  makeWay(path: string): void
   appended(lastZxid: number): void
+  /** Takes the place of `synced` with `forceSync=no`. */
+  written(zxid: number): void
   /** A file has got its final name. */
   named(path: string, firstZxid: number): void
   /** The disk has confirmed all entries up to this one. Never called with `forceSync=no`. */
@@ -49,15 +57,19 @@ export interface TxnLogOptions extends SnapshotIntervalOptions {
   readonly fsyncWarningThresholdMs: number
   /** Reports the duration of each sync to the metrics. */
   readonly onSynced: (durationMs: number) => void
+  /** Whether writes may block while the disk is fast, which saves a trip through the thread pool. */
+  readonly mayBlock?: boolean
+  /** See `isBacklogged`. */
+  readonly backlogBytesMax?: () => number
   readonly watcher?: LogWatcher
 }
 
 export class TxnLog {
   /** The number of syncs that reached the warning threshold. */
   slowSyncCount = 0
-  /** The number of completed background operations. A file's first sync takes two: one for the file, one for the directory. */
+  /** The number of completed background calls. A sync takes several. */
   diskAnswerCount = 0
-  /** Zxid of the last entry that was written, -1 before the first. */
+  /** Zxid of the last entry that was appended, -1 before the first. */
   lastZxid = -1
   /** The failure after which nothing is accepted, or null. */
   failure: Error | null = null
@@ -68,6 +80,11 @@ export class TxnLog {
   private retired: OpenLog[] = []
   /** The syncs in progress, oldest first. */
   private syncs: SyncInFlight[] = []
+  private appendedBytes = 0
+  private syncedBytes = 0
+  private syncedZxid = -1
+  private readonly waiters: { readonly appendedBytes: number; readonly done: Done<void> }[] = []
+  private slowAtMs = Number.NEGATIVE_INFINITY
   private readonly interval: SnapshotInterval
   private readonly syncSpeed = new SyncSpeed()
 
@@ -77,51 +94,89 @@ export class TxnLog {
   }
 
   /**
-   * Appends the batch `bytes[0, length)`. It is durable once a later `sync` succeeds. If this throws, the log has failed
-   * permanently.
+   * Appends the batch `bytes[0, length)`. It is durable once a later `sync` succeeds. `isLent` can save a copy: the caller then
+   * changes no appended byte while the log `borrows` them.
    */
-  append(bytes: Uint8Array, length: number, firstZxid: number, lastZxid: number, entryCount: number): void {
+  append(bytes: Uint8Array, length: number, firstZxid: number, lastZxid: number, entryCount: number, isLent = false): void {
     this.assertUsable()
     assert(entryCount > 0 && length >= entryCount * ENTRY_OVERHEAD, 'a batch must have at least one complete entry')
     assert(lastZxid - firstZxid >= entryCount - 1, 'the zxids of a batch must increase')
     if (firstZxid <= this.lastZxid) this.warnRepetition(firstZxid)
-    try {
-      this.file ??= this.begin(firstZxid, bytes)
-      this.file.append(bytes, length)
-    } catch (error) {
-      throw this.fail(error)
-    }
+    this.file ??= this.begin(firstZxid, bytes)
+    this.file.append(bytes.subarray(0, length), isLent)
+    if (this.syncedBytes === this.appendedBytes) this.syncedZxid = firstZxid - 1
+    this.appendedBytes += length
     this.lastZxid = lastZxid
     this.options.watcher?.appended(lastZxid)
     this.interval.addEntries(entryCount)
   }
 
-  /** Whether a sync may begin now. Two syncs of the same file may overlap, because disks process requests in parallel. */
-  get maySync(): boolean {
-    if (this.syncs.length === 0) return true
-    return this.syncs.length < SYNCS_MAX && this.retired.length === 0 && this.file?.nameDue === null
+  borrows({ buffer }: Uint8Array): boolean {
+    return this.openFiles().some((file) => file.borrows(buffer))
   }
 
   /**
-   * Makes all appended entries durable without blocking. Call it only while `maySync` is true. The `done` callbacks run
-   * asynchronously, in call order. A failure is reported once, by a throw or to one callback; no callback runs after that.
+   * Whether the caller must stop appending until a sync ends. Only a disk that lags behind the quorum's can be backlogged, so a quorum
+   * always keeps going. The limits on requests bound the entries that are not committed.
+   */
+  isBacklogged(committedZxid: number): boolean {
+    const bytesMax = this.options.backlogBytesMax?.() ?? Number.POSITIVE_INFINITY
+    return this.appendedBytes - this.syncedBytes > bytesMax && committedZxid > this.syncedZxid
+  }
+
+  /** The files may lack the entries after this one. Infinity if they have all. */
+  get readableZxid(): number {
+    return this.syncedBytes < this.appendedBytes ? this.syncedZxid : Number.POSITIVE_INFINITY
+  }
+
+  /** How far the log that begins with `firstZxid` may be read, if it is open. A reader could see any part of a write in progress. */
+  readableBytes(firstZxid: number): number | undefined {
+    return this.openFiles().find((file) => file.firstZxid === firstZxid)?.writtenTo
+  }
+
+  /** Calls `done`, perhaps at once, when syncs have covered all entries so far, or the log has failed before that. */
+  whenSynced(done: Done<void>): void {
+    if (this.syncedBytes === this.appendedBytes) done(null)
+    else if (this.failure !== null) done(this.failure)
+    else this.waiters.push({ appendedBytes: this.appendedBytes, done })
+  }
+
+  /** Whether a sync may begin now. Two syncs of the same file may overlap, because disks process requests in parallel. */
+  get maySync(): boolean {
+    if (this.syncs.length === 0) return true
+    return this.syncs.length < SYNCS_MAX && this.retired.length === 0 && this.file?.isNamed === true
+  }
+
+  /**
+   * Makes all appended entries durable without blocking. Call it only while `maySync` is true. Successes are reported
+   * asynchronously, in call order. A failure is reported once, perhaps within this call; no callback runs after that.
    */
   sync(done: (error: Error | null) => void): void {
     this.assertUsable()
     assert(this.maySync, 'a log sync must overlap at most one other sync, and both must be of the same file')
     const files = this.openFiles().filter((file) => !file.isDurable)
     const startMs = this.options.clock.monotonicMs()
-    const sync = { files, remaining: files.length, lastZxid: this.lastZxid, startMs, isOver: false, done }
+    const { lastZxid, appendedBytes } = this
+    const sync = { files, remaining: files.length + 1, lastZxid, appendedBytes, startMs, isOver: false, done }
     this.syncs.push(sync)
-    if (files.length === 0 || !this.options.isSyncForced) {
-      this.options.timers.soon(() => this.finishSync(sync))
-      return
-    }
-    try {
-      for (const file of files) file.sync((error) => this.fileSynced(sync, error))
-    } catch (error) {
-      throw this.fail(error)
-    }
+    for (const file of files) file.sync((error) => this.fileSynced(sync, error))
+    // The extra count defers the success if no file had to wait.
+    if (sync.remaining > 1) sync.remaining--
+    else this.options.timers.soon(() => this.fileSynced(sync, null))
+  }
+
+  private readonly run = (job: DiskJob, done: Done<void>, isWrite = false): void => {
+    const { mayBlock, clock } = this.options
+    const isInline = isWrite && mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS
+    runLater(job, done, (call, answer) => {
+      if (this.failure !== null) answer(this.failure)
+      else if (isInline) answer(null, call.now())
+      else
+        call.later((error, result) => {
+          this.diskAnswerCount++
+          answer(error, result)
+        })
+    })
   }
 
   /** Oldest first. */
@@ -138,25 +193,31 @@ export class TxnLog {
     this.assertUsable()
     assert(this.syncs.length === 0, 'a blocking log sync must not overlap an asynchronous one')
     const { file } = this
-    if (!this.syncSpeed.isReliablyFast || file === null || file.nameDue !== null || this.retired.length > 0) return false
+    if (!this.syncSpeed.isReliablyFast || file === null || !file.isNamed || this.retired.length > 0) return false
     const startMs = this.options.clock.monotonicMs()
     try {
       file.syncNow()
     } catch (error) {
       throw this.fail(error)
     }
-    this.synced(startMs, this.lastZxid)
+    this.noteDuration(startMs)
+    this.reach(this.lastZxid, this.appendedBytes)
     return true
   }
 
   /** The path of the open file if another program has overwritten its entries since the last call, and otherwise null. */
-  overwrittenPath(): string | null {
-    return this.file?.isOverwritten() === true ? this.file.path : null
+  *findOverwritten(): DiskJob<string | null> {
+    const { file } = this
+    return file !== null && (yield* file.isOverwritten()) ? file.opened.path : null
   }
 
-  /** Whether a sync is in progress. Always false after a failure. */
+  overwrittenPath(): string | null {
+    return runNow(this.findOverwritten())
+  }
+
+  /** Whether a sync is in progress, or entries wait for one. Always false after a failure. */
   get isSyncing(): boolean {
-    return this.syncs.length > 0 && this.failure === null
+    return (this.syncs.length > 0 || this.syncedBytes < this.appendedBytes) && this.failure === null
   }
 
   /** Whether enough has been appended since the last `roll` to roll the log and take a snapshot. */
@@ -171,104 +232,106 @@ export class TxnLog {
     this.interval.restart()
   }
 
-  /** Like `roll`, but blocks until all files are durable and closed. Call it before moving the files. */
+  /** Like `roll`, but blocks until all files are durable. Call it before moving the files, while no sync is in progress. */
   rollNow(): void {
+    assert(!this.isWriting, 'the log must be idle before its files are moved')
     this.roll()
-    const files = this.retired
-    this.retired = []
+    this.syncRest()
+    for (const { file } of this.retired.splice(0)) file?.close()
+  }
+
+  /**
+   * Syncs and closes all files, blocking. After a failure it only closes them. So it does during a sync, whose write it can neither await
+   * nor overtake.
+   */
+  close(): void {
     try {
-      if (this.options.isSyncForced) this.syncRest(files)
+      if (this.failure === null && !this.isWriting) this.syncRest()
+    } finally {
+      const files = this.openFiles()
+      this.file = null
+      this.retired = []
+      if (this.failure === null) this.fail(new Error('the transaction log is closed'))
+      for (const { file, isNamed, firstZxid } of files) {
+        if (file !== null && !isNamed) runNow(orNull(ask(this.options.disk, 'remove', this.unfinishedPath(firstZxid))))
+        file?.close()
+      }
+    }
+  }
+
+  private get isWriting(): boolean {
+    return this.syncs.some(({ files }) => files.length > 0)
+  }
+
+  private syncRest(): void {
+    const files = this.openFiles()
+    try {
+      for (const file of files) file.syncNow()
+      runNow(this.giveNames(files))
     } catch (error) {
       throw this.fail(error)
     }
-    for (const file of files) file.close()
+    if (files.length > 0) this.reach(this.lastZxid, this.appendedBytes)
   }
 
-  /** Syncs and closes all files, blocking. After a failure it only closes them. */
-  close(): void {
-    const files = this.openFiles()
-    const isSyncNeeded = this.failure === null && this.options.isSyncForced
-    this.file = null
-    this.retired = []
-    this.failure ??= new Error('the transaction log is closed')
-    if (isSyncNeeded) this.syncRest(files)
-    for (const file of files) {
-      this.dropUnnamed(file)
-      file.close()
+  private begin(firstZxid: number, entries: Uint8Array): OpenLog {
+    const { preallocationBytes: growthBytes, isSyncForced, random, watcher } = this.options
+    watcher?.begun(firstZxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
+    const create = (): DiskJob<DiskFile> => this.create(firstZxid)
+    return new OpenLog({ firstZxid, create, run: this.run, isSyncForced, growthBytes, draw: random.next() })
+  }
+
+  private *create(firstZxid: number): DiskJob<DiskFile> {
+    const { disk, directory, watcher } = this.options
+    const path = `${directory}/${logName(firstZxid)}`
+    const open = (): DiskJob<DiskFile> => ask(disk, 'open', this.unfinishedPath(firstZxid), 'create')
+    let file = (yield* ask(disk, 'exists', path)) ? null : yield* orNull(open())
+    if (file === null && this.failure === null) {
+      // Only a crash or an operator leads here, so these calls may block.
+      watcher?.makeWay(path)
+      if (disk.exists(path)) checkReplaceable(disk, path)
     }
-  }
-
-  private syncRest(files: readonly OpenLog[]): void {
-    for (const file of files) {
-      file.syncNow()
-      if (file.nameDue === null) continue
-      this.giveName(file, file.nameDue)
-      this.options.disk.syncDirectory(this.options.directory)
-    }
-    if (files.length > 0) this.options.watcher?.synced(this.lastZxid)
-  }
-
-  private dropUnnamed(file: OpenLog): void {
-    if (file.nameDue === null) return
-    file.nameDue = null
-    this.options.disk.remove(file.path)
-  }
-
-  private begin(zxid: number, entries: Uint8Array): OpenLog {
-    const { disk, directory, preallocationBytes, isSyncForced, random, watcher } = this.options
-    const name = logName(zxid)
-    const path = `${directory}/${name}`
-    watcher?.begun(zxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
-    if (disk.exists(path)) checkReplaceable(disk, path)
-    const file = new OpenLog(disk, `${directory}/${unfinishedName(name)}`, preallocationBytes, random.next())
-    file.nameDue = name
-    if (!isSyncForced) this.giveName(file, name)
+    file ??= yield* open()
+    if (this.failure !== null) file.close()
     return file
   }
 
-  private giveName(file: OpenLog, name: string): void {
-    if (this.options.isSyncForced) {
-      assert(file.hasDurableEntries, 'the first entries of a log must be durable before it gets its final name')
-      const oldest = this.retired.find((each) => !each.isDurable) ?? file
-      assert(oldest === file, 'all earlier logs must be durable before a log gets its final name')
+  private unfinishedPath(firstZxid: number): string {
+    return `${this.options.directory}/${unfinishedName(logName(firstZxid))}`
+  }
+
+  /** Each rename is synced before the next, so a crash cannot leave a later log without the earlier ones. */
+  private *giveNames(files: readonly OpenLog[]): DiskJob {
+    const { disk, directory, isSyncForced } = this.options
+    for (const file of files) {
+      if (file.isNamed) continue
+      yield* this.giveName(file)
+      if (isSyncForced) yield* ask(disk, 'syncDirectory', directory)
     }
-    file.rename(`${this.options.directory}/${name}`)
-    file.nameDue = null
-    this.options.watcher?.named(file.path, parseFileZxid(name, LOG_PREFIX))
+  }
+
+  private *giveName(file: OpenLog): DiskJob {
+    assert(file.hasDurableEntries, 'the first entries of a log must be durable before it gets its final name')
+    const oldest = this.retired.find((each) => !each.isDurable) ?? file
+    assert(oldest === file, 'all earlier logs must be durable before a log gets its final name')
+    const name = logName(file.firstZxid)
+    yield* ask(file.opened, 'rename', `${this.options.directory}/${name}`)
+    this.assertUsable()
+    file.isNamed = true
+    this.options.watcher?.named(file.opened.path, file.firstZxid)
     this.options.logger.info(`Began the transaction log ${name}`)
   }
 
   private fileSynced(sync: SyncInFlight, error: Error | null): void {
-    this.diskAnswerCount++
-    sync.remaining--
+    if (this.goesOn(sync, error) && --sync.remaining === 0)
+      this.run(this.giveNames(sync.files), (failure) => {
+        if (this.goesOn(sync, failure)) this.finishSync(sync)
+      })
+  }
+
+  private goesOn(sync: SyncInFlight, error: Error | null): boolean {
     if (error !== null && this.failure === null) sync.done(this.fail(error))
-    if (sync.remaining === 0 && this.failure === null) this.filesSynced(sync)
-  }
-
-  /**
-   * Runs when the content of the sync's files is durable, and gives new files their final names. Each rename is synced before the
-   * next, so a crash cannot leave a later log without the earlier ones.
-   */
-  private filesSynced(sync: SyncInFlight): void {
-    const { disk, directory } = this.options
-    try {
-      for (const file of sync.files) {
-        if (file.nameDue === null) continue
-        this.giveName(file, file.nameDue)
-        disk.syncDirectoryLater(directory, (error) => this.directorySynced(sync, error))
-        return
-      }
-      this.finishSync(sync)
-    } catch (error) {
-      this.directorySynced(sync, error)
-    }
-  }
-
-  private directorySynced(sync: SyncInFlight, error: unknown): void {
-    this.diskAnswerCount++
-    if (this.failure !== null) return
-    if (error === null) this.filesSynced(sync)
-    else sync.done(this.fail(error))
+    return this.failure === null
   }
 
   /** Reports completed syncs in the order in which they began, even if the disk finished a later one first. */
@@ -276,34 +339,41 @@ export class TxnLog {
     sync.isOver = true
     for (let first = this.syncs[0]; first?.isOver === true && this.failure === null; first = this.syncs[0]) {
       this.syncs.shift()
+      assert(first.remaining === 0, 'a sync must not succeed before the disk has confirmed every file')
       assert(
-        first.remaining === 0 || !this.options.isSyncForced,
-        'a sync must not succeed before the disk has confirmed every file',
-      )
-      assert(
-        first.files.every((file) => file.nameDue === null),
+        first.files.every((file) => file.isNamed),
         'a sync must not succeed before its logs have their final names',
       )
       this.closeRetired()
-      if (first.files.length > 0 && this.options.isSyncForced) this.synced(first.startMs, first.lastZxid)
-      else this.retireIfDone()
+      if (first.files.length > 0) this.noteDuration(first.startMs)
+      if (first.appendedBytes > this.syncedBytes) this.reach(first.lastZxid, first.appendedBytes)
       first.done(null)
     }
   }
 
-  /** Records the success of a sync that began at `startMs`. */
-  private synced(startMs: number, zxid: number): void {
-    this.options.watcher?.synced(zxid)
-    this.noteDuration(this.options.clock.monotonicMs() - startMs)
-    this.retireIfDone()
+  private reach(zxid: number, appendedBytes: number): void {
+    const { watcher, isSyncForced, fileSizeLimitBytes } = this.options
+    this.syncedZxid = zxid
+    this.syncedBytes = appendedBytes
+    if (isSyncForced) watcher?.synced(zxid)
+    else watcher?.written(zxid)
+    if (fileSizeLimitBytes > 0 && this.fileBytes() > fileSizeLimitBytes) this.retireFile()
+    this.tellWaiters()
   }
 
-  private retireIfDone(): void {
-    const limit = this.options.fileSizeLimitBytes
-    if (limit > 0 && this.fileBytes() > limit) this.retireFile()
+  /** In a later turn, because a waiter may roll or close the log. */
+  private tellWaiters(): void {
+    const { waiters, failure } = this
+    for (let first = waiters[0]; first && (failure !== null || first.appendedBytes <= this.syncedBytes); first = waiters[0]) {
+      waiters.shift()
+      this.options.timers.soon(first.done.bind(null, failure))
+    }
   }
 
-  private noteDuration(durationMs: number): void {
+  private noteDuration(startMs: number): void {
+    const durationMs = this.options.clock.monotonicMs() - startMs
+    if (durationMs >= SLOW_MS) this.slowAtMs = startMs + durationMs
+    if (!this.options.isSyncForced) return
     this.syncSpeed.noteSync(durationMs)
     this.options.onSynced(durationMs)
     if (durationMs < this.options.fsyncWarningThresholdMs) return
@@ -320,13 +390,14 @@ export class TxnLog {
     this.interval.addCompleteFile(this.file.length)
     this.retired.push(this.file)
     this.file = null
-    if (this.syncs.length === 0) this.closeRetired()
+    this.closeRetired()
   }
 
   private closeRetired(): void {
     this.retired = this.retired.filter((file) => {
-      if (this.options.isSyncForced && !file.isDurable) return true
-      file.close()
+      if (!file.isDurable || this.syncs.some(({ files }) => files.includes(file))) return true
+      // The entries are safe, whatever the result.
+      runLater(ask(file.opened, 'close'), () => {})
       return false
     })
   }
@@ -348,6 +419,7 @@ export class TxnLog {
   private fail(error: unknown): Error {
     const failure = asError(error)
     this.failure = failure
+    this.tellWaiters()
     return failure
   }
 }
@@ -356,6 +428,7 @@ interface SyncInFlight {
   readonly files: readonly OpenLog[]
   remaining: number
   readonly lastZxid: number
+  readonly appendedBytes: number
   readonly startMs: number
   /** True once the disk has completed this sync. */
   isOver: boolean

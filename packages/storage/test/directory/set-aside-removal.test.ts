@@ -95,7 +95,9 @@ test('on a full disk, set-aside folders are removed oldest first so that the log
   expect(readAll(disk).zxids).toEqual(upTo(30))
 
   disk.capacityBytes = disk.usedBytes() + 100
-  expect(() => fixture.append(31, 60)).toThrow(/ENOSPC/)
+  fixture.append(31, 60)
+  fixture.sync()
+  expect(fixture.failures[0]?.message).toMatch(/ENOSPC/)
   expect(readAll(disk).zxids.slice(0, 30)).toEqual(upTo(30))
 })
 

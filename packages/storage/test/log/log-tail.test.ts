@@ -1,23 +1,33 @@
 // Reading a log while it is being written.
 
 import { expect, test } from 'vitest'
-import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
-import { LogTail, type LogTailOptions } from '../../src/log/log-tail.ts'
-import { DIRECTORY, ENTRY_BASE_SIZE, emptyDisk, flipBit, LogFixture, putFile, sampleLogFile, upTo } from './sample-log.ts'
+import { runLater, runNow } from '../../src/disk/disk-job.ts'
+import type { LogCursor } from '../../src/log/log-cursor.ts'
+import { LogTail } from '../../src/log/log-tail.ts'
+import {
+  DIRECTORY,
+  ENTRY_BASE_SIZE,
+  emptyDisk,
+  flipBit,
+  LogFixture,
+  putFile,
+  sampleBatch,
+  sampleLogFile,
+  upTo,
+} from './sample-log.ts'
 
-function optionsOf(disk: MemoryDisk): LogTailOptions {
-  return { disk, directory: DIRECTORY }
-}
-
-function tailOf({ disk }: LogFixture, zxid: number): LogTail {
-  return new LogTail(optionsOf(disk), zxid)
+function tailOf({ disk, log }: LogFixture, zxid: number): LogTail {
+  return new LogTail({ disk, directory: DIRECTORY, log }, zxid)
 }
 
 /** Reads all available entries and returns their zxids. */
-function readOn(tail: LogTail): number[] {
-  const zxids: number[] = []
-  while (tail.read((zxid) => zxids.push(zxid) > 0));
-  return zxids
+function readOn(tail: LogTail, describe = (entry: LogCursor) => entry.zxid): number[] {
+  const found: number[] = []
+  for (let entry = runNow(tail.load()); entry !== null; entry = runNow(tail.load())) {
+    found.push(describe(entry))
+    tail.advance()
+  }
+  return found
 }
 
 test('a tail resumes where it stopped and returns new entries', () => {
@@ -28,9 +38,11 @@ test('a tail resumes where it stopped and returns new entries', () => {
   expect(readOn(tail)).toEqual([1, 2, 3])
   expect(readOn(tail)).toEqual([])
   fixture.append(4, 4)
+  fixture.sync()
   expect(readOn(tail)).toEqual([4])
   // This entry lies beyond the size that the file had when it was opened.
   fixture.append(5, 500)
+  fixture.sync()
   expect(readOn(tail)).toEqual(upTo(500).slice(4))
 })
 
@@ -54,19 +66,20 @@ test('entries longer than the read buffer are returned whole', () => {
   fixture.append(3, 4, 300_000)
   fixture.sync()
   const tail = tailOf(fixture, 0)
-  const lengths: number[] = []
-  while (tail.read((_zxid, _bytes, start, end) => lengths.push(end - start) > 0));
+  const lengths = readOn(tail, ({ start, end }) => end - start)
   const length = (payload: number): number => payload + ENTRY_BASE_SIZE - 13
   expect(lengths).toEqual([length(1_000_000), length(1_000_000), length(300_000), length(300_000)])
 })
 
-test('a declined entry is delivered again', () => {
+test('an entry stays until the tail advances', () => {
   const fixture = new LogFixture()
   fixture.append(1, 5)
   fixture.sync()
   const tail = tailOf(fixture, 0)
-  expect(tail.read((zxid) => zxid < 3)).toBe(true)
-  expect(tail.read(() => false)).toBe(true)
+  runNow(tail.load())
+  tail.advance()
+  tail.advance()
+  expect(runNow(tail.load())?.zxid).toBe(3)
   expect(readOn(tail)).toEqual([3, 4, 5])
 })
 
@@ -75,7 +88,7 @@ test('a damaged entry is refused', () => {
   const bytes = sampleLogFile([1, 2])
   flipBit(bytes, bytes.length - 5, 3)
   putFile(disk, `${DIRECTORY}/log.1`, bytes)
-  const tail = new LogTail(optionsOf(disk), 0)
+  const tail = tailOf(new LogFixture(disk), 0)
   expect(() => readOn(tail)).toThrow(/log\.1 at byte \d+: the checksum of an entry of \d+ bytes is wrong/)
 })
 
@@ -88,4 +101,32 @@ test('a tail waits for the first log', () => {
   fixture.sync()
   expect(readOn(tail)).toEqual([1, 2])
   tail.close()
+})
+
+test('a tail does not read the bytes of a write in progress', () => {
+  const fixture = new LogFixture()
+  fixture.append(1, 2)
+  fixture.sync()
+  const half = sampleBatch(3, 3).fill(0, 20, 40)
+  fixture.disk.open(`${DIRECTORY}/log.1`, 'update').write(half, 0, half.length, 16 + sampleBatch(1, 2).length)
+  expect(readOn(tailOf(fixture, 0))).toEqual([1, 2])
+})
+
+test('a tail misses no entry that is written while it looks for the next file', () => {
+  const fixture = new LogFixture()
+  fixture.append(1, 2)
+  fixture.sync()
+  const tail = tailOf(fixture, 0)
+  readOn(tail)
+  const calls: (() => void)[] = []
+  fixture.disk.scheduleCall = (done) => calls.push(done)
+  runLater(tail.load(), () => {})
+  fixture.disk.scheduleCall = null
+  fixture.append(3, 3)
+  fixture.log.roll()
+  fixture.append(4, 4)
+  fixture.sync()
+  expect(calls).toHaveLength(1)
+  calls[0]?.()
+  expect(readOn(tail)).toEqual([3, 4])
 })

@@ -153,19 +153,20 @@ test('random runs of appends, syncs and rolls survive a power failure at their e
       payload: fc.integer({ min: 0, max: 3000 }),
     }),
     fc.constant({ kind: 'beginSync' as const }),
-    // The disk completes syncs in any order.
+    // The disk completes calls in any order.
     fc.record({ kind: fc.constant('endSync' as const), place: fc.nat(3) }),
     fc.constant({ kind: 'endSyncs' as const }),
     fc.constant({ kind: 'roll' as const }),
   )
   const property = fc.property(
-    fc.array(step, { maxLength: 30 }),
+    fc.array(step, { maxLength: 60, size: 'max' }),
     fc.nat(20_000),
     fc.nat(5),
     (steps, survivingBytes, survivingNameChanges) => {
       const fixture = new LogFixture()
       const syncs: (() => void)[] = []
       fixture.disk.scheduleSync = (done) => syncs.push(done)
+      fixture.disk.scheduleCall = fixture.disk.scheduleSync
       let next = 1
       for (const one of steps) {
         if (one.kind === 'append') {
@@ -183,6 +184,7 @@ test('random runs of appends, syncs and rolls survive a power failure at their e
         }
       }
       fixture.disk.scheduleSync = null
+      fixture.disk.scheduleCall = null
       const moment = { disk: fixture.disk, confirmed: fixture.confirmed, offered: next - 1 }
       checkAfterCrash(moment, { survivingBytes, survivingNameChanges })
     },
@@ -193,16 +195,11 @@ test('random runs of appends, syncs and rolls survive a power failure at their e
 test('a full disk stops the log, and every confirmed entry is readable after space is freed', () => {
   const fixture = new LogFixture()
   fixture.disk.capacityBytes = 40_000
-  let failure: Error | null = null
-  for (let zxid = 1; failure === null; zxid++) {
-    try {
-      fixture.append(zxid, zxid, 900)
-      fixture.sync()
-    } catch (error) {
-      failure = error instanceof Error ? error : new Error('not an error', { cause: error })
-    }
+  for (let zxid = 1; fixture.failures.length === 0; zxid++) {
+    fixture.append(zxid, zxid, 900)
+    fixture.sync()
   }
-  expect(failure?.message).toMatch(/cannot write \/data\/version-2\/log\.1: ENOSPC/)
+  expect(fixture.failures[0]?.message).toMatch(/cannot write \/data\/version-2\/log\.1: ENOSPC/)
   expect(fixture.confirmed).toBeGreaterThan(10)
   // The process exits without a power failure, so all writes remain, including the partial batch.
   const { disk } = fixture

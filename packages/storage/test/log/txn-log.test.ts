@@ -48,6 +48,7 @@ test('a file grows by a step when the entries come within 4 KiB of its end', () 
   fixture.sync()
   expect(fixture.disk.size(`${DIRECTORY}/log.1`)).toBe(65552)
   fixture.append(zxid, zxid)
+  fixture.sync()
   expect(fixture.disk.size(`${DIRECTORY}/log.1`)).toBe(65552 + 65536)
 })
 
@@ -58,6 +59,7 @@ test('after a batch that extends past the end of the file, the file grows to a m
   const size = fixture.disk.size(`${DIRECTORY}/log.1`)
   expect(size).toBe(16 + sampleBatch(1, 1, 100_000).length)
   fixture.append(2, 2)
+  fixture.sync()
   expect(fixture.disk.size(`${DIRECTORY}/log.1`)).toBe(131072)
 })
 
@@ -69,15 +71,19 @@ test('without preallocation a file is as long as its entries', () => {
   expect(fixture.disk.size(`${DIRECTORY}/log.1`)).toBe(16 + sampleBatch(1, 7).length)
 })
 
-test('a batch takes one write, and occasionally a second one for zeros', () => {
+test('a sync takes one write for all its batches, and occasionally a second one for zeros', () => {
   const fixture = new LogFixture(emptyDisk(), { preallocationBytes: 64 * 1024 * KIB })
-  fixture.append(1, 1)
-  const before = fixture.disk.writeCount
-  for (let zxid = 2; zxid <= 400; zxid++) fixture.append(zxid, zxid, 1000)
-  // 400 entries of about 1 KiB use up less than the 512 KiB of zeros that the first append wrote.
-  expect(fixture.disk.writeCount - before).toBe(399)
-  for (let zxid = 401; zxid <= 1000; zxid++) fixture.append(zxid, zxid, 1000)
-  expect(fixture.disk.writeCount - before).toBeLessThanOrEqual(999 + 2)
+  const sync = (count: number): number => {
+    const before = fixture.disk.writeCount
+    for (let i = 0; i < 2 * count; i++) {
+      fixture.append(fixture.offered + 1, fixture.offered + 1, 500)
+      if (i % 2 === 1) fixture.sync()
+    }
+    return fixture.disk.writeCount - before
+  }
+  // The first sync also grows the file, and the second writes 512 KiB of zeros.
+  expect([sync(1), sync(1), sync(400)]).toEqual([2, 2, 400])
+  expect(sync(600)).toBeLessThanOrEqual(600 + 2)
 })
 
 test('logs with the same entries write their zeros at different positions, so members do not all stall at once', () => {
@@ -87,13 +93,14 @@ test('logs with the same entries write their zeros at different positions, so me
     for (let zxid = 1; zxid <= 2000; zxid++) {
       const before = fixture.disk.writeCount
       fixture.append(zxid, zxid, 1000)
-      if (fixture.disk.writeCount - before > 1) found.push(zxid)
+      fixture.sync()
+      if (zxid > 1 && fixture.disk.writeCount - before > 1) found.push(zxid)
     }
     return found
   }
   const members = [0, 0.4, 0.8].map(entriesWithZeros)
   for (const entries of members) expect(entries.length).toBeGreaterThanOrEqual(4)
-  // Every log writes zeros after its first entry.
+  // Every log writes zeros after its second entry.
   const later = members.flatMap((entries) => entries.slice(1))
   expect(new Set(later).size).toBe(later.length)
 })
@@ -125,7 +132,9 @@ test('an existing file without entries is replaced, but one with entries is not'
   expect(readAll(disk).zxids).toEqual([1, 2])
 
   const second = new LogFixture(disk)
-  expect(() => second.append(1, 1)).toThrow(/log\.1 at byte 16.*holds the transaction 0x1/)
+  second.append(1, 1)
+  second.sync()
+  expect(second.failures[0]?.message).toMatch(/log\.1 at byte 16.*holds the transaction 0x1/)
   expect(readAll(disk).zxids).toEqual([1, 2])
 })
 
@@ -158,10 +167,13 @@ test('a file gets its final name only after its first entries and all earlier on
     if (isBeingSynced) fixture.beginSync()
     fixture.log.roll()
     fixture.append(5, 6)
+    fixture.disk.completeSyncs()
+    fixture.disk.scheduleCall = (done) => done()
+    fixture.beginSync()
     expect(fixture.disk.list(DIRECTORY).sort()).toEqual(['log.1', 'tskeeper-unfinished-log.5'])
     const crashed = fixture.disk.clone()
     crashed.crash({ survives: (path) => path.endsWith('log.5'), survivingNameChanges: Number.POSITIVE_INFINITY })
-    expect(readAll(crashed).zxids).toEqual([1, 2])
+    expect(readAll(crashed).zxids).toEqual(upTo(isBeingSynced ? 4 : 2))
     fixture.disk.completeSyncs()
     fixture.sync()
     expect(fixture.disk.list(DIRECTORY).sort()).toEqual(['log.1', 'log.5'])
@@ -191,9 +203,7 @@ test('rollNow makes all appended entries durable, including those that no sync c
   fixture.sync()
   fixture.log.roll()
   fixture.append(3, 4)
-  fixture.beginSync()
   fixture.log.rollNow()
-  fixture.disk.completeSyncs()
   expect(fixture.disk.unsyncedNameChanges()).toBe(0)
   expect(readAll(fixture.disk).zxids).toEqual([1, 2, 3, 4])
   fixture.append(9, 9)
@@ -248,6 +258,7 @@ function syncedTwice(): { readonly fixture: LogFixture; readonly syncs: (() => v
   fixture.disk.completeSyncs()
   const syncs: (() => void)[] = []
   fixture.disk.scheduleSync = (done) => syncs.push(done)
+  fixture.disk.scheduleCall = (done) => done()
   fixture.append(2, 2)
   fixture.beginSync()
   expect(fixture.log.maySync).toBe(true)
@@ -292,14 +303,16 @@ test('a sync with nothing to do succeeds asynchronously', () => {
   expect(calls).toBe(1)
 })
 
-test('with forceSync=no nothing is synced and everything is confirmed', () => {
+test('with forceSync=no nothing is synced and entries are confirmed once they are written', () => {
   const fixture = new LogFixture(emptyDisk(), { isSyncForced: false })
   fixture.append(1, 2)
   fixture.log.roll()
   fixture.append(3, 4)
   fixture.beginSync()
-  expect(fixture.confirmed).toBe(0)
   fixture.timers.run()
+  expect(fixture.confirmed).toBe(0)
+  fixture.disk.completeSyncs()
+  expect(readAll(fixture.disk).zxids).toEqual(upTo(4))
   expect(fixture.confirmed).toBe(4)
   expect(fixture.disk.syncCount).toBe(0)
   expect(fixture.syncMs).toEqual([])
@@ -376,25 +389,28 @@ test('an entry with a repeated zxid is written, with a warning', () => {
   expect(readAll(fixture.disk)).toMatchObject({ lastZxid: 6, entryCount: 6, repeatedCount: 2 })
 })
 
-test('a failed write is thrown once, and then nothing is accepted', () => {
+test('a failed write is reported once, and then nothing is accepted', () => {
   const fixture = new LogFixture(emptyDisk(), { preallocationBytes: 0 })
   fixture.append(1, 1)
   fixture.disk.failNext({ operation: 'write', code: 'ENOSPC', partialBytes: 10 })
-  expect(() => fixture.append(2, 2)).toThrow(/cannot write .*log\.1: ENOSPC/)
+  fixture.sync()
+  expect(fixture.failures.map(({ message }) => message)).toEqual([expect.stringMatching(/cannot write .*log\.1: ENOSPC/)])
   expect(() => fixture.append(2, 2)).toThrow(/accepts nothing after a failure/)
   expect(() => fixture.log.sync(() => {})).toThrow(/accepts nothing after a failure/)
   expect(() => fixture.log.roll()).toThrow(/accepts nothing after a failure/)
 })
 
-test('after a failed write, the sync in progress never calls back', () => {
+test('after a failed write, no later one begins, and the other sync never calls back', () => {
   const fixture = new LogFixture()
   fixture.append(1, 1)
-  fixture.beginSync()
+  fixture.sync()
+  const { writeCount } = fixture.disk
   fixture.disk.failNext({ operation: 'write', code: 'EIO' })
-  expect(() => fixture.append(2, 2)).toThrow(/EIO/)
-  fixture.disk.completeSyncs()
-  expect(fixture.confirmed).toBe(0)
-  expect(fixture.failures).toEqual([])
+  fixture.append(2, 2)
+  fixture.beginSync()
+  fixture.append(3, 3)
+  fixture.sync()
+  expect([fixture.confirmed, fixture.failures.length, fixture.disk.writeCount - writeCount]).toEqual([1, 1, 1])
 })
 
 test('a failed sync is reported once and fails the log permanently', () => {
@@ -415,7 +431,11 @@ test('a failure to create a file fails the log permanently', () => {
   for (const operation of ['open', 'write'] as const) {
     const fixture = new LogFixture()
     fixture.disk.failNext({ operation, code: 'EIO' })
-    expect(() => fixture.append(1, 1)).toThrow(/EIO/)
+    // The log tries twice to open a file.
+    fixture.disk.failNext({ operation, code: 'EIO' })
+    fixture.append(1, 1)
+    fixture.sync()
+    expect(fixture.failures[0]?.message).toMatch(/EIO/)
     expect(() => fixture.append(1, 1)).toThrow(/accepts nothing after a failure/)
   }
 })
@@ -471,7 +491,7 @@ test('syncIfQuick declines until the disk has proved fast, and again after a slo
   const young = new LogFixture()
   young.append(1, 1)
   expect(young.log.syncIfQuick()).toBe(false)
-  expect(young.disk.unsyncedBytes()).toBeGreaterThan(0)
+  expect(young.log.isSyncing).toBe(true)
 
   const fixture = quickLog()
   fixture.append(501, 501)
@@ -480,7 +500,7 @@ test('syncIfQuick declines until the disk has proved fast, and again after a slo
   fixture.disk.completeSyncs()
   fixture.append(502, 502)
   expect(fixture.log.syncIfQuick()).toBe(false)
-  expect(fixture.disk.unsyncedBytes()).toBeGreaterThan(0)
+  expect(fixture.log.isSyncing).toBe(true)
 })
 
 test('syncIfQuick declines when more than one file needs a sync', () => {
@@ -534,4 +554,67 @@ test('syncIfQuick tolerates rare slow syncs, but declines for a long time after 
   expect(isWaitedFor()).toBe(false)
   for (let i = 0; i < 1000; i++) syncTaking(0.2)
   expect(isWaitedFor()).toBe(true)
+})
+
+test('the files cannot be moved during a sync, and close then writes nothing', () => {
+  const fixture = new LogFixture()
+  fixture.append(1, 1)
+  fixture.sync()
+  fixture.append(2, 2)
+  fixture.beginSync()
+  fixture.append(3, 3)
+  expect(() => fixture.log.rollNow()).toThrow(/must be idle/)
+  fixture.log.close()
+  fixture.disk.completeSyncs()
+  expect([fixture.confirmed, readAll(fixture.disk).zxids]).toEqual([1, [1, 2]])
+})
+
+test('a lent batch is borrowed until it is written, or copied together with the next', () => {
+  const fixture = new LogFixture()
+  const { log } = fixture
+  fixture.append(1, 1)
+  fixture.sync()
+  const lent = [2, 3, 4].map((zxid) => {
+    const batch = sampleBatch(zxid, zxid)
+    log.append(batch, batch.length, zxid, zxid, 1, true)
+    if (zxid === 2) fixture.beginSync()
+    return batch
+  })
+  expect(lent.map((batch) => log.borrows(batch))).toEqual([true, false, false])
+  for (const batch of lent.slice(1)) batch.fill(7)
+  fixture.sync()
+  expect(lent.some((batch) => log.borrows(batch))).toBe(false)
+  expect(readAll(fixture.disk).zxids).toEqual(upTo(4))
+})
+
+test('whenSynced waits for the entries so far, and reports a failure', () => {
+  const fixture = new LogFixture()
+  const results: string[] = []
+  for (const zxid of [1, 2]) {
+    fixture.append(zxid, zxid)
+    if (zxid === 1) fixture.beginSync()
+    fixture.log.whenSynced((error) => results.push(`${zxid} ${error === null ? 'synced' : 'failed'}`))
+  }
+  fixture.timers.run()
+  expect(results).toEqual([])
+  fixture.disk.completeSyncs()
+  fixture.disk.failNext({ operation: 'write', code: 'EIO' })
+  fixture.sync()
+  expect(results).toEqual(['1 synced', '2 failed'])
+})
+
+test('a log that may block stops doing so for a minute after a slow sync', () => {
+  const fixture = new LogFixture(emptyDisk(), { mayBlock: true })
+  const blocks = (syncMs: number): boolean => {
+    const { writeCount } = fixture.disk
+    fixture.append(fixture.offered + 1, fixture.offered + 1)
+    fixture.beginSync()
+    const hasWritten = fixture.disk.writeCount > writeCount
+    fixture.clock.advance(syncMs)
+    fixture.disk.completeSyncs()
+    return hasWritten
+  }
+  expect([1, 1, 100, 1].map(blocks)).toEqual([false, true, true, false])
+  fixture.clock.advance(60_000)
+  expect(blocks(1)).toBe(true)
 })

@@ -6,7 +6,8 @@
 import type { LearnerSync } from '@tskeeper/core'
 import { messageOf } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
-import { LogTail, type LogTailOptions, type TakeEntry } from '@tskeeper/storage/log/log-tail'
+import { runLater } from '@tskeeper/storage/disk/disk-job'
+import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
 import type { Timers } from '../../../runtime/runtime.ts'
 import type { QuorumLink } from '../link/quorum-link.ts'
 
@@ -14,8 +15,10 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 const LOOK_AGAIN_MS = 20
 /** A learner gains on a busy leader only if it gets more in one turn than the leader commits. */
 const PIECES_PER_TURN = 32
-/** The most slices of the log that are skipped in one turn, because the learner has their transactions. */
-const SKIPPED_SLICES_MAX = 8
+/** The bytes of the log in one piece, rounded up to a whole entry. */
+const PIECE_BYTES = 128 * 1024
+/** The most bytes of the log that are skipped in one turn, because the learner has their transactions. */
+const SKIPPED_BYTES_MAX = 1024 * 1024
 
 export interface FollowUpParts {
   readonly log: LogTailOptions
@@ -54,6 +57,7 @@ export class FollowUp {
       onCaughtUp()
       return
     }
+    if (this.needsLoad) return this.load()
     link.stream(
       (out) => this.writePiece(out),
       () => this.close(),
@@ -69,38 +73,47 @@ export class FollowUp {
     const { sync, timers, writeTo, onProgress } = this.parts
     writeTo(out)
     try {
-      let isRead = true
-      if (sync.isBehindWindow) isRead = this.readLog()
+      if (sync.isBehindWindow) this.sendFromLog()
       else sync.sendPiece()
-      if (isRead) onProgress()
-      if (isRead && !sync.isCaughtUp) return false
-      if (isRead) timers.soon(() => this.proceed())
-      else timers.after(LOOK_AGAIN_MS, () => this.proceed())
+      onProgress()
+      if (!sync.isCaughtUp && !this.needsLoad) return false
+      timers.soon(() => this.proceed())
     } catch (error) {
       timers.soon(() => this.fail(error))
     }
     return true
   }
 
-  /** Returns false if the log has no new entries. */
-  private readLog(): boolean {
-    const { log, sync } = this.parts
+  private get needsLoad(): boolean {
+    return this.parts.sync.isBehindWindow && (this.tail?.entry ?? null) === null
+  }
+
+  private load(): void {
+    const { log, sync, timers, link } = this.parts
+    // DIFF or TRUNC need not wait for the disk.
+    link.flushLater()
     this.tail ??= new LogTail(log, sync.lastQueued)
-    const take: TakeEntry = (zxid, bytes, start, end) => {
-      // If the window evicts the remaining transactions before they are sent, reading from the log resumes.
-      if (!sync.isBehindWindow) return false
-      if (sync.offerFollowing(zxid, bytes, start, end)) return true
-      throw new Error(`the log has a gap before 0x${zxid.toString(16)}`)
+    runLater(this.tail.load(), (error, entry) => {
+      if (error !== null) timers.soon(() => this.fail(error))
+      else if (entry === null) timers.after(LOOK_AGAIN_MS, () => this.proceed())
+      else this.proceed()
+    })
+  }
+
+  private sendFromLog(): void {
+    const { tail } = this
+    const { sync } = this.parts
+    // If the window evicts the remaining transactions before they are sent, reading from the log resumes.
+    for (let share = 0; tail?.entry && sync.isBehindWindow && share < 1; tail.advance()) {
+      const { zxid, buffer, start, end } = tail.entry
+      share += (end - start) / (zxid > sync.lastQueued ? PIECE_BYTES : SKIPPED_BYTES_MAX)
+      if (!sync.offerFollowing(zxid, buffer.bytes, start, end)) throw new Error(`the log has a gap before 0x${zxid.toString(16)}`)
     }
-    const { lastQueued } = sync
-    for (let count = 0; count < SKIPPED_SLICES_MAX && sync.lastQueued === lastQueued; count++)
-      if (!this.tail.read(take)) return false
-    return true
   }
 
   private fail(error: unknown): void {
     this.close()
-    this.parts.onFailed(`its missing transactions cannot be read: ${messageOf(error)}`)
+    if (this.parts.link.isOpen) this.parts.onFailed(`its missing transactions cannot be read: ${messageOf(error)}`)
   }
 
   private close(): void {

@@ -3,6 +3,7 @@
 import {
   beginSnapshot,
   type CommittedWindow,
+  fingerprintOf,
   firstRootOf,
   isArchive,
   type Leader,
@@ -11,17 +12,18 @@ import {
   mayDifferInRoot,
   type OwnTransaction,
   type SnapshotSource,
-  type Steps,
   type SyncKind,
   type SyncSink,
 } from '@tskeeper/core'
-import { hexText, type Logger } from '@tskeeper/protocol/basics'
+import { epochOf, hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ByteWriter, QuorumPacketType, writeBarePacket, writeDataPacket } from '@tskeeper/protocol/server'
 import type { Disk } from '@tskeeper/storage/disk/disk'
-import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { ask, type DiskJob, perform } from '@tskeeper/storage/disk/disk-job'
+import { SNAPSHOT_PREFIX, type StoredFile, storedFiles } from '@tskeeper/storage/disk/file-names'
+import { readLater } from '@tskeeper/storage/disk/read-later'
 import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
-import { LOG_HEADER_SIZE, LogCursor } from '@tskeeper/storage/log/log-cursor'
-import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
+import { LOG_HEADER_SIZE, type LogCursor } from '@tskeeper/storage/log/log-cursor'
+import { LogTail, type LogTailOptions } from '@tskeeper/storage/log/log-tail'
 import type { Timers } from '../../../runtime/runtime.ts'
 import { Priority, Scheduler } from '../../../runtime/scheduler.ts'
 import { OPEN_ROOT_ADVICE, type Replica } from '../../../serving/replica.ts'
@@ -34,7 +36,7 @@ import type { RoleParts } from '../role-parts.ts'
 import { FollowUp } from './follow-up.ts'
 import { adviceOn, type MemberLimit } from './member-limits.ts'
 
-/** Bytes of the log that are read at a time. */
+/** Bytes of the log that are examined in one step. */
 const LOG_SLICE_BYTES = 512 * 1024
 const UNREADABLE_LOG = 'The log cannot be read for a learner, which gets a snapshot instead'
 
@@ -60,7 +62,7 @@ export interface SyncSenderParts {
   /** The longest time that the link should need for what is left at the hand-over. */
   readonly handOverMs: number
   /** Looks up this member's transaction with the given zxid, so that the learner can compare it with its own. */
-  readonly transactionAt: (zxid: number) => OwnTransaction
+  readonly transactionAt: (zxid: number, known?: number) => OwnTransaction
 }
 
 /** Starts to synchronise a learner from this member's data. A participant also gets the uncommitted proposals. */
@@ -92,7 +94,7 @@ export function beginSynchronisation(
     snapshotSizeFactor: isForArchive ? 0 : config.quorum.snapshotSizeFactor,
     isSnapshotForced: config.quorum.isSnapshotSyncForced || isOtherTree,
     handOverMs: (Math.min(config.initLimit, config.syncLimit) * config.tickTimeMs) / 2,
-    transactionAt: (zxid) => (learner.knowsFingerprints ? lineage.transactionAt(zxid) : 'unknown'),
+    transactionAt: (zxid, known) => (learner.knowsFingerprints ? (known ?? lineage.transactionAt(zxid)) : 'unknown'),
   }
   link.window = replica.window
   new SyncSender(parts, link, learner.zxid, isParticipant).start()
@@ -117,6 +119,8 @@ export class SyncSender implements SyncSink {
   /** The longest planned transaction, in bytes. */
   private longestBytes = 0
   private plannedBytes = 0
+  /** The log's last entry before the learner's. A TRUNC may name it. */
+  private readonly shared = { zxid: -1, fingerprint: 0 }
   /** The most bytes of transactions that the log may supply. With clients, those of the window count too. */
   private bytesMax = Number.POSITIVE_INFINITY
   /** The monotonic time at which the current measurement of the link ends. */
@@ -143,9 +147,14 @@ export class SyncSender implements SyncSink {
       this.finish()
       return
     }
-    const log = this.openLog()
-    if (log === null) this.logEnded(false)
-    else if (this.readSlice(log)) this.parts.scheduler.run(this.readRest(log), Priority.LOW)
+    const tail = new LogTail(this.logOptions, this.learnerZxid - 1)
+    replica.learnerReads.run(this.offerLog(tail), (error, isUsable) => {
+      tail.close()
+      if (!this.link.isOpen) return
+      if (error !== null) this.parts.logger.warn(UNREADABLE_LOG, { error })
+      this.sync.endOfLog(isUsable === true, replica.lastTransactionZxid)
+      this.finish()
+    })
   }
 
   // --- SyncSink --------------------------------------------------------------------------------
@@ -153,7 +162,12 @@ export class SyncSender implements SyncSink {
   begin(kind: SyncKind, zxid: number): void {
     // `streamSnapshot` writes the SNAP packet, because its zxid is known only when the snapshot begins.
     if (kind === 'diff') writeBarePacket(this.out, QuorumPacketType.diff, zxid)
-    else if (kind === 'trunc') writeTruncation(this.out, zxid, this.parts.transactionAt(zxid))
+    else if (kind === 'trunc')
+      writeTruncation(
+        this.out,
+        zxid,
+        this.parts.transactionAt(zxid, zxid === this.shared.zxid ? this.shared.fingerprint : undefined),
+      )
   }
 
   planned(length: number): void {
@@ -176,55 +190,71 @@ export class SyncSender implements SyncSink {
 
   // --- the log on disk -------------------------------------------------------------------------
 
-  /** Null if the server cannot read its directories. */
-  private openLog(): LogEntries | null {
-    try {
-      this.bytesMax = this.logBytesMax()
-      return new LogEntries(this.parts, this.learnerZxid, this.bytesMax)
-    } catch (error) {
-      this.parts.logger.warn(UNREADABLE_LOG, { error })
-      return null
-    }
+  private get logOptions(): LogTailOptions {
+    const { disk, replica, entryLengthMax } = this.parts
+    return { disk, directory: replica.directories.logDirectory, log: replica.log, entryLengthMax }
   }
 
-  private logBytesMax(): number {
-    const { replica, disk, snapshotSizeFactor, learnerLimit } = this.parts
+  /** Offers the log's entries to the plan until it needs no more. Returns false if the log is too long, or may have a gap. */
+  private *offerLog(tail: LogTail): DiskJob<boolean> {
+    const { disk, replica, learnerLimit } = this.parts
+    const snapshots = yield* storedFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX)
+    this.bytesMax = yield* this.logBytesMax(snapshots.at(-1))
+    let bytesLeft = this.bytesMax
+    let lastZxid = this.learnerZxid
+    for (let sliceBytes = 0; this.link.isOpen; tail.advance()) {
+      const entry = tail.entry ?? (yield* tail.load())
+      if (entry === null) break
+      const { zxid } = entry
+      const length = entry.end - entry.start
+      if (learnerLimit.hasClients && zxid <= this.learnerZxid) {
+        // A learner with clients may be told to truncate to the last entry before its own. So no gap may follow that entry.
+        lastZxid = zxid
+        this.shared.zxid = zxid
+        this.shared.fingerprint = fingerprintOf(entry.buffer.bytes, entry.start)
+      } else bytesLeft -= length
+      if (bytesLeft < 0) return false
+      if (epochOf(zxid) > epochOf(lastZxid) && !(yield* this.isVouchedFor(lastZxid, entry, snapshots))) return false
+      lastZxid = Math.max(lastZxid, zxid)
+      if (!this.link.isOpen || !this.sync.offerLogEntry(zxid, length)) break
+      sliceBytes += length
+      if (sliceBytes < LOG_SLICE_BYTES) continue
+      sliceBytes = 0
+      yield* perform({ now: () => {}, later: (done) => this.pause(() => done(null)) })
+    }
+    return true
+  }
+
+  private *logBytesMax(newest: StoredFile | undefined): DiskJob<number> {
+    const { disk, snapshotSizeFactor, learnerLimit } = this.parts
     if (snapshotSizeFactor === 0) return Number.POSITIVE_INFINITY
-    const newest = listStoredFiles(disk, replica.directories.snapshotDirectory, SNAPSHOT_PREFIX).at(-1)
-    const shareBytes = newest === undefined ? 0 : Math.floor(disk.size(newest.path) * snapshotSizeFactor)
+    const shareBytes = newest === undefined ? 0 : Math.floor((yield* ask(disk, 'size', newest.path)) * snapshotSizeFactor)
     // A snapshot would close the learner's connections, so it gets as much as the window can hold, even if a snapshot is smaller.
     return Math.max(shareBytes, learnerLimit.hasClients ? this.window.limitBytes : 0)
   }
 
-  private *readRest(log: LogEntries): Steps {
+  /** Whether nothing is missing before an epoch's first entry. The zxids alone would not show that an earlier file has lost its end. */
+  private isVouchedFor(lastZxid: number, { zxid, offset }: LogCursor, snapshots: readonly StoredFile[]): DiskJob<boolean> {
+    const { directories, disk: keeper } = this.parts.replica
+    const logEnds = keeper.record.current?.logEnds
+    return readLater(this.parts.disk, (disk) =>
+      new EpochGaps(disk, directories.snapshotDirectory, logEnds, snapshots).areJoined(
+        lastZxid,
+        zxid,
+        offset === LOG_HEADER_SIZE,
+      ),
+    )
+  }
+
+  private pause(resume: () => void): void {
     const { link } = this
-    while (this.readSlice(log)) {
-      // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
-      if (this.parts.learnerLimit.hasLeases) {
-        writeLifeSign(link.out, 0, true, false)
-        link.flushLater()
-      }
-      yield
+    this.parts.leader.progressed(link)
+    // The learner leaves a leader that is silent for `initLimit`. Apache's accept no packet before DIFF, TRUNC or SNAP.
+    if (this.parts.learnerLimit.hasLeases) {
+      writeLifeSign(link.out, 0, true, false)
+      link.flushLater()
     }
-  }
-
-  /** Returns true if more of the log remains to be read. */
-  private readSlice(log: LogEntries): boolean {
-    if (!this.link.isOpen) {
-      log.close()
-      return false
-    }
-    const outcome = log.readSlice((zxid, length) => this.sync.offerLogEntry(zxid, length))
-    this.parts.leader.progressed(this.link)
-    if (outcome === 'more') return true
-    log.close()
-    this.logEnded(outcome === 'ended')
-    return false
-  }
-
-  private logEnded(isUsable: boolean): void {
-    this.sync.endOfLog(isUsable, this.parts.replica.lastTransactionZxid)
-    this.finish()
+    this.parts.scheduler.defer(resume, Priority.LOW)
   }
 
   // --- handing over ----------------------------------------------------------------------------
@@ -286,10 +316,10 @@ export class SyncSender implements SyncSink {
   }
 
   private followUp(): FollowUp {
-    const { leader, replica, disk, timers } = this.parts
+    const { leader, timers } = this.parts
     const { link, sync } = this
     return new FollowUp({
-      log: { disk, directory: replica.directories.logDirectory },
+      log: this.logOptions,
       timers,
       link,
       sync,
@@ -339,87 +369,5 @@ export class SyncSender implements SyncSink {
     leader.handedOver(link)
     if (this.isParticipant) this.sync.forwardProposed()
     link.flushLater()
-  }
-}
-
-/** Reads log entries in slices, starting with the file that may contain a given zxid. */
-export class LogEntries {
-  private readonly parts: SyncSenderParts
-  private files: StoredFile[]
-  /** The zxid in the name of the last file that was opened. */
-  private fileZxid = -1
-  private readonly epochGaps: EpochGaps
-  private bytesLeft: number
-  private reader: LogCursor | null = null
-  private readonly learnerZxid: number
-  /** The zxid of the last entry read. It starts as the learner's zxid, because earlier entries do not matter. */
-  private lastZxid: number
-
-  constructor(parts: SyncSenderParts, zxid: number, bytesMax: number) {
-    this.parts = parts
-    this.bytesLeft = bytesMax
-    this.learnerZxid = zxid
-    this.lastZxid = zxid
-    const logEnds = parts.replica.disk.record.current?.logEnds ?? []
-    this.epochGaps = new EpochGaps(parts.disk, parts.replica.directories.snapshotDirectory, logEnds)
-    this.files = selectLogFiles(this.listLogs(), zxid)
-  }
-
-  private listLogs(): StoredFile[] {
-    return listStoredFiles(this.parts.disk, this.parts.replica.directories.logDirectory, LOG_PREFIX)
-  }
-
-  /**
-   * Offers entries until `offer` refuses one ('ended'), until it is time for a pause ('more'), or until it is clear that the log is not
-   * usable ('unusable').
-   */
-  readSlice(offer: (zxid: number, length: number) => boolean): 'more' | 'ended' | 'unusable' {
-    let sliceBytes = 0
-    try {
-      while (sliceBytes < LOG_SLICE_BYTES) {
-        if (this.reader === null && !this.openNext()) return 'ended'
-        const { reader } = this
-        if (reader === null || !reader.next()) {
-          this.close()
-          continue
-        }
-        const length = reader.end - reader.start
-        sliceBytes += length
-        // A learner with clients may be told to truncate to the last entry before its own. So no gap may follow that entry.
-        if (this.parts.learnerLimit.hasClients && reader.zxid <= this.learnerZxid) this.lastZxid = reader.zxid
-        else this.bytesLeft -= length
-        if (this.bytesLeft < 0) return 'unusable'
-        if (reader.zxid > this.lastZxid) {
-          if (!this.isVouchedFor(reader)) return 'unusable'
-          this.lastZxid = reader.zxid
-        }
-        if (!offer(reader.zxid, length)) return 'ended'
-      }
-    } catch (error) {
-      this.parts.logger.warn(UNREADABLE_LOG, { error })
-      return 'unusable'
-    }
-    return 'more'
-  }
-
-  /** Whether nothing is missing before this entry. The zxids alone would not show that an earlier file has lost its end. */
-  private isVouchedFor({ zxid, offset }: LogCursor): boolean {
-    return this.epochGaps.areJoined(this.lastZxid, zxid, offset === LOG_HEADER_SIZE)
-  }
-
-  private openNext(): boolean {
-    // New logs may have begun while the earlier ones were read.
-    if (this.files.length === 0) this.files = this.listLogs().filter(({ zxid }) => zxid > this.fileZxid)
-    const file = this.files.shift()
-    if (file === undefined) return false
-    this.fileZxid = file.zxid
-    const { disk, entryLengthMax } = this.parts
-    this.reader = new LogCursor(disk, file.path, entryLengthMax)
-    return true
-  }
-
-  close(): void {
-    this.reader?.close()
-    this.reader = null
   }
 }

@@ -78,7 +78,7 @@ export class LeaderServing {
       config.reconfigEnabled ? this.makeReconfigAuthority() : undefined,
     )
     this.preparer = preparer
-    this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign)
+    this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign, (reason) => this.handover.begin(reason, true))
     this.diskCheck.synced(zxid)
     const { stack } = parts.clients
     this.stack = stack

@@ -1,9 +1,10 @@
 // Makes a leader resign if its disk hangs. It could keep committing through its followers, but the ensemble would have lost a
-// replica, and the leader's next blocking disk call would stop all writes. After resigning it joins no election until its log is
+// replica, and the backlog of the leader's log would soon stop all writes. After resigning it joins no election until its log is
 // synced.
 //
 // The check measures how long the followers are ahead, not how long a sync takes. So a leader stays if the quorum needs its disk,
-// if all disks are equally slow, or if its disk is slow but still completes syncs.
+// if all disks are equally slow, or if its disk is slow but still answers. Only if that backlog keeps holding up writes does a
+// slow leader hand over.
 
 import type { Leader } from '@tskeeper/core'
 import { HUNG_MS } from '@tskeeper/storage/disk/disk'
@@ -13,12 +14,15 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 
 /** Time is measured by counting timer intervals, so that a process pause is not mistaken for a hanging disk. */
 const INTERVAL_MS = 500
+/** The `stallScore` at which the leader hands over. */
+const STALLS_MAX = 3
 
 export class OwnDiskCheck {
   private readonly leader: Leader<QuorumLink>
   private readonly log: TxnLog
   private readonly timers: Timers
   private readonly resign: (reason: string) => void
+  private readonly handOver: (reason: string) => void
   private timer: TimerHandle | null = null
   private syncedZxid = 0
   /** The last proposal at the previous check. */
@@ -26,8 +30,17 @@ export class OwnDiskCheck {
   private diskAnswerCount = 0
   /** The number of intervals in which the followers were ahead of this server's log. Reset whenever the disk responds. */
   private behindCount = 0
+  /** Rises if writes wait only for this server's disk at more than a third of the checks. Negative after the quorum was slow, too. */
+  private stallScore = 0
 
-  constructor(leader: Leader<QuorumLink>, log: TxnLog, timers: Timers, resign: (reason: string) => void) {
+  constructor(
+    leader: Leader<QuorumLink>,
+    log: TxnLog,
+    timers: Timers,
+    resign: (reason: string) => void,
+    handOver: (reason: string) => void,
+  ) {
+    this.handOver = handOver
     this.leader = leader
     this.log = log
     this.timers = timers
@@ -55,11 +68,21 @@ export class OwnDiskCheck {
     if (this.log.diskAnswerCount !== this.diskAnswerCount) this.behindCount = 0
     this.diskAnswerCount = this.log.diskAnswerCount
     const isBehind = this.leader.lastProposed > this.syncedZxid && this.canOthersGoOn()
+    this.checkBacklog(isBehind)
     this.proposedZxid = this.leader.lastProposed
     if (isBehind && ++this.behindCount > HUNG_MS / INTERVAL_MS)
       this.resign(
         `its disk has not finished a sync for ${HUNG_MS} ms or more, although a quorum's disks have. Another server takes over`,
       )
+  }
+
+  private checkBacklog(isBehind: boolean): void {
+    const { lastCommitted, lastProposed } = this.leader
+    const isStalled = isBehind && lastCommitted === lastProposed && this.log.isBacklogged(lastCommitted)
+    if (lastCommitted < this.proposedZxid) this.stallScore = -HUNG_MS / INTERVAL_MS
+    else if (isStalled || this.stallScore < 0) this.stallScore++
+    else this.stallScore = Math.max(0, this.stallScore - 0.5)
+    if (this.stallScore >= STALLS_MAX) this.handOver("its disk cannot keep up with the writes, although a quorum's disks can")
   }
 
   /**

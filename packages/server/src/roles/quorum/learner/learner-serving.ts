@@ -102,6 +102,10 @@ class LinkFlow implements PacketFlow {
     this.link.holdAtFirstExcept(isLeaseTraffic)
   }
 
+  throttle(isThrottled: boolean): void {
+    this.link.throttle(isThrottled)
+  }
+
   resumeSoon(): void {
     const { pauseCount } = this
     this.timers.soon(() => {

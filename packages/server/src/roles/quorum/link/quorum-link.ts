@@ -63,6 +63,7 @@ export class QuorumLink implements ConnectionHandler {
   /** The host writes packets here. The next `flush` sends them. */
   out: ByteWriter = new ByteWriter(OUTPUT_BYTES_MIN)
   isOpen = true
+  isThrottled = false
   /** The id of the learner at the other end, once it has introduced itself to a leader. */
   learnerId: number | null = null
   /** Counts the packets of an observer; null for all other links. */
@@ -166,9 +167,20 @@ export class QuorumLink implements ConnectionHandler {
   /** Stops delivering packets until `release`. */
   hold(): void {
     this.isHeld = true
-    if (this.isPaused || !this.isOpen) return
-    this.isPaused = true
-    this.connection.pause()
+    this.updatePause()
+  }
+
+  /** Stops or resumes reading from the socket. Packets that have arrived are still delivered. */
+  throttle(isThrottled: boolean): void {
+    this.isThrottled = isThrottled
+    this.updatePause()
+  }
+
+  private updatePause(): void {
+    if (!this.isOpen || this.isPaused === (this.isHeld || this.isThrottled)) return
+    this.isPaused = !this.isPaused
+    if (this.isPaused) this.connection.pause()
+    else this.connection.resume()
   }
 
   /** Delivers packets as long as they pass the filter, and holds the link before the first one that does not. `release` ends both. */
@@ -182,9 +194,7 @@ export class QuorumLink implements ConnectionHandler {
     this.mayPass = null
     // If called from within `deliver`, that loop continues by itself.
     if (!this.isInDelivery) this.deliverKept()
-    if (this.isHeld || !this.isOpen) return
-    this.isPaused = false
-    this.connection.resume()
+    this.updatePause()
   }
 
   /** Delivers the following bytes to `linkRaw` instead of parsing them as packets, until the host reports their end. */

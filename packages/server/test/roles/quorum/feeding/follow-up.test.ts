@@ -43,6 +43,7 @@ class Scene {
       log: {
         disk: this.fixture.disk,
         directory: DIRECTORY,
+        log: this.fixture.log,
       },
       timers: this.world.time,
       link: this.link,
