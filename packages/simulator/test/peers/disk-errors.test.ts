@@ -70,8 +70,8 @@ test('a leader that is a quorum by itself does not adopt an epoch that it could 
 test('a leader that cannot remove the file that approves new disks exits without serving', async () => {
   const peers = new FakePeers(LEADS_ALONE)
   await peers.until(() => peers.says('LOOKING'))
-  peers.node.killProcess()
   peers.node.disk.disk.writeFile('/data/initialize', new Uint8Array(0))
+  peers.node.killProcess()
   peers.node.start()
   peers.node.disk.disk.failNext({ operation: 'remove', code: 'EIO', pathPart: 'initialize' })
   await untilEnded(peers)
