@@ -89,6 +89,7 @@ export function loadRows(isQuick: boolean): LoadRow[] {
   return [
     row('get 1x1', 'get', { connections: 1 }, { throughput: 1.3 }),
     row('get 128x1', 'get', { connections: 128 }, { throughput: 1.2, echoShare: 0.85 }),
+    row('get 2000x1', 'get', { connections: 2000 }, { throughput: 2 }),
     row('get 64x32', 'get', { connections: 64, window: 32 }, { throughput: 5, echoShare: 0.45 }),
     row('get 100 B 64x16', 'get', { connections: 64, window: 16, payload: 100 }, { throughput: 4, echoShare: 0.45 }),
     row('exists 100 B 64x16', 'exists', { connections: 64, window: 16, payload: 100 }, { throughput: 4, echoShare: 0.45 }),
@@ -99,6 +100,7 @@ export function loadRows(isQuick: boolean): LoadRow[] {
     { ...row('mix 90/10 64x16', 'mix --read-share 0.9', { connections: 64, window: 16 }, { throughput: 3 }), hasEcho: true },
     row('mix 70/30 64x16', 'mix --read-share 0.7', { connections: 64, window: 16 }, { throughput: 3 }),
     row('mix 50/50 64x16', 'mix --read-share 0.5', { connections: 64, window: 16 }, { throughput: 3 }),
+    row('mix 2000x1', 'mix --read-share 0.9', { connections: 2000 }, { throughput: 2 }),
     row('create+delete 100 B 16x4', 'create-delete', { connections: 16, window: 4, payload: 100 }, { throughput: 2 }),
     row('ephemeral create 100 B 16x4', 'ephemeral', { connections: 16, window: 4, payload: 100 }, { throughput: 2 }),
     row('multi of 10 100 B 16x4', 'multi --multi-size 10', { connections: 16, window: 4, payload: 100 }, { throughput: 1.5 }),
