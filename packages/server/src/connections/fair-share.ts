@@ -3,7 +3,7 @@
 // One chunk of input can hold thousands of requests, and the event loop reads up to 32 chunks from a socket before it reads the next socket.
 // So a connection may use the thread only for the time budget of one turn. It then yields to the other clients, and continues as a task.
 //
-// All connections together have the same budget, because libuv polls up to 48 times in a turn while 1,024 sockets are ready. Once the turn
+// All connections together have a budget too, because libuv polls up to 48 times in a turn while 1,024 sockets are ready. Once the turn
 // is full, input is only buffered, and the connections are served in the order of their arrival. Their clients get no replies
 // meanwhile, so they stop sending and the poll ends.
 
@@ -57,11 +57,11 @@ export class FairShare {
   }
 
   private hasTime(nowMs: number): boolean {
-    const { turnMs, limits } = this.scheduler
-    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < turnMs
+    const { turnLength, limits } = this.scheduler
+    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * turnLength
     // It takes a task to notice the end of a turn. A lone client would pay for one with each request.
     this.unmeasuredWork += CHUNK_WORK
-    if (this.unmeasuredWork < this.requestsPerClockRead && turnMs === limits.turnMs) return true
+    if (this.unmeasuredWork < this.requestsPerClockRead * Math.min(turnLength, 1)) return true
     this.turnSinceMs = nowMs
     this.queue.add(this.turnEnded)
     return true
@@ -97,8 +97,8 @@ export class FairShare {
   isUsedUp(): boolean {
     if (this.work < this.requestsPerClockRead) return false
     this.work = 0
-    const { clock, turnMs } = this.scheduler
-    return clock.monotonicMs() - this.sinceMs >= turnMs
+    const { clock, limits, turnLength } = this.scheduler
+    return clock.monotonicMs() - this.sinceMs >= limits.turnMs * Math.min(turnLength, 1)
   }
 
   resumeLater(resume: () => void): void {

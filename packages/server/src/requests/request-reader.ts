@@ -205,6 +205,7 @@ export class RequestReader {
     // Nothing appends to the input during the call, since only the socket does so.
     input.start = this.handleFrames(connection, input.bytes, input.view, input.start, input.limit)
     connection.isHandlingInput = false
+    if (input.size === 0) input.release()
     if (input.size === 0 || !connection.isOpen) connection.dropInput()
     // The connection cannot end during the loop, because every frame in the input counts as unanswered.
     if (connection.endsWhenDone) this.endIfDone(connection)

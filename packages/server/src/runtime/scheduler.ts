@@ -61,8 +61,17 @@ export const DEFAULT_LIMITS: Limits = {
   epochLength: COUNTER_EXHAUSTED - 1,
 }
 
-/** The part of the budgets that a short turn has. It takes about as long as opening a session, so each side gets half of the thread. */
-const SHORT_TURN_SHARE = 1 / 4
+/**
+ * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. A turn admits only one new client for
+ * each port. Its requests then get about as much time as that client takes, so neither side starves.
+ */
+export const TurnLength = {
+  /** A few hundred busy clients fit, so they do not pay for being queued. */
+  FULL: 4,
+  TLS_HANDSHAKE: 1,
+  ACCEPT: 0.25,
+} as const
+export type TurnLength = (typeof TurnLength)[keyof typeof TurnLength]
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */
 export type TaskSteps = Generator<typeof OTHERS_FIRST | number | undefined, void, boolean>
@@ -98,11 +107,12 @@ export class Scheduler {
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
+  /** A `TurnLength`. Only the scheduler changes it. */
+  turnLength: number = TurnLength.FULL
   private readonly timers: Timers
   /** The tasks that can take a step, by priority. */
   private readonly ready = Object.values(Priority).map(() => new Ring<ScheduledTask>())
   private isTurnRequested = false
-  private turnShare = 1
   /** The budget of the current turn. */
   private deadlineMs = 0
   private stepsLeft = 0
@@ -138,18 +148,10 @@ export class Scheduler {
     return new Promise((resolve) => this.adminQueue.add(resolve))
   }
 
-  /**
-   * Call after accepting a connection. Libuv accepts only one for each port and turn, so the turns must be short while more may be
-   * waiting in the kernel.
-   */
-  shortenTurn(): void {
-    this.turnShare = SHORT_TURN_SHARE
+  /** Call for each new client, because more may be waiting for the next turn. */
+  shortenTurn(length: TurnLength): void {
+    this.turnLength = Math.min(this.turnLength, length)
     this.requestTurn()
-  }
-
-  /** The time budget of the current turn. */
-  get turnMs(): number {
-    return this.limits.turnMs * this.turnShare
   }
 
   private enqueue(task: ScheduledTask): void {
@@ -164,24 +166,25 @@ export class Scheduler {
   }
 
   private turn(): void {
+    this.setBudget(Math.min(this.turnLength, 1))
     // Tasks that become ready during this turn wait for the next one.
     const counts = this.ready.map(({ size }) => size)
     try {
       for (const [priority, tasks] of this.ready.entries()) {
-        if (priority === Priority.HIGH || priority === Priority.REQUESTS) this.renewBudget()
+        if (priority === Priority.REQUESTS) this.setBudget(this.turnLength)
         this.runTasks(tasks, counts[priority] as number)
       }
     } finally {
       // An exception in one task must not stop the others: several servers in a process share the scheduler.
       this.isTurnRequested = false
-      this.turnShare = 1
+      this.turnLength = TurnLength.FULL
       if (this.ready.some(({ size }) => size > 0)) this.requestTurn()
     }
   }
 
-  private renewBudget(): void {
-    this.deadlineMs = this.clock.monotonicMs() + this.turnMs
-    this.stepsLeft = this.limits.stepsPerTurn * this.turnShare
+  private setBudget(length: number): void {
+    this.deadlineMs = this.clock.monotonicMs() + this.limits.turnMs * length
+    this.stepsLeft = this.limits.stepsPerTurn * length
   }
 
   private runTasks(tasks: Ring<ScheduledTask>, count: number): void {

@@ -1,3 +1,4 @@
+import { type ByteArea, byteAreaOf } from '@tskeeper/core'
 import { NO_BYTES, NO_VIEW } from '@tskeeper/protocol/basics'
 import { ByteWriter } from '@tskeeper/protocol/server'
 import { SpareBuffers } from './spare-buffers.ts'
@@ -8,6 +9,10 @@ export const IDLE_FRAME_LENGTH_MAX: number = 64 * 1024
 const BYTES_MIN = 1024
 const REUSED_BYTES_MIN = 32 * 1024
 const LENGTH_SIZE = 4
+
+/** Free buffers of `BYTES_MIN`. A busy server buffers every request, and an allocation would add a fifth to the cost of a read. */
+const smallSpares: ByteArea[] = []
+const SMALL_SPARES_MAX = 2048
 
 /** The buffered input of one connection: an incomplete frame, or frames that the server cannot handle yet. */
 export class KeptInput {
@@ -20,7 +25,7 @@ export class KeptInput {
   /** The owner of `bytes`, if they were borrowed from `spares`. */
   private borrowed: ByteWriter | null = null
 
-  /** With `spares`, other connections reuse the memory, so no view of `bytes` may be kept across `append` or `release`. */
+  /** Other connections reuse the memory, so no view of `bytes` may be kept across `append` or `release`. */
   constructor(spares: InputSpares | null = null) {
     this.spares = spares
   }
@@ -43,8 +48,10 @@ export class KeptInput {
     this.end += length
   }
 
-  /** Like `drop`, but returns a borrowed buffer for reuse. */
+  /** Like `drop`, but returns the buffer for reuse. */
   release(): void {
+    const { bytes, view } = this
+    if (bytes.length === BYTES_MIN && smallSpares.length < SMALL_SPARES_MAX) smallSpares.push({ bytes, view })
     this.returnBorrowed()
     this.drop()
   }
@@ -76,12 +83,13 @@ export class KeptInput {
     let capacity = Math.max(this.bytes.length, BYTES_MIN)
     while (capacity < size + length) capacity *= 2
     const borrowed = capacity >= REUSED_BYTES_MIN ? (this.spares?.take(capacity) ?? null) : null
-    const bytes = borrowed?.bytes ?? new Uint8Array(capacity)
-    bytes.set(this.bytes.subarray(this.start, this.end))
+    const spare = capacity === BYTES_MIN ? smallSpares.pop() : borrowed
+    const { bytes, view } = spare ?? byteAreaOf(new Uint8Array(capacity))
+    if (size > 0) bytes.set(this.bytes.subarray(this.start, this.end))
     this.returnBorrowed()
     this.borrowed = borrowed
     this.bytes = bytes
-    this.view = new DataView(bytes.buffer)
+    this.view = view
     this.start = 0
     this.end = size
   }

@@ -181,7 +181,8 @@ export class IoConnection implements ConnectionHandler {
       // With a very high `jute.maxbuffer`, the beginning of another protocol would pass as a length.
       this.isRaw = length < 0 || isTooLong || (!this.permit.isGiven && foreignProtocol(length) !== null)
       if (this.isRaw || next > end) break
-      if (this.parts.share.isTurnFull) {
+      // Without a permit, frames are only forwarded. So a connect request does not wait here.
+      if (this.parts.share.isTurnFull && this.permit.isGiven) {
         this.parts.share.enqueue(this, this.readPause)
         break
       }

@@ -10,7 +10,7 @@
 import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
-import { Priority, type Task } from '../scheduler.ts'
+import { Priority, type Task, TurnLength } from '../scheduler.ts'
 import type { TcpHandle } from './accepted-connection.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { hasTestedHandles } from './stream-binding.ts'
@@ -45,6 +45,7 @@ export class HandshakeQueue {
    * `timeoutMs`.
    */
   add(socket: Socket, timeoutMs: number, begin: (input: Buffer) => void): void {
+    nodeScheduler.shortenTurn(TurnLength.TLS_HANDSHAKE)
     const chunks: Buffer[] = []
     const timer = setTimeout(() => socket.destroy(new Error(`the client has sent nothing for ${timeoutMs} ms`)), timeoutMs)
     const hold = (chunk: Buffer): void => {
@@ -109,6 +110,7 @@ export class HandshakeQueue {
    */
   private *admitAll(): Steps {
     for (;;) {
+      nodeScheduler.shortenTurn(TurnLength.TLS_HANDSHAKE)
       this.endCount = 0
       const [start] = this.waiting
       if (this.suspended.size === 0) start?.()

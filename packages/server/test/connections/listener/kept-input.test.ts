@@ -65,3 +65,19 @@ test('large requests reuse the buffers of earlier ones, but never one that is in
   // Each of the two inputs uses buffers of 64, 128 and 256 KiB.
   expect(buffers.size).toBe(6)
 })
+
+test('a released small buffer serves one other input, and a dropped one serves none', () => {
+  const filled = (): KeptInput => {
+    const input = new KeptInput()
+    input.append(Uint8Array.of(1), 0, 1)
+    return input
+  }
+  const first = filled()
+  const { bytes } = first
+  first.release()
+  first.release()
+  const second = filled()
+  expect(second.bytes).toBe(bytes)
+  second.drop()
+  expect(filled().bytes).not.toBe(bytes)
+})

@@ -346,3 +346,18 @@ test.each([
   expect(forwardedAfter(Buffer.concat([frame.subarray(100), get(2)])).equals(Buffer.concat([frame, get(2)]))).toBe(true)
   expect(stage.client.received).toEqual([])
 })
+
+test('in a full turn requests wait, a client that keeps sending is paused, and its end follows its requests', () => {
+  const stage = new Stage()
+  const { client } = stage
+  let xid = 0
+  for (; client.received.length === xid && xid < 100; stage.nowMs++) client.ask(get(++xid))
+  expect([client.received.length, client.isPaused]).toEqual([xid - 1, false])
+  client.ask(set(xid + 1))
+  expect(client.isPaused).toBe(true)
+  client.handler.onEnd()
+  stage.turn()
+  stage.turn()
+  expect([client.received.length, stage.forwardedXids, client.isPaused]).toEqual([xid, [xid + 1], false])
+  expect(stage.kinds.slice(-2)).toEqual([ToMain.INPUT, ToMain.ENDED])
+})
