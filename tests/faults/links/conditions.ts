@@ -11,6 +11,8 @@ import { SESSION_TIMEOUT_MS } from './lock-holder.ts'
 export interface Condition extends LinkShape {
   readonly name: string
   readonly syncMs: number
+  /** The delay of each write to a data file. Default: none. */
+  readonly writeMs?: number
   /** The only follower that the condition affects: the one with the load, or the other one. Default: all members. */
   readonly only?: 'loaded' | 'other'
   /** The condition ends after this time, even if the load has not. */
@@ -25,16 +27,17 @@ export const CONDITIONS: readonly Condition[] = [
   FAST,
   ...[30, 150].map((roundTripMs) => ({ ...FAST, name: `round trip ${roundTripMs} ms`, roundTripMs })),
   ...[10, 100, 600].map((syncMs) => ({ ...FAST, name: `sync ${syncMs} ms`, syncMs })),
+  { ...FAST, name: 'writes and syncs 20 ms', syncMs: 20, writeMs: 20 },
   { ...FAST, name: '8 Mbit/s', bytesPerMs: 1000 },
   { ...SLOW_FOLLOWER, name: 'other follower slow', only: 'other' },
   { ...SLOW_FOLLOWER, name: 'own follower slow', only: 'loaded' },
   { ...FAST, name: `disks stall for ${STALL_MS / 1000} s`, syncMs: STALL_MS, lastsMs: STALL_MS },
 ]
 
-/** One round trip and one sync on the path of the load's writes. */
+/** One round trip, one file write and one sync on the path of the load's writes. */
 export function stepMsOf(condition: Condition): number {
-  const { roundTripMs, syncMs } = condition.only === 'other' ? FAST : condition
-  return roundTripMs + syncMs
+  const { roundTripMs, syncMs, writeMs = 0 } = condition.only === 'other' ? FAST : condition
+  return roundTripMs + writeMs + syncMs
 }
 
 /** Three members with the default times. */
@@ -80,7 +83,8 @@ export class ShapedEnsemble implements AsyncDisposable {
     for (const id of this.members.ids) {
       // A server may read the file at any moment.
       const path = this.syncFile(id)
-      writeFileSync(`${path}.new`, `${(this.affects(id) ? condition : FAST).syncMs}`)
+      const { syncMs, writeMs = 0 } = this.affects(id) ? condition : FAST
+      writeFileSync(`${path}.new`, `${syncMs} ${writeMs}`)
       renameSync(`${path}.new`, path)
     }
   }

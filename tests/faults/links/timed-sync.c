@@ -1,28 +1,56 @@
-// A library for LD_PRELOAD that replaces each sync by a wait. The file named in SYNC_MS_FILE holds its length in milliseconds.
-// Nothing is made durable, so the machine's own disk adds no noise.
+// A library for LD_PRELOAD that replaces each sync by a wait, and delays each write to a file of a data directory. The file named in
+// SYNC_MS_FILE holds the two times in milliseconds. Nothing is made durable, so the machine's own disk adds no noise.
 
+#define _GNU_SOURCE
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 // A long wait reads the file again after this time, so that a stall can be ended.
 #define STEP_MS 200
 
-static int wanted_ms(void) {
-  int ms;
+enum call { SYNC, WRITE };
+
+static int wanted_ms(enum call call) {
+  int ms[2];
   FILE *file = fopen(getenv("SYNC_MS_FILE"), "re");
-  if (file == NULL || fscanf(file, "%d", &ms) != 1) abort();
+  if (file == NULL || fscanf(file, "%d %d", &ms[SYNC], &ms[WRITE]) != 2) abort();
   fclose(file);
-  return ms;
+  return ms[call];
 }
 
-static int wait_for_disk(void) {
+static int wait_for_disk(enum call call) {
   for (int waited_ms = 0;; waited_ms += STEP_MS) {
-    int left_ms = wanted_ms() - waited_ms;
+    int left_ms = wanted_ms(call) - waited_ms;
     if (left_ms > 0) usleep(1000 * (left_ms < STEP_MS ? left_ms : STEP_MS));
     if (left_ms <= STEP_MS) return 0;
   }
 }
 
-int fsync(int descriptor) { return wait_for_disk(); }
-int fdatasync(int descriptor) { return wait_for_disk(); }
+int fsync(int descriptor) { return wait_for_disk(SYNC); }
+int fdatasync(int descriptor) { return wait_for_disk(SYNC); }
+
+static void delay_write(int descriptor) {
+  struct stat status;
+  char link[32], path[4096] = "";
+  if (fstat(descriptor, &status) != 0 || !S_ISREG(status.st_mode)) return;
+  snprintf(link, sizeof link, "/proc/self/fd/%d", descriptor);
+  if (readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/version-2/") != NULL) wait_for_disk(WRITE);
+}
+
+ssize_t write(int descriptor, const void *bytes, size_t length) {
+  delay_write(descriptor);
+  return syscall(SYS_write, descriptor, bytes, length);
+}
+
+ssize_t pwrite64(int descriptor, const void *bytes, size_t length, off64_t position) {
+  delay_write(descriptor);
+  return syscall(SYS_pwrite64, descriptor, bytes, length, position);
+}
+
+ssize_t pwrite(int descriptor, const void *bytes, size_t length, off_t position) {
+  return pwrite64(descriptor, bytes, length, position);
+}

@@ -344,6 +344,14 @@ export class Leader<Link extends object> {
   }
 
   /**
+   * This server's disk has answered a call, and has synced up to `syncedZxid`. No follower is late with a proposal that neither this
+   * working disk nor a quorum has yet. A new log takes many calls, so otherwise slow disks would cause an election.
+   */
+  diskAnswered(syncedZxid: number): void {
+    for (const [, learner] of this.learners) learner.excuseAfter(Math.max(syncedZxid, this.lastCommitted))
+  }
+
+  /**
    * A sync from a learner, or from a client of this server if `link` is null. It follows the write `zxid`. The leader answers it when that
    * write is committed, and a quorum has confirmed that this server still leads.
    */

@@ -94,6 +94,12 @@ export class LearnerState {
     this.nextZxid = 0
   }
 
+  /** The proposals after `zxid` count as sent just now. */
+  excuseAfter(zxid: number): void {
+    if (this.watchedZxid > zxid) this.watchedBeats = 0
+    if (this.nextZxid > zxid) this.nextBeats = 0
+  }
+
   /** One heartbeat passes. It asks for an answer to `round`; an observer master has no rounds. */
   beat(round = 0): void {
     this.silentBeats++

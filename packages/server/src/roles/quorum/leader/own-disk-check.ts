@@ -65,7 +65,10 @@ export class OwnDiskCheck {
   }
 
   private check(): void {
-    if (this.log.diskAnswerCount !== this.diskAnswerCount) this.behindCount = 0
+    if (this.log.diskAnswerCount !== this.diskAnswerCount) {
+      this.behindCount = 0
+      this.leader.diskAnswered(this.syncedZxid)
+    }
     this.diskAnswerCount = this.log.diskAnswerCount
     const isBehind = this.leader.lastProposed > this.syncedZxid && this.canOthersGoOn()
     this.checkBacklog(isBehind)

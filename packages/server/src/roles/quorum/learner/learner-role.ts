@@ -89,6 +89,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       verifier: () => parts.membership.committed,
       isListening: () =>
         this.serving?.flow.isPaused !== true &&
+        this.link?.isThrottled !== true &&
         !this.introduction.isWaiting &&
         (this.phase.name === 'loading' || !this.learner.isWaiting),
       report: () => parts.reportLeaderMissed(),
