@@ -1,23 +1,25 @@
 // Finds the moments whose trees can be rebuilt: those that a snapshot precedes, with no transaction missing in between.
 
-import { ZXID_MAX } from '@tskeeper/protocol/basics'
-import { DiskError } from '@tskeeper/storage/disk/disk'
+import { isSuccessor, ZXID_MAX } from '@tskeeper/protocol/basics'
+import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { StoredFile } from '@tskeeper/storage/disk/file-names'
-import { LOG_HEADER_SIZE, LogBuffer } from '@tskeeper/storage/log/log-cursor'
+import { readLater, readRange } from '@tskeeper/storage/disk/read-later'
+import { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
+import { ANY_ENTRY_LENGTH, LOG_HEADER_SIZE, LogBuffer, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { SnappyFrameDecoder } from '@tskeeper/storage/snapshot/snappy-frames'
 import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { IGNORING_TARGET, SnapshotParser, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
-import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
 import { historyParts } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
-import { readLog } from './log-file-search.ts'
 import { gapFinder } from './log-times.ts'
 import type { HistoryPoint } from './moment.ts'
 
-/** The work of one step, in bytes of logs. A look at a file counts as `FILE_BYTES`. */
+/** The size of a read. No file stays open between two of them, because the caller may drop the job. */
 const STEP_BYTES = 256 * 1024
-const FILE_BYTES = 2048
 
 /** The states after `afterZxid`, up to `lastZxid`, cannot be restored. Times are in milliseconds since 1970. */
 export interface HistoryGap {
@@ -34,7 +36,6 @@ export interface Restorable {
   readonly gaps: readonly HistoryGap[]
 }
 
-type Steps<Result> = Generator<undefined, Result, unknown>
 type SnapshotEnd = number | 'corrupt' | 'pending'
 
 /** Remembers what it has read, so that a repeated search only looks at the sizes of the files. */
@@ -44,17 +45,18 @@ export class RestorableSearch {
   private readonly ends = new Map<string, SnapshotEnd>()
   private readonly known = new Map<string, HistoryPoint>()
   private readonly gzipEnds = new Map<string, SnapshotEnd | DiskError>()
-  private workBytes = 0
+  private readonly queue: DiskQueue
 
-  constructor(source: HistorySource) {
+  constructor(source: HistorySource, queue: DiskQueue = new DiskQueue()) {
+    this.queue = queue
     this.source = source
   }
 
   /** Makes the next search read the files again. */
-  forget(): void {
+  *forget(): DiskJob {
     this.known.clear()
     this.ends.clear()
-    for (const path of this.gzipEnds.keys()) if (!this.source.disk.exists(path)) this.gzipEnds.delete(path)
+    for (const path of this.gzipEnds.keys()) if (!(yield* ask(this.source.disk, 'exists', path))) this.gzipEnds.delete(path)
   }
 
   /**
@@ -62,18 +64,20 @@ export class RestorableSearch {
    * `loggedZxids` are transactions that the server is known to have had. Returns null while it waits for a gzip
    * snapshot. Throws a `DiskError`.
    */
-  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): Steps<Restorable | null> {
+  *run(findsGaps: boolean, loggedZxids: readonly number[] = []): DiskJob<Restorable | null> {
     const { disk } = this.source
     // A gap may follow each earlier part.
-    const parts = historyParts(this.source).slice(findsGaps ? 0 : -1)
-    const hasGap = gapFinder(parts)
-    const isGap = (previous: number, next: number): boolean =>
-      hasGap(previous, next) || loggedZxids.some((zxid) => previous < zxid && zxid < next)
+    const parts = (yield* readLater(disk, (known) => historyParts({ ...this.source, disk: known }))).slice(findsGaps ? 0 : -1)
+    function* isGap(previous: number, next: number): DiskJob<boolean> {
+      if (next <= previous + 1) return false
+      if ((next !== ZXID_MAX && !isSuccessor(previous, next)) || loggedZxids.some((zxid) => previous < zxid && zxid < next))
+        return true
+      return yield* readLater(disk, (known) => gapFinder(parts.map((part) => ({ ...part, disk: known })))(previous, next))
+    }
     const gaps: HistoryGap[] = []
     let oldestMs: number | null = null
     /** The last restorable transaction so far. */
     let end: { readonly zxid: number; readonly timeMs: number | null } | null = null
-    this.workBytes = 0
     for (const part of parts) {
       let previousZxid: number | null = null
       /** The end of the first snapshot that the present run of consecutive logs can be replayed onto. */
@@ -82,11 +86,14 @@ export class RestorableSearch {
         if (oldestMs !== null && !findsGaps) break
         const first = yield* this.readUpTo(log, 0)
         if (first === null) continue
-        if (previousZxid === null || (findsGaps && isGap(previousZxid, first.zxid))) {
+        if (previousZxid === null || (findsGaps && (yield* isGap(previousZxid, first.zxid)))) {
           baseZxid = ZXID_MAX
           for (const file of part.snapshots) {
-            if (isGap(file.zxid, first.zxid) || !isPlausibleSnapshot(disk, file)) continue
-            const endZxid = findsGaps ? yield* this.verifiedEndOf(file) : (recordedEndOf(disk, file) ?? 0)
+            if ((yield* isGap(file.zxid, first.zxid)) || !(yield* readLater(disk, (known) => isPlausibleSnapshot(known, file))))
+              continue
+            const endZxid = findsGaps
+              ? yield* this.verifiedEndOf(file)
+              : ((yield* readLater(disk, (known) => recordedEndOf(known, file))) ?? 0)
             if (endZxid === 'pending') return null
             if (endZxid === 'corrupt') continue
             baseZxid = Math.max(file.zxid, endZxid)
@@ -107,7 +114,7 @@ export class RestorableSearch {
               : yield* this.readUpTo(log, baseZxid, log === parts.at(-1)?.logs.at(-1))
         if (start === null || start.zxid < baseZxid) continue
         oldestMs ??= start.timeMs
-        if (end !== null && isGap(end.zxid, start.zxid))
+        if (end !== null && (yield* isGap(end.zxid, start.zxid)))
           gaps.push({ afterZxid: end.zxid, lastZxid: start.zxid - 1, fromMs: end.timeMs, untilMs: start.timeMs })
         end = last
       }
@@ -118,13 +125,13 @@ export class RestorableSearch {
     // The newest log was taken for the open one. If it ends before the newest snapshot, that one may have been deleted.
     if (findsGaps && newestLog !== undefined && end?.zxid === ZXID_MAX - 1)
       end = yield* this.readUpTo(newestLog, newestZxid, true)
-    if (end !== null && isGap(end.zxid, newestZxid + 1))
+    if (end !== null && (yield* isGap(end.zxid, newestZxid + 1)))
       gaps.push({ afterZxid: end.zxid, lastZxid: newestZxid, fromMs: end.timeMs, untilMs: null })
     return { oldestMs, gaps: findsGaps ? gaps : [] }
   }
 
   /** Only the whole of a compressed snapshot tells the last transaction that it may hold. */
-  private *verifiedEndOf(snapshot: StoredFile): Steps<SnapshotEnd> {
+  private *verifiedEndOf(snapshot: StoredFile): DiskJob<SnapshotEnd> {
     const { name, path, zxid } = snapshot
     if (formatOfName(name) === 'gz') return this.gzipEndOf(snapshot)
     let end = this.ends.get(path)
@@ -133,16 +140,8 @@ export class RestorableSearch {
     const parser = new SnapshotParser(IGNORING_TARGET)
     const input = formatOfName(name) === 'snappy' ? new SnappyFrameDecoder(parser) : parser
     try {
-      for (let position = 0, size = disk.size(path); position < size; position += STEP_BYTES) {
-        if (position > 0) yield
-        const bytes = new Uint8Array(Math.min(STEP_BYTES, size - position))
-        const file = disk.open(path, 'read')
-        try {
-          input.push(bytes.subarray(0, file.read(bytes, 0, bytes.length, position)))
-        } finally {
-          file.close()
-        }
-      }
+      for (let position = 0, size = yield* ask(disk, 'size', path); position < size; position += STEP_BYTES)
+        input.push(yield* asOneCall(sliceOf(disk, path, position)))
       end = endOf(parser.finish(zxid))
     } catch (error) {
       if (error instanceof DiskError) throw error
@@ -152,7 +151,7 @@ export class RestorableSearch {
     return end
   }
 
-  /** Reads the file once, and outside the steps, because zlib has no synchronous streams. */
+  /** Reads the file once, and outside the job, because zlib has no synchronous streams. */
   private gzipEndOf(file: StoredFile): SnapshotEnd {
     const end = this.gzipEnds.get(file.path)
     if (end instanceof DiskError) {
@@ -161,41 +160,60 @@ export class RestorableSearch {
     }
     if (end !== undefined) return end
     this.gzipEnds.set(file.path, 'pending')
-    loadSnapshot(this.source.disk, file, IGNORING_TARGET).then(
+    loadSnapshotStream(this.slicesOf(file.path), IGNORING_TARGET).then(
       (summary) => this.gzipEnds.set(file.path, endOf(summary)),
       (error: unknown) => this.gzipEnds.set(file.path, error instanceof DiskError ? error : 'corrupt'),
     )
     return 'pending'
   }
 
+  private async *slicesOf(path: string): AsyncGenerator<Uint8Array> {
+    for (let position = 0; ; position += STEP_BYTES) {
+      const bytes = await this.queue.promise(sliceOf(this.source.disk, path, position))
+      if (bytes.length === 0) return
+      yield bytes
+    }
+  }
+
   /** The first transaction of the log from `zxid` on, or else its last intact one. */
-  private *readUpTo({ path }: StoredFile, zxid: number, mayGrow = false): Steps<HistoryPoint | null> {
+  private *readUpTo({ path }: StoredFile, zxid: number, mayGrow = false): DiskJob<HistoryPoint | null> {
     const { disk } = this.source
-    const key = `${path} ${disk.size(path)} ${zxid}`
+    const size = yield* ask(disk, 'size', path)
+    const key = `${path} ${size} ${zxid}`
     let found = this.known.get(key) ?? null
-    let offset = found === null ? LOG_HEADER_SIZE : null
-    do {
-      this.workBytes += FILE_BYTES
-      if (this.workBytes >= STEP_BYTES) {
-        yield
-        this.workBytes = 0
-      }
-      const from: number | null = offset
-      offset = null
-      if (from === null) break
-      // No file stays open between steps, because the caller may drop the rest of them.
-      readLog(disk, path, this.buffer, (cursor) => {
-        cursor.seek(from)
-        while (offset === null && cursor.next()) {
+    /** Gives the offset of the next step, or null at the end. */
+    function* step(from: number, buffer: LogBuffer): DiskJob<number | null> {
+      let cursor: LogCursor | null = null
+      try {
+        cursor = yield* LogCursor.open(disk, path, ANY_ENTRY_LENGTH, buffer)
+        if (from > LOG_HEADER_SIZE) cursor.seek(from, cursor.fileSize)
+        while (cursor.nextOffset - from < STEP_BYTES) {
+          if (!cursor.isLoaded) yield* cursor.load(zxid === 0 ? 0 : STEP_BYTES - (cursor.nextOffset - from))
+          if (!cursor.next()) return null
           found = { zxid: cursor.zxid, timeMs: cursor.timeMs }
-          if (cursor.zxid >= zxid) break
-          if (cursor.nextOffset - from >= STEP_BYTES) offset = cursor.nextOffset
+          if (cursor.zxid >= zxid) return null
         }
-        this.workBytes += cursor.nextOffset - from
-      })
-    } while (offset !== null)
+        return cursor.nextOffset
+      } catch (error) {
+        if (error instanceof CorruptLogError) return null
+        throw error
+      } finally {
+        if (cursor !== null) yield* ask(cursor.file, 'close')
+      }
+    }
+    let offset = found === null && size > 0 ? LOG_HEADER_SIZE : null
+    while (offset !== null) offset = yield* asOneCall(step(offset, this.buffer))
     if (found !== null && (found.zxid >= zxid || !mayGrow)) this.known.set(key, found)
     return found
+  }
+}
+
+function* sliceOf(disk: Disk, path: string, position: number): DiskJob<Uint8Array> {
+  const file = yield* ask(disk, 'open', path, 'read')
+  try {
+    return yield* readRange(file, position, STEP_BYTES)
+  } finally {
+    yield* ask(file, 'close')
   }
 }
 

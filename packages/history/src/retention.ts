@@ -4,8 +4,9 @@ import { epochOf, isEpochStart, ZXID_MAX } from '@tskeeper/protocol/basics'
 import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { SurplusFiles } from '@tskeeper/storage/directory/purge'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
-import { allocatedBytesOf } from '@tskeeper/storage/disk/free-bytes'
+import { readLater } from '@tskeeper/storage/disk/read-later'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
 import { recordedEndOf } from '@tskeeper/storage/snapshot/snapshot-tail'
@@ -29,21 +30,28 @@ export interface Retention {
 }
 
 /** Returns the paths of the surplus files to keep: those that rebuild every moment of the period, or the newest that fit. */
-export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): Set<string> {
+export function retainedHistory(retention: Retention, surplus: SurplusFiles): Set<string> {
+  return runNow(findRetained(retention, surplus))
+}
+
+export function* findRetained({ disk, sinceMs, shareMax }: Retention, surplus: SurplusFiles): DiskJob<Set<string>> {
   const { nextLog, needed = { snapshots: [], logs: nextLog === null ? [] : [nextLog] } } = surplus
-  const sizes = new Map([...surplus.logs, ...surplus.snapshots].map(({ path }) => [path, allocatedBytesOf(disk, path)]))
+  const sizes = new Map<string, number>()
+  for (const { path } of [...surplus.logs, ...surplus.snapshots])
+    sizes.set(path, (yield* ask(disk, 'allocatedBytes', path)) ?? (yield* ask(disk, 'size', path)))
   const logs = [...surplus.logs.filter(({ zxid }) => zxid >= 0), ...needed.logs]
-  const snapshots = [
-    ...surplus.snapshots.filter((file) => file.zxid >= 0 && ifUnreadable(true, () => isPlausibleSnapshot(disk, file))),
-    ...needed.snapshots,
-  ]
-  const startZxid = logAt(disk, logs, sinceMs)?.zxid ?? -1
-  // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
-  const base = snapshots.findLast(
-    (file, index) =>
-      file.zxid <= startZxid &&
-      (ifUnreadable(ZXID_MAX, () => recordedEndOf(disk, file)) ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid,
-  )
+  const snapshots: StoredFile[] = []
+  for (const file of surplus.snapshots)
+    if (file.zxid >= 0 && (yield* readOr(true, disk, (known) => isPlausibleSnapshot(known, file)))) snapshots.push(file)
+  snapshots.push(...needed.snapshots)
+  const startZxid = (yield* logAt(disk, logs, sinceMs))?.zxid ?? -1
+  let base: StoredFile | undefined
+  for (const [index, file] of [...snapshots.entries()].reverse()) {
+    if (base !== undefined || file.zxid > startZxid) continue
+    // A snapshot is fuzzy, so it must have ended before the period. If it does not say when, it did before the next one began.
+    const endZxid = yield* readOr(ZXID_MAX, disk, (known) => recordedEndOf(known, file))
+    if ((endZxid ?? snapshots[index + 1]?.zxid ?? ZXID_MAX) <= startZxid) base = file
+  }
   const wantedLogs = new Set(selectLogFiles(logs, Math.min(startZxid, ((base ?? snapshots[0])?.zxid ?? ZXID_MAX) + 1)))
   const files = [...wantedLogs, ...snapshots.filter(({ zxid }) => zxid >= (base?.zxid ?? 0))]
     .filter(({ path }) => sizes.has(path))
@@ -68,7 +76,7 @@ export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus:
   const lastLogs = new Map(logs.map(({ zxid }) => [epochOf(zxid), zxid]))
   const isEvidence = ({ zxid }: StoredFile): boolean =>
     zxid > 0 && (isEpochStart(zxid) || zxid >= (lastLogs.get(epochOf(zxid)) ?? 0))
-  const reserve = diskBudget(disk, sizes, shareMax)
+  const reserve = yield* readLater(disk, (known) => diskBudget(known, sizes, shareMax))
   const kept = new Set<string>()
   for (const file of files.toReversed()) {
     const isRequired = wantedLogs.has(file) || isEvidence(file)
@@ -79,9 +87,9 @@ export function retainedHistory({ disk, sinceMs, shareMax }: Retention, surplus:
 }
 
 /** An unreadable snapshot must not stop the purge. It ages like the others, but none is deleted in its favour. */
-function ifUnreadable<T>(otherwise: NoInfer<T>, read: () => T): T {
+function* readOr<T>(otherwise: NoInfer<T>, disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
   try {
-    return read()
+    return yield* readLater(disk, read)
   } catch (error) {
     if (error instanceof DiskError) return otherwise
     throw error
@@ -111,9 +119,9 @@ function diskBudget(disk: Disk, sizes: ReadonlyMap<string, number>, share: numbe
 }
 
 /** The first transaction of the log that was open at that time. */
-function logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): HistoryPoint | null {
+function* logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): DiskJob<HistoryPoint | null> {
   for (const { path } of logs.toReversed()) {
-    const first = firstInLog(disk, path)
+    const first = yield* readLater(disk, (known) => firstInLog(known, path))
     if (first !== null && first.timeMs <= timeMs) return first
   }
   return null
@@ -123,11 +131,18 @@ function logAt(disk: Disk, logs: readonly StoredFile[], timeMs: number): History
  * The age up to which earlier parts must stay, in hours. It exceeds `retainHours` while the last write before the period is in such
  * a part, because a time is resolved to that write.
  */
-export function earlierPartHours({ disk, directories, clock }: Omit<HistoryStore, 'logger'>, retainHours: number): number {
-  const parts = retainHours > 0 ? historyParts({ disk, ...directories, journalDirectories: [] }) : []
+export function earlierPartHours(store: Omit<HistoryStore, 'logger'>, retainHours: number): number {
+  return runNow(findPartHours(store, retainHours))
+}
+
+export function* findPartHours({ disk, directories, clock }: Omit<HistoryStore, 'logger'>, retainHours: number): DiskJob<number> {
+  const parts =
+    retainHours > 0
+      ? yield* readLater(disk, (known) => historyParts({ disk: known, ...directories, journalDirectories: [] }))
+      : []
   if (parts.length < 2) return retainHours
   const nowMs = clock.nowMs()
-  const first = logAt(
+  const first = yield* logAt(
     disk,
     parts.flatMap(({ logs }) => logs),
     nowMs - retainHours * HOUR_MS,

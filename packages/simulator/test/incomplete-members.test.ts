@@ -132,6 +132,9 @@ test("an incomplete member on a full disk gives up its older snapshots for its l
     client.send(create(index + 1, path))
     await trio.until(() => client.replies.length > index)
   }
+  await trio.pass(1000)
+  // The pause may have begun a snapshot, which must not hold everything.
+  client.send(create(paths.length + 1, '/last'))
   await trio.pass(2500)
   trio.node(1).crash()
   loseNewestLog(trio, 1)

@@ -180,6 +180,16 @@ async function settled<T>(trio: Trio, work: Promise<T>): Promise<T> {
   return work
 }
 
+async function download(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array[]> {
+  const pieces: Uint8Array[] = []
+  for await (const piece of stream) pieces.push(piece)
+  return pieces
+}
+
+async function* upload(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* pieces
+}
+
 test('after the restore of a backup from a later epoch, a slow follower gets the nodes whose ACL changes during its snapshot', async () => {
   const dataOf = (trio: Trio) => dataCommandsOf(trio.node(trio.leaderId).server as RunningServer)
   const source = await Trio.start()
@@ -192,12 +202,13 @@ test('after the restore of a backup from a later epoch, a slow follower gets the
     for (let i = 0; i < NODE_COUNT; i++) await zk.create(`/n${i}`, new Uint8Array(4 * NODE_BYTES))
   })
   const backup = await settled(source, dataOf(source).takeSnapshot())
+  const pieces = await settled(source, download(backup.read()))
 
   const trio = await Trio.start()
   const [slowId] = trio.followerIds
   const slow = trio.node(slowId)
   trio.network.narrow(serverAddress(trio.leaderId), slow.machine.address, 500)
-  await settled(trio, dataOf(trio).restore(backup.read(), { isAnew: true, ending: 'changed' }))
+  await settled(trio, dataOf(trio).restore(upload(pieces), { isAnew: true, ending: 'changed' }))
   await withClient(trio, (zk) => zk.setAcl('/app', [{ perms: 3, scheme: 'world', id: 'anyone' }]))
   expect(slow.server?.mode).toBeNull()
   await trio.until(() => slow.server?.mode === 'follower')

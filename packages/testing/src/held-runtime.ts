@@ -116,6 +116,10 @@ class HeldDisk implements Disk {
     return this.#living.isWritable(path)
   }
 
+  modifiedMs(path: string): number | undefined {
+    return this.#living.modifiedMs?.(path)
+  }
+
   size(path: string): number {
     return this.#living.size(path)
   }

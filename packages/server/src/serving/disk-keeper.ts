@@ -16,7 +16,7 @@ import {
 import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
-import { claimDisk, disownDisk, useOf } from '@tskeeper/storage/directory/disk-owner'
+import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/directory/disk-owner'
 import { recordPaths } from '@tskeeper/storage/directory/disk-record'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
@@ -28,13 +28,16 @@ import { type Recovery, syncLogs } from '@tskeeper/storage/directory/recovery'
 import { DAMAGED, SWAPPED } from '@tskeeper/storage/directory/set-aside-text'
 import { setForeignFilesAside, swapText } from '@tskeeper/storage/directory/swapped-directory'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall, DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf, type StoredFile } from '@tskeeper/storage/disk/file-names'
 import { firstZxidIn, type LogWatcher, type TxnLog } from '@tskeeper/storage/log/txn-log'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
 import { ownMember } from '../config/own-member.ts'
 import type { TimerHandle } from '../runtime/runtime.ts'
+import { type SnapshotView } from '../telemetry/server-view.ts'
 import { type DatabaseParts, firstSnapshotWarning, lastTimeOf, recoverDatabase } from './database-loading.ts'
+import { DiskUsage } from './disk-usage.ts'
 import { FileCheck } from './file-check.ts'
 import { RecordKeeper } from './record-keeper.ts'
 import { mixtureError, swapError } from './refusals.ts'
@@ -75,6 +78,7 @@ export class DiskKeeper implements LogWatcher {
   /** For background jobs in the two directories. They are one queue if the directories are one. */
   readonly snapshotQueue: DiskQueue = new DiskQueue()
   readonly logQueue: DiskQueue
+  readonly usage: { readonly data: DiskUsage; readonly log: DiskUsage }
   private readonly parts: DiskKeeperParts
   private readonly inspected: InspectedDisk
   private readonly check: FileCheck
@@ -83,6 +87,9 @@ export class DiskKeeper implements LogWatcher {
   private replica: RepairedReplica | null = null
   private repair: Repair | null = null
   private timer: TimerHandle | null = null
+  private isLooking = false
+  private isClaiming = false
+  private isStopped = false
   private writtenZxid = 0
   /** For each log that has no name yet, the last zxid before it. */
   private readonly predecessors = new Map<number, number>()
@@ -98,9 +105,14 @@ export class DiskKeeper implements LogWatcher {
     this.inspected = { disk, directories, member }
     this.store = { disk, directories, clock, logger, onRecordChanged: (change) => this.recordChanged(change) }
     const record = loadRecord(this.inspected)
-    this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs }, record)
+    const queueOf = (path: string): DiskQueue =>
+      directoryOf(path) === directories.logDirectory ? this.logQueue : this.snapshotQueue
+    const data = new DiskUsage(disk, directories.snapshotDirectory, this.snapshotQueue)
+    const log = this.logQueue === this.snapshotQueue ? data : new DiskUsage(disk, directories.logDirectory, this.logQueue)
+    this.usage = { data, log }
+    this.record = new RecordKeeper({ runtime, directories, logger, sideJobs: metrics.sideJobs, queueOf }, record)
     const onDamage = (path: string, problem: string): void => this.damaged(path, problem)
-    this.check = new FileCheck({ runtime, ownFiles, writtenZxid: () => this.writtenZxid, onDamage })
+    this.check = new FileCheck({ runtime, ownFiles, queueOf, writtenZxid: () => this.writtenZxid, onDamage })
     ownFiles.onForeign = () => this.keepOwnHistory()
     ownFiles.onAdopted = () => this.record.rewriteSoon()
   }
@@ -112,6 +124,12 @@ export class DiskKeeper implements LogWatcher {
   /** Why the files are damaged although the tree is complete, or null. */
   get damage(): string | null {
     return this.repair?.problem ?? null
+  }
+
+  /** The snapshot that the next start would load. Null if there is none, or it is lost. */
+  get snapshot(): SnapshotView | null {
+    const { snapshot } = this.check
+    return snapshot && { zxid: snapshot.lastZxid, writtenAtMs: snapshot.writtenAtMs }
   }
 
   /** Says which other directory has taken the place of the server's own, or null. The server changes no file in it. */
@@ -226,10 +244,20 @@ export class DiskKeeper implements LogWatcher {
     this.check.clear()
   }
 
-  /** Records durably that the disk belongs to this member, which now has its leader's history. */
+  /** Records that the disk belongs to this member, which now has its leader's history. Blocks only if that changes the verdict. */
   claim(serverId: number): void {
-    claimDisk(this.store.disk, this.store.directories.snapshotDirectory, serverId)
-    if (this.loss === null) this.verdict = { kind: 'whole' }
+    const { disk, directories, logger } = this.store
+    if (this.verdict.kind !== 'whole') {
+      claimDisk(disk, directories.snapshotDirectory, serverId)
+      if (this.loss === null) this.verdict = { kind: 'whole' }
+    } else if (!this.isClaiming) {
+      this.isClaiming = true
+      const done = (error: Error | null): void => {
+        this.isClaiming = false
+        if (error !== null) logger.warn('Could not record which member owns the data directory', { error })
+      }
+      this.snapshotQueue.run(asOneCall(recordOwner(disk, directories.snapshotDirectory, serverId)), done, () => this.isStopped)
+    }
   }
 
   // --- what the server writes ------------------------------------------------------------------
@@ -258,7 +286,8 @@ export class DiskKeeper implements LogWatcher {
   named(path: string, firstZxid: number): void {
     this.check.endLog(this.predecessors.get(firstZxid) ?? 0)
     this.predecessors.delete(firstZxid)
-    this.check.addLog(path, Number.POSITIVE_INFINITY)
+    this.check.addLog(path, Number.POSITIVE_INFINITY, false)
+    this.usage.log.size.refresh()
   }
 
   synced(zxid: number): void {
@@ -270,6 +299,7 @@ export class DiskKeeper implements LogWatcher {
   /** Call before a snapshot gets this name. An operator may have put a file there since the server lost its own. */
   makeWayFor(path: string): void {
     if (this.repair !== null) this.setAsideIfForeign(path)
+    this.check.expectSnapshot(path)
   }
 
   private setAsideIfForeign(path: string): void {
@@ -289,7 +319,8 @@ export class DiskKeeper implements LogWatcher {
 
   snapshotStored(path: string, zxid: number): void {
     if (!isEpochStart(zxid)) this.record.synced(zxid)
-    this.check.snapshotStored(path, zxid)
+    this.check.snapshotStored(path, zxid, this.replica === null)
+    this.usage.data.size.refresh()
     const { repair } = this
     if (repair === null) return
     const isStored = repair.isStored || zxid >= repair.zxid
@@ -298,26 +329,43 @@ export class DiskKeeper implements LogWatcher {
 
   // --- repairs ---------------------------------------------------------------------------------
 
-  /** `onTick` may look at files, too. */
+  /** `onTick` is called about once a second, while the disks answer. */
   start(replica: RepairedReplica, onTick: () => void): void {
     this.replica = replica
     this.check.start()
-    this.record.tick()
+    this.record.start()
     this.tickLater(onTick)
   }
 
   private tickLater(onTick: () => void): void {
     this.timer = this.parts.runtime.timers.after(TICK_MS, () => {
       this.tickLater(onTick)
-      // These checks block, so they wait for a disk that is busy with the record.
-      if (this.record.isWriting) return
-      const swap = this.checkDirectories()
-      if (swap !== null && !this.isMemberWithHistory) return this.parts.onFailure(swapError(swap))
-      this.checkFiles()
-      if (swap === null) this.continueRepair()
-      onTick()
+      if (!this.isLooking) this.look(onTick)
+      for (const usage of new Set(Object.values(this.usage))) usage.tick()
       this.record.tick()
     })
+  }
+
+  /** The checks that block, and the steps of a repair, run only when there is a reason, and the disk has just answered. */
+  private look(onTick: () => void): void {
+    this.isLooking = true
+    const done = (_error: Error | null, seemsChanged?: boolean): void => {
+      this.isLooking = false
+      if (seemsChanged || this.repair !== null) {
+        const swap = this.checkDirectories()
+        if (swap !== null && !this.isMemberWithHistory) return this.parts.onFailure(swapError(swap))
+        this.checkFiles()
+        if (swap === null) this.continueRepair()
+      }
+      onTick()
+    }
+    this.snapshotQueue.run(this.seemsChanged(), done, () => this.isStopped)
+  }
+
+  private *seemsChanged(): DiskJob<boolean> {
+    const { snapshotDirectory, logDirectory } = this.store.directories
+    for (const directory of new Set([snapshotDirectory, logDirectory])) if (yield* this.check.seemsChanged(directory)) return true
+    return this.replica?.isTreeOfDisk === true && (yield* this.replica.log.findOverwritten()) !== null
   }
 
   /** Notices deleted, replaced and shortened files, and an overwritten log. */
@@ -460,6 +508,7 @@ export class DiskKeeper implements LogWatcher {
   }
 
   stop(): void {
+    this.isStopped = true
     this.timer?.cancel()
     this.check.stop()
   }

@@ -5,6 +5,10 @@ import { messageOf } from '@tskeeper/protocol/basics'
 import type { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import { isDamage } from '@tskeeper/storage/directory/recovery'
 import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, orNull, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { directoryOf } from '@tskeeper/storage/disk/file-names'
+import { readRange } from '@tskeeper/storage/disk/read-later'
 import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { loadSnapshotStream, UnusableSnapshotError } from '@tskeeper/storage/snapshot/snapshot-intake'
 import { IGNORING_TARGET } from '@tskeeper/storage/snapshot/snapshot-parser'
@@ -13,8 +17,6 @@ import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 /** A pass reads about 2.6 MB a second. */
 const SLICE_BYTES = 64 * 1024
 const SLICE_PAUSE_MS = 25
-/** A `LogCursor` reads up to 1 MiB ahead. */
-const PREFETCHED_BYTES = 2 * 1024 * 1024
 /** The pause between two passes is a tenth of the server's uptime, within these limits. */
 const PASS_PAUSE_MS_MIN = 5000
 const PASS_PAUSE_MS_MAX = 600_000
@@ -25,11 +27,13 @@ interface NeededFile {
   lastZxid: number
   /** The largest size that was seen. */
   size: number
+  writtenAtMs: number
 }
 
 export interface FileCheckParts {
   readonly runtime: Pick<Runtime, 'disk' | 'timers' | 'clock'>
   readonly ownFiles: OwnFiles
+  readonly queueOf: (path: string) => DiskQueue
   /** The last transaction that the logs certainly hold. */
   readonly writtenZxid: () => number
   /** Called once for each lost file. A damaged one stays in `ownFiles`. */
@@ -37,8 +41,8 @@ export interface FileCheckParts {
 }
 
 export class FileCheck {
+  snapshot: NeededFile | null = null
   private readonly parts: FileCheckParts
-  private snapshot: NeededFile | null = null
   private logs: NeededFile[] = []
   private startedMs = 0
   private isStopped = false
@@ -56,15 +60,21 @@ export class FileCheck {
   }
 
   /** The newest log stays needed, because it may be open, and a start reads it. */
-  snapshotStored(path: string, zxid: number): void {
+  snapshotStored(path: string, zxid: number, mayBlock = true): void {
     const before = this.files
     this.logs = this.logs.filter((log) => log.lastZxid > zxid || log === this.logs.at(-1))
     for (const file of before) if (!this.logs.includes(file)) this.parts.ownFiles.forget(file.path)
-    this.snapshot = this.needed(path, zxid)
+    this.snapshot = this.needed(path, zxid, mayBlock)
   }
 
-  addLog(path: string, lastZxid: number): void {
-    this.logs.push(this.needed(path, lastZxid))
+  /** A new snapshot may have the name of the present one, and must not be taken for a foreign file. */
+  expectSnapshot(path: string): void {
+    this.parts.ownFiles.unpin(path)
+    if (this.snapshot?.path === path) this.snapshot.size = 0
+  }
+
+  addLog(path: string, lastZxid: number, mayBlock = true): void {
+    this.logs.push(this.needed(path, lastZxid, mayBlock))
   }
 
   /** The log that was still growing ends with this zxid. */
@@ -78,9 +88,18 @@ export class FileCheck {
     return this.logs.filter((log) => log.lastZxid > zxid).map(({ path }) => path)
   }
 
-  private needed(path: string, lastZxid: number): NeededFile {
-    this.parts.ownFiles.add(path)
-    return { path, lastZxid, size: Math.max(this.sizeOf(path) ?? 0, 0) }
+  private needed(path: string, lastZxid: number, mayBlock: boolean): NeededFile {
+    const file = { path, lastZxid, size: 0, writtenAtMs: this.parts.runtime.clock.nowMs() }
+    if (mayBlock) runNow(this.identify(file))
+    // Outside the queue, because a file that is replaced meanwhile would pass for the server's own.
+    else runLater(this.identify(file), () => {})
+    return file
+  }
+
+  private *identify(file: NeededFile): DiskJob {
+    yield* this.parts.ownFiles.add(file.path)
+    file.size = Math.max((yield* this.sizeOf(file.path)) ?? 0, file.size)
+    file.writtenAtMs = (yield* orNull(ask(this.parts.runtime.disk, 'modifiedMs', file.path))) ?? file.writtenAtMs
   }
 
   private get files(): NeededFile[] {
@@ -88,22 +107,34 @@ export class FileCheck {
   }
 
   /** -1 for a missing file; null if the disk does not tell. */
-  private sizeOf(path: string): number | null {
+  private *sizeOf(path: string): DiskJob<number | null> {
     try {
-      return this.parts.runtime.disk.size(path)
+      return yield* ask(this.parts.runtime.disk, 'size', path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
       return error.code === 'ENOENT' ? -1 : null
     }
   }
 
+  /** Whether the directory or one of its files seems changed. Only `checkSizes` decides, since the server may move files meanwhile. */
+  *seemsChanged(directory: string): DiskJob<boolean> {
+    const { ownFiles } = this.parts
+    for (const file of this.files.filter(({ path }) => directoryOf(path) === directory)) {
+      const known = file.size
+      const size = (yield* this.sizeOf(file.path)) ?? known
+      file.size = Math.max(file.size, size)
+      if ((size < known || (yield* ownFiles.isReplaced(file.path))) && this.isNeeded(file)) return true
+    }
+    return yield* ownFiles.isReplaced(directory)
+  }
+
   checkSizes(): void {
     for (const file of this.files) {
-      const size = this.sizeOf(file.path) ?? file.size
+      const size = runNow(this.sizeOf(file.path)) ?? file.size
       // Before the first transaction there is nothing to lose, and an operator's first snapshot may have ACLs or nodes.
       if (size > 0 && file.lastZxid === 0 && this.parts.writtenZxid() === 0) {
         file.size = size
-        if (!this.parts.ownFiles.has(file.path)) this.parts.ownFiles.add(file.path)
+        if (!this.parts.ownFiles.has(file.path)) runNow(this.parts.ownFiles.add(file.path))
       } else if (size < 0) this.reportGone(file, 'has been deleted')
       else if (!this.parts.ownFiles.has(file.path)) this.reportGone(file, 'has been replaced by another file')
       else if (size < file.size) this.report(file, `${file.path} has shrunk from ${file.size} to ${size} bytes`)
@@ -167,52 +198,46 @@ export class FileCheck {
     })
   }
 
+  private run<T>({ path }: NeededFile, job: DiskJob<T>): Promise<T> {
+    return this.parts.queueOf(path).promise(job)
+  }
+
   private async readSnapshot(file: NeededFile): Promise<null> {
-    const opened = this.parts.runtime.disk.open(file.path, 'read')
+    const opened = await this.run(file, ask(this.parts.runtime.disk, 'open', file.path, 'read'))
     try {
       await loadSnapshotStream(this.slicesOf(file, opened), IGNORING_TARGET)
       return null
     } finally {
-      opened.close()
+      await this.run(file, orNull(ask(opened, 'close')))
     }
   }
 
   private async *slicesOf(file: NeededFile, opened: DiskFile): AsyncGenerator<Uint8Array> {
-    for (let position = 0; position < file.size; position += SLICE_BYTES) {
+    const size = await this.run(file, ask(opened, 'size'))
+    for (let position = 0; position < size; position += SLICE_BYTES) {
       if (position > 0) await this.pause(SLICE_PAUSE_MS)
-      await prefetch(opened, position, position + SLICE_BYTES)
       if (!this.isNeeded(file)) return
-      const bytes = new Uint8Array(SLICE_BYTES)
-      yield bytes.subarray(0, opened.read(bytes, 0, SLICE_BYTES, position))
+      yield await this.run(file, readRange(opened, position, SLICE_BYTES))
     }
   }
 
   private async readLog(file: NeededFile): Promise<string | null> {
-    const { disk } = this.parts.runtime
     const endZxid = Math.min(file.lastZxid, this.parts.writtenZxid())
-    const opened = disk.open(file.path, 'read')
-    let cursor: LogCursor | null = null
+    if (endZxid < 0) return null
+    const cursor = await this.run(file, LogCursor.open(this.parts.runtime.disk, file.path, ANY_ENTRY_LENGTH))
     try {
-      for (let fetchedTo = 0; (cursor?.zxid ?? -1) < endZxid; await this.pause(SLICE_PAUSE_MS)) {
-        const from: number = cursor?.nextOffset ?? 0
-        await prefetch(opened, fetchedTo, from + PREFETCHED_BYTES)
-        fetchedTo = from + PREFETCHED_BYTES
-        if (!this.isNeeded(file)) break
-        cursor ??= new LogCursor(disk, file.path, ANY_ENTRY_LENGTH)
+      for (; cursor.zxid < endZxid && this.isNeeded(file); await this.pause(SLICE_PAUSE_MS)) {
+        const from = cursor.nextOffset
         while (cursor.zxid < endZxid && cursor.nextOffset - from < SLICE_BYTES) {
+          if (!cursor.isLoaded) await this.run(file, cursor.load(SLICE_BYTES))
           if (!cursor.next()) return `its entries end too early, at byte ${cursor.offset}`
         }
       }
       return null
     } finally {
-      cursor?.close()
-      opened.close()
+      await this.run(file, orNull(ask(cursor.file, 'close')))
     }
   }
-}
-
-function prefetch(file: DiskFile, from: number, to: number): Promise<void> {
-  return new Promise((resolve) => (file.prefetch === undefined ? resolve() : file.prefetch(from, to - from, resolve)))
 }
 
 /** Other disk errors, such as a lack of descriptors, say nothing about the file. */

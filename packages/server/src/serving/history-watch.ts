@@ -1,13 +1,14 @@
-// Knows which moments a server can restore, and whether an archive has lost some that it should have. It looks at the files only
-// when it is asked, at a bounded rate, and in the background if that takes long.
+// Knows which moments a server can restore, and whether an archive has lost some that it should have. It looks at the files in
+// the background, at a bounded rate.
 
 import type { Database } from '@tskeeper/core'
 import { RestorableSearch } from '@tskeeper/history/restorable'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
-import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
-import { DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
+import { DiskError } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall } from '@tskeeper/storage/disk/disk-queue'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import type { HistoryReadings } from '../telemetry/metrics/metric-readings.ts'
 import type { DiskKeeper, DiskKeeperParts } from './disk-keeper.ts'
 
@@ -18,8 +19,8 @@ const HOUR_MS = 3_600_000
 const REST_PER_SEARCH = 100
 const REST_MS_MIN = 2000
 const REST_MS_MAX = 60_000
-/** A voter is seldom asked, and purges meanwhile. */
-const STALE_MS = 600_000
+/** A reader gets the previous result, so the search also runs unasked, this long after its rest. */
+const UNASKED_MS = 10_000
 /** Corruption leaves the size of a file as it is. So all are read again, after this multiple of a reading's duration. */
 const REST_PER_READING = 500
 /** Only the newest gaps are reported. */
@@ -32,11 +33,13 @@ interface WatchedReplica {
 }
 
 export class HistoryWatch {
+  /** Resolves at the end of the latest search. */
+  searched: Promise<void> = Promise.resolve()
   private readonly parts: DiskKeeperParts
   private readonly replica: WatchedReplica
   private readonly search: RestorableSearch
   private last: HistoryReadings | null = null
-  private task: Task | null = null
+  private state: 'idle' | 'searching' | 'stopped' = 'idle'
   private restUntilMs = Number.NEGATIVE_INFINITY
   private rereadAtMs = Number.NEGATIVE_INFINITY
   /** The content of `START_FILE`, which may be deleted together with the history. */
@@ -46,22 +49,32 @@ export class HistoryWatch {
     const { disk, directories } = replica.disk.store
     this.parts = parts
     this.replica = replica
-    this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] })
+    this.search = new RestorableSearch({ disk, ...directories, journalDirectories: [] }, replica.disk.snapshotQueue)
   }
 
-  /** Null without `history.retain`, and until a recent search has ended. */
+  /** Null without `history.retain`, and until the first search has ended. */
   read(): HistoryReadings | null {
     const { config, runtime } = this.parts
-    const isDue = config.historyRetainHours > 0 && !this.task?.isActive && runtime.clock.monotonicMs() >= this.restUntilMs
-    if (isDue && this.replica.isTreeOfDisk && (runtime.disk.pending?.[0]?.durationMs ?? 0) < HUNG_MS) {
-      if (!config.quorum.isArchive && runtime.clock.monotonicMs() > this.restUntilMs + STALE_MS) this.last = null
-      const steps = this.update()
-      if (!steps.next().done) this.task = Scheduler.of(runtime).run(steps, Priority.LOW)
+    const isDue = config.historyRetainHours > 0 && this.state === 'idle' && runtime.clock.monotonicMs() >= this.restUntilMs
+    if (isDue && this.replica.isTreeOfDisk) {
+      this.state = 'searching'
+      this.searched = new Promise((resolve) => {
+        const done = (error: Error | null): void => {
+          if (error !== null) throw error
+          this.state = 'idle'
+          resolve()
+        }
+        this.replica.disk.snapshotQueue.run(this.update(), done, () => this.state === 'stopped')
+      })
     }
     return this.last
   }
 
-  private *update(): TaskSteps {
+  tick(): void {
+    if (this.parts.runtime.clock.monotonicMs() >= this.restUntilMs + UNASKED_MS) this.read()
+  }
+
+  private *update(): DiskJob {
     const { config, runtime, metrics, logger } = this.parts
     const { replica } = this
     const { isArchive } = config.quorum
@@ -69,12 +82,13 @@ export class HistoryWatch {
     const beganMs = runtime.clock.monotonicMs()
     const rereads = beganMs >= this.rereadAtMs
     try {
-      if (rereads) this.search.forget()
+      if (rereads) yield* this.search.forget()
       const found = yield* this.search.run(isArchive, replica.disk.record.current?.logEnds)
+      const stored = isArchive ? yield* this.storedStart() : ''
       if (found === null || !replica.isTreeOfDisk || replica.database.restoredAt !== restoredAt) return
       const { oldestMs, gaps } = found
       const sinceMs = Math.ceil(runtime.clock.nowMs() - config.historyRetainHours * HOUR_MS)
-      const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs) : Number.POSITIVE_INFINITY)
+      const owedMs = Math.max(sinceMs, isArchive ? this.startMs(oldestMs, stored) : Number.POSITIVE_INFINITY)
       const shown = gaps.filter(({ untilMs }) => untilMs == null || untilMs > sinceMs).slice(-GAPS_MAX)
       this.last = {
         // No gap that is left out may follow the oldest moment.
@@ -82,7 +96,8 @@ export class HistoryWatch {
         lostFromMs: owedMs < (oldestMs ?? Number.POSITIVE_INFINITY) ? owedMs : null,
         gaps: shown,
       }
-      this.storeStart()
+      if (this.startText !== null && this.startText !== stored)
+        yield* asOneCall(replaceFile(runtime.disk, this.startPath, utf8Bytes(this.startText)))
       metrics.sideJobs.succeeded('history check', logger)
     } catch (error) {
       if (!(error instanceof DiskError || error instanceof StartupError)) throw error
@@ -97,10 +112,10 @@ export class HistoryWatch {
   }
 
   /** The first moment that this archive could restore since the last restore; Infinity if there was none yet. */
-  private startMs(oldestMs: number | null): number {
+  private startMs(oldestMs: number | null, stored: string): number {
     const { config, runtime } = this.parts
     const { restoredAt } = this.replica.database
-    const [storedMs = 0, hours = 0, storedRestore] = (this.startText ?? this.storedStart()).split(' ').map(Number)
+    const [storedMs = 0, hours = 0, storedRestore] = (this.startText ?? stored).split(' ').map(Number)
     // A longer retention does not bring back what the shorter one has purged.
     const purgedMs = hours < config.historyRetainHours ? Math.ceil(runtime.clock.nowMs() - hours * HOUR_MS) : 0
     const startMs = storedMs > 0 && storedRestore === restoredAt ? Math.max(storedMs, purgedMs) : oldestMs
@@ -112,19 +127,13 @@ export class HistoryWatch {
     return `${this.replica.disk.store.directories.snapshotDirectory}/${START_FILE}`
   }
 
-  private storedStart(): string {
+  private *storedStart(): DiskJob<string> {
     const { disk } = this.parts.runtime
-    const bytes = disk.exists(this.startPath) ? disk.readFile(this.startPath) : new Uint8Array(0)
+    const bytes = (yield* ask(disk, 'exists', this.startPath)) ? yield* ask(disk, 'readFile', this.startPath) : new Uint8Array(0)
     return utf8Read(bytes, 0, bytes.length)
   }
 
-  private storeStart(): void {
-    if (this.startText !== null && this.startText !== this.storedStart())
-      writeFileAtomically(this.parts.runtime.disk, this.startPath, utf8Bytes(this.startText))
-  }
-
   stop(): void {
-    this.task?.cancel()
-    this.restUntilMs = Number.POSITIVE_INFINITY
+    this.state = 'stopped'
   }
 }

@@ -1,6 +1,8 @@
 import { type Database, EphemeralMarks, type RestoreRequest, type SnapshotTarget, type Steps } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import { ownerKind } from '@tskeeper/protocol/server'
+import { ask } from '@tskeeper/storage/disk/disk-job'
+import { readRange } from '@tskeeper/storage/disk/read-later'
 import { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 import { loadSnapshotStream } from '@tskeeper/storage/snapshot/snapshot-intake'
 import type { SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
@@ -81,24 +83,25 @@ export class LiveDataControl implements DataControl {
 
   async takeSnapshot(isKept = true): Promise<SnapshotFile> {
     const { zxid, file } = await this.parts.replica.snapshots.take(isKept)
-    const sizeBytes = file.size()
+    const queue = this.parts.replica.disk.snapshotQueue
+    const close = (): void => queue.run(ask(file, 'close'))
+    const sizeBytes = await queue.promise(ask(file, 'size'))
     return {
       zxid,
       sizeBytes,
       async *read(): AsyncGenerator<Uint8Array> {
         try {
           for (let position = 0; position < sizeBytes; ) {
-            const piece = new Uint8Array(Math.min(PIECE_BYTES, sizeBytes - position))
-            const length = file.read(piece, 0, piece.length, position)
-            if (length === 0) throw new Error(`the snapshot ${file.path} was truncated while it was being read`)
-            position += length
-            yield piece.subarray(0, length)
+            const piece = await queue.promise(readRange(file, position, Math.min(PIECE_BYTES, sizeBytes - position)))
+            if (piece.length === 0) throw new Error(`the snapshot ${file.path} was truncated while it was being read`)
+            position += piece.length
+            yield piece
           }
         } finally {
-          file.close()
+          close()
         }
       },
-      close: () => file.close(),
+      close,
     }
   }
 

@@ -2,21 +2,16 @@
 // request.
 
 import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
-import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
-import { listPlausibleSnapshots } from '@tskeeper/storage/snapshot/snapshot-format'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { isHung } from '@tskeeper/storage/disk/free-bytes'
+
 import { makeSecret } from '../admin/console/console-access.ts'
 import { confOutput, ensembleConfOutput } from '../config/conf-output.ts'
 import type { ServerConfig } from '../config/server-config.ts'
 import { Whitelist } from '../config/whitelist.ts'
 import { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { ClientListener } from '../connections/listener/client-listener.ts'
-import {
-  countOpenFiles,
-  describeEnvironment,
-  type EnvironmentView,
-  modifiedAtMs,
-  readOpenFilesMax,
-} from '../runtime/node/machine.ts'
+import { countOpenFiles, describeEnvironment, type EnvironmentView, readOpenFilesMax } from '../runtime/node/machine.ts'
 import type { MemoryReading } from '../runtime/process-memory.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { LeaderReadings, MetricReadings, NamespaceQuota, ServerHistory } from '../telemetry/metrics/metric-readings.ts'
@@ -42,6 +37,11 @@ import type {
 import { findOpenSystemNodes } from './open-system-nodes.ts'
 import type { Replica } from './replica.ts'
 import type { ServingStack } from './serving-stack.ts'
+
+/** How long a command waits for a search of the history, and for its own file calls. */
+const HISTORY_WAIT_MS = 300
+const FILES_WAIT_MS = 1200
+const QUEUED_JOBS_MAX = 32
 
 export interface LiveViewParts {
   readonly config: ServerConfig
@@ -253,12 +253,14 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   *freeDiskBytes(): Generator<readonly [string, number]> {
-    const { config, runtime } = this.parts
+    const { config, runtime, replica } = this.parts
     const directories =
       config.dataLogDir === config.dataDir ? { data: config.dataDir } : { data: config.dataDir, log: config.dataLogDir }
     for (const [key, directory] of Object.entries(directories)) {
-      const freeBytes = freeBytesOf(runtime.disk, directory)
-      if (freeBytes !== null) yield [key, freeBytes]
+      const freeBytes = replica.disk.usage[key as 'data' | 'log'].free.refresh()
+      // An in-memory disk may report Infinity.
+      if (typeof freeBytes === 'number' && !isHung(runtime.disk, directory))
+        yield [key, Math.min(freeBytes, Number.MAX_SAFE_INTEGER)]
     }
   }
 
@@ -330,24 +332,28 @@ export class LiveView implements ServerView, MetricReadings {
   }
 
   dataDirectorySizeBytes(): number {
-    return this.sizeOf(this.parts.replica.directories.snapshotDirectory)
+    return this.parts.replica.disk.usage.data.size.read()
   }
 
   logDirectorySizeBytes(): number {
-    return this.sizeOf(this.parts.replica.directories.logDirectory)
+    return this.parts.replica.disk.usage.log.size.read()
   }
 
-  private sizeOf(directory: string): number {
-    const { disk } = this.parts.runtime
-    let bytes = 0
-    for (const name of disk.list(directory)) bytes += disk.exists(`${directory}/${name}`) ? disk.size(`${directory}/${name}`) : 0
-    return bytes
+  async lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
+    const { runtime, replica } = this.parts
+    const within = <Value>(limitMs: number, promise: Promise<Value>): Promise<Value | null> =>
+      new Promise((resolve, reject) => {
+        const timer = runtime.timers.after(limitMs, () => resolve(null))
+        promise.finally(() => timer.cancel()).then(resolve, reject)
+      })
+    replica.history.read()
+    await within(HISTORY_WAIT_MS, replica.history.searched)
+    const queue = replica.disk.snapshotQueue
+    return queue.size >= QUEUED_JOBS_MAX ? null : within(FILES_WAIT_MS, queue.promise(job))
   }
 
   lastSnapshot(): SnapshotView | null {
-    const { runtime, replica } = this.parts
-    const [newest] = listPlausibleSnapshots(runtime.disk, replica.directories.snapshotDirectory, 1)
-    return newest === undefined ? null : { zxid: newest.zxid, writtenAtMs: modifiedAtMs(newest.path) ?? -1 }
+    return this.parts.replica.disk.snapshot
   }
 
   environment(): EnvironmentView {

@@ -4,9 +4,11 @@
 import { changedRecord, type DiskRecord, EMPTY_RECORD, type Epochs, type RecordChange } from '@tskeeper/core'
 import { epochOf, isEpochStart, type Logger } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { LOG_ENDS_MAX, recordPaths, writeRecordLater, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
+import { LOG_ENDS_MAX, openRecord, overwriteRecord, recordPaths, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
 import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { asOneCall, type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
 
@@ -18,27 +20,36 @@ export interface RecordKeeperParts {
   readonly directories: DataDirectories
   readonly logger: Logger
   readonly sideJobs: SideJobs
+  readonly queueOf: (path: string) => DiskQueue
+}
+
+/** Each copy has its own pace, so that one hung disk does not hold back the other's. */
+interface Copy {
+  readonly path: string
+  /** What the file needs: nothing, a write, or a write with a sync that does not wait for `restUntilMs`. */
+  due: 'nothing' | 'write' | 'sync'
+  restUntilMs: number
+  /** As last written. */
+  isSettled?: boolean
+  isUnsynced?: boolean
+  isBusy?: boolean
+  hasFailed?: boolean
 }
 
 export class RecordKeeper {
   /** The last transaction on the disk, synced or not. */
   loggedZxid = 0
   private readonly parts: RecordKeeperParts
-  private readonly paths: readonly string[]
+  private readonly copies: readonly Copy[]
   /** The record, apart from the log's progress since the last write. */
   private record: DiskRecord | null
   private syncedZxid = 0
   /** False while the disk is incomplete. The record then keeps naming what was lost. */
   private isFollowing = false
-  /** What the files need: nothing, a write, or a write with a sync that does not wait for `restUntilMs`. */
-  private due: 'nothing' | 'write' | 'sync' = 'nothing'
-  private isUnsynced = false
-  private restUntilMs = Number.NEGATIVE_INFINITY
-  private writingCount = 0
 
   constructor(parts: RecordKeeperParts, record: DiskRecord | null) {
     this.parts = parts
-    this.paths = recordPaths(parts.directories)
+    this.copies = recordPaths(parts.directories).map((path) => ({ path, due: 'nothing', restUntilMs: Number.NEGATIVE_INFINITY }))
     this.record = record
   }
 
@@ -51,13 +62,9 @@ export class RecordKeeper {
     return this.record
   }
 
-  get isWriting(): boolean {
-    return this.writingCount > 0
-  }
-
   private change(fields: Partial<DiskRecord>, due: 'write' | 'sync' = 'write'): void {
     this.record = { ...(this.record ?? EMPTY_RECORD), ...fields }
-    if (this.due !== 'sync') this.due = due
+    for (const copy of this.copies) if (copy.due !== 'sync') copy.due = due
   }
 
   /** The files are whole and synced up to `zxid`. `known` has the facts that a new record starts with. */
@@ -72,7 +79,7 @@ export class RecordKeeper {
   freeze(): void {
     this.record = this.current
     this.isFollowing = false
-    if (this.record !== null && this.due !== 'nothing') this.writeNow()
+    if (this.record !== null && this.copies.some(({ due, isBusy }) => isBusy || due !== 'nothing')) this.writeNow()
   }
 
   begun(firstZxid: number, timeMs: number): void {
@@ -141,52 +148,58 @@ export class RecordKeeper {
 
   /** Call when the files may have another content than this server wrote. */
   rewriteSoon(): void {
-    if (this.record !== null) this.due = 'sync'
+    if (this.record !== null) this.change({}, 'sync')
+  }
+
+  /** Creates the missing files, while the server may still block. */
+  start(): void {
+    if (this.record !== null) this.tryEach(({ path }) => openRecord(this.parts.runtime.disk, path).close())
+    this.tick()
   }
 
   /** Call about once a second. */
   tick(): void {
-    const { clock, disk } = this.parts.runtime
-    if (this.current === null || this.isWriting) return
-    if (this.paths.some((path) => !disk.exists(path))) this.due = 'sync'
-    const maySync = clock.monotonicMs() >= this.restUntilMs
-    if (this.due !== 'nothing' || (this.isUnsynced && maySync)) this.write(maySync)
+    if (this.current !== null) this.write(true)
   }
 
-  private write(maySync: boolean): void {
-    const { record } = this
-    if (record === null || this.isWriting) return
-    const { clock, disk } = this.parts.runtime
-    const isSynced = maySync || this.due === 'sync'
-    const beganMs = clock.monotonicMs()
-    let failure: Error | null = null
-    this.due = 'nothing'
-    this.isUnsynced = !isSynced
-    this.writingCount = this.paths.length
-    const done = (error: Error | null): void => {
-      failure ??= error
-      if (--this.writingCount > 0) return
-      if (isSynced) this.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
-      this.report(failure)
-      const isUrgent = this.due === 'sync' || (record.isSettled && this.record?.isSettled === false)
-      if (failure === null && isUrgent) this.write(false)
-    }
-    for (const path of this.paths) {
-      try {
-        writeRecordLater(disk, path, record, isSynced, done)
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error
-        done(error)
+  private write(isTick: boolean, copies = this.copies): void {
+    for (const copy of copies) {
+      if (this.record === null || copy.isBusy) continue
+      copy.isBusy = true
+      const done = (failure: Error | null): void => {
+        copy.isBusy = false
+        if (failure !== null) this.report(copy, failure)
+        else if (copy.due === 'sync' || (copy.isSettled && this.record?.isSettled === false)) this.write(false, [copy])
       }
+      this.parts.queueOf(copy.path).run(asOneCall(this.update(copy, isTick)), done, () => this.record === null)
     }
   }
 
-  private report(failure: Error | null): void {
+  private *update(copy: Copy, isTick: boolean): DiskJob {
+    const { clock, disk } = this.parts.runtime
+    if (isTick && !(yield* ask(disk, 'exists', copy.path))) copy.due = 'sync'
+    const beganMs = clock.monotonicMs()
+    const isSynced = copy.due === 'sync' || (isTick && beganMs >= copy.restUntilMs)
+    if (isTick && copy.due === 'nothing' && !(copy.isUnsynced && isSynced)) return
+    copy.due = 'nothing'
+    copy.isUnsynced = !isSynced
+    const latest = (): DiskRecord | null => {
+      copy.isSettled = this.record?.isSettled === true
+      return this.record
+    }
+    yield* overwriteRecord(disk, copy.path, latest, isSynced)
+    if (isSynced) copy.restUntilMs = beganMs + (clock.monotonicMs() - beganMs) / SYNC_SHARE
+    copy.hasFailed = false
+    if (!this.copies.some(({ hasFailed }) => hasFailed)) this.parts.sideJobs.succeeded('disk record', this.parts.logger)
+  }
+
+  private report(copy: Copy, failure: unknown): void {
+    if (!(failure instanceof DiskError)) throw failure
     const { sideJobs, logger } = this.parts
-    if (failure === null) return sideJobs.succeeded('disk record', logger)
-    this.isUnsynced = true
+    copy.isUnsynced = true
+    copy.hasFailed = true
     // That is reported with its remedy.
-    if (failure instanceof DiskError && failure.code === FOREIGN_DIRECTORY) return
+    if (failure.code === FOREIGN_DIRECTORY) return
     sideJobs.failed(
       'disk record',
       logger,
@@ -195,23 +208,31 @@ export class RecordKeeper {
   }
 
   /** Throws a `DiskError` on failure. */
-  writeNow(paths: readonly string[] = this.paths): void {
+  writeNow(): void {
+    for (const copy of this.copies) this.replace(copy)
+  }
+
+  private replace(copy: Copy): void {
     const record = this.current
-    if (record !== null) for (const path of paths) writeRecordNow(this.parts.runtime.disk, path, record)
-    this.due = 'nothing'
+    if (record !== null) writeRecordNow(this.parts.runtime.disk, copy.path, record)
+    copy.due = 'nothing'
+    copy.isSettled = record?.isSettled === true
   }
 
   /** Call when the log is closed. */
   close(): void {
-    // A start takes the later of the two copies, so one is better than none.
-    for (const path of this.isFollowing ? this.paths : []) {
+    if (this.isFollowing) this.tryEach((copy) => this.replace(copy))
+    this.record = null
+  }
+
+  /** A start takes the later of the two copies, so one is better than none. */
+  private tryEach(step: (copy: Copy) => void): void {
+    for (const copy of this.copies) {
       try {
-        this.writeNow([path])
+        step(copy)
       } catch (error) {
-        if (!(error instanceof DiskError)) throw error
-        this.report(error)
+        this.report(copy, error)
       }
     }
-    this.record = null
   }
 }

@@ -128,6 +128,7 @@ export class Replica {
         return this.database
       },
       log: () => this.log,
+      queue: disk.snapshotQueue,
       publish: (unfinishedPath, name) => this.publishSnapshot(unfinishedPath, name),
       isReplacing: () => !this.isTreeOfDisk,
       makeWayFor: (path) => disk.makeWayFor(path),
@@ -200,8 +201,12 @@ export class Replica {
 
   /** Starts the background work on the files. */
   startUpkeep(onTick: () => void = () => {}): void {
-    this.disk.start(this, onTick)
-    this.snapshots.startPurging()
+    this.disk.start(this, () => {
+      this.history.tick()
+      onTick()
+    })
+    this.snapshots.purges.start()
+    if (this.parts.config.quorum.isArchive) this.history.read()
   }
 
   /** The last zxid that a restart would find. */
@@ -290,7 +295,7 @@ export class Replica {
   }
 
   hasSnapshot(): boolean {
-    return this.countSnapshots() > 0
+    return this.disk.snapshot !== null || this.countSnapshots() > 0
   }
 
   private countSnapshots(zxidMax: number = Number.POSITIVE_INFINITY): number {

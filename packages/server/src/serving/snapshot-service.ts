@@ -1,17 +1,14 @@
-// Decides when the server takes snapshots and purges old files. A snapshot is written in slices, one per turn of the event loop,
+// Decides when the server takes snapshots. A snapshot is written in slices, one per turn of the event loop,
 // so that requests are served in between.
 //
 // Periodic, start-up and backup snapshots are side jobs: the logs hold the same data, so they may fail. The snapshot of a new tree
 // (`writeFirst`, `writeNow`) is required: nothing is served or acknowledged on that tree before it is durable.
 
 import { BackupAbortedError, beginBackup, beginSnapshot, type Database, type SnapshotSource } from '@tskeeper/core'
-import { earlierPartHours, retainedHistory } from '@tskeeper/history/retention'
-import { type Logger, messageOf } from '@tskeeper/protocol/basics'
-import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
-import { purge, type SurplusFiles } from '@tskeeper/storage/directory/purge'
+import { messageOf } from '@tskeeper/protocol/basics'
 import { writeFirstSnapshot } from '@tskeeper/storage/directory/recovery'
-import { removeExpiredHistory } from '@tskeeper/storage/directory/set-aside-removal'
-import { DiskError, type DiskFile } from '@tskeeper/storage/disk/disk'
+import { DiskError, type DiskFile, type Done } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
 import { parseFileZxid, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
@@ -19,32 +16,22 @@ import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import { snapshotFormatOf } from '@tskeeper/storage/snapshot/snapshot-format'
 import { noRoomError, RESERVED_INODES, requireRoom, snapshotBytesOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import { type PublishSnapshot, SnapshotWriter, type SnapshotWriterOptions } from '@tskeeper/storage/snapshot/snapshot-writer'
-import type { ServerConfig } from '../config/server-config.ts'
 import type { RequestMemory } from '../runtime/process-memory.ts'
-import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
+import type { TimerHandle } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
-import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { giveUpRetained } from './disk-space.ts'
+import { type PurgeParts, PurgeSchedule } from './purge-schedule.ts'
 
-export interface SnapshotServiceParts {
-  readonly runtime: Runtime
-  readonly config: ServerConfig
-  readonly directories: DataDirectories
+export interface SnapshotServiceParts extends PurgeParts {
   /** These two getters return the current database and log, because a leader's snapshot can replace both. */
   readonly database: () => Database
   readonly log: () => TxnLog
   /** Renames the snapshot from `writeNow` to its final name. */
   readonly publish: PublishSnapshot
-  /** True while the files and the database do not have the same history. */
-  readonly isReplacing: () => boolean
   /** Called before and after a snapshot gets its final name. */
   readonly makeWayFor: (path: string) => void
   readonly onStored: (path: string, zxid: number) => void
-  /** False while files are damaged, because the older ones may then be the best that are left. */
-  readonly mayPurge: () => boolean
   readonly memory: RequestMemory
-  readonly logger: Logger
-  readonly metrics: ServerMetrics
   /** Called when a required snapshot cannot be written. The server must stop. */
   readonly onFailure: (error: Error) => void
 }
@@ -53,7 +40,6 @@ export interface SnapshotServiceParts {
 const DISK_WAIT_MS = 5
 /** The exit code of Apache's server after a failed snapshot. */
 const EXIT_SNAPSHOT = 10
-const HOUR_MS = 60 * 60 * 1000
 /**
  * After a snapshot, the next one is delayed by this multiple of its duration, up to `REST_MS_MAX`. Under heavy writes, snapshots
  * would otherwise run back to back. They would take CPU time and disk bandwidth from the writes, and save only seconds at the
@@ -69,6 +55,8 @@ const APPLY_WAIT_MS_MAX = 1000
 /** The backoff after a failed snapshot doubles between these limits. */
 const RETRY_MS_MIN = 1000
 const RETRY_MS_MAX = 60_000
+/** Requests for backups pile up while the disk hangs. */
+const WAITING_MAX = 64
 
 export interface WrittenSnapshot {
   readonly zxid: number
@@ -93,12 +81,14 @@ function isMishap(error: unknown): error is Error {
 }
 
 export class SnapshotService {
+  readonly purges: PurgeSchedule
   private readonly parts: SnapshotServiceParts
   private writer: SnapshotWriter | null = null
+  /** The check of the disk that precedes a snapshot. */
+  private check: DiskJob | null = null
   private task: Task | null = null
   private pauseTimer: TimerHandle | null = null
   private applyTimer: TimerHandle | null = null
-  private purgeTimer: TimerHandle | null = null
   private retryTimer: TimerHandle | null = null
   private retryMs = RETRY_MS_MIN
   /** True if the server itself wants the snapshot that is about to begin or in progress, and not only a backup. */
@@ -114,6 +104,7 @@ export class SnapshotService {
 
   constructor(parts: SnapshotServiceParts) {
     this.parts = parts
+    this.purges = new PurgeSchedule(parts)
   }
 
   get isWriting(): boolean {
@@ -122,7 +113,7 @@ export class SnapshotService {
 
   /** True if a snapshot is in progress, or will begin by itself. */
   get isPending(): boolean {
-    return this.writer !== null || this.retryTimer !== null || this.applyTimer !== null
+    return this.writer !== null || this.check !== null || this.retryTimer !== null || this.applyTimer !== null
   }
 
   /** True from a failed periodic or start-up snapshot until one is stored. */
@@ -146,6 +137,7 @@ export class SnapshotService {
       disk: runtime.disk,
       directory: directories.snapshotDirectory,
       source,
+      queue: this.parts.queue,
       sliceBytes: Scheduler.of(runtime).limits.snapshotSliceBytes,
       format: snapshotFormatOf(config.snapshotCompression),
       isDigestWritten: config.isDigestEnabled,
@@ -197,16 +189,19 @@ export class SnapshotService {
 
   /** Begins a snapshot, unless one is in progress. If it fails, it is tried again after a backoff. */
   begin(rollsLog = false): void {
-    if (this.writer === null) {
-      try {
-        this.checkDisk(rollsLog)
-      } catch (error) {
-        this.retryLater(error)
-        return
-      }
-      if (rollsLog) this.parts.log().roll()
+    if (this.writer !== null) return this.writeAfter(0, 0)
+    if (this.check !== null) return
+    const check = this.checking(rollsLog)
+    const checked: Done = (error) => {
+      const log = this.parts.log()
+      this.check = null
+      if (error !== null) return this.retryLater(error)
+      if (log.failure !== null) return
+      if (rollsLog) log.roll()
+      this.writeAfter(rollsLog ? log.lastZxid : 0, APPLY_WAIT_MS_MAX)
     }
-    this.writeAfter(rollsLog ? this.parts.log().lastZxid : 0, APPLY_WAIT_MS_MAX)
+    this.check = check
+    this.parts.queue.run(check, checked, () => this.check !== check)
   }
 
   /** Waits for the tree to reach the end of the previous log, so that the newest snapshot and the newest log suffice. */
@@ -222,20 +217,24 @@ export class SnapshotService {
   }
 
   /** Throws a `DiskError` if a snapshot is bound to fail. The log then stays in its file, because it might not get another one. */
-  checkDisk(rollsLog: boolean, bytes: number = this.bytesMin): void {
+  checkDisk(rollsLog: boolean, bytes: number): void {
+    runNow(this.checking(rollsLog, bytes))
+  }
+
+  private *checking(rollsLog: boolean, bytes: number = this.bytesMin): DiskJob {
     const { disk } = this.parts.runtime
     const { snapshotDirectory, logDirectory } = this.parts.directories
     try {
-      requireRoom(disk, snapshotDirectory, bytes)
+      yield* requireRoom(disk, snapshotDirectory, bytes)
     } catch (error) {
       if (!isFullDisk(error) || !giveUpRetained(this.parts.config, { ...this.parts, disk })) throw error
-      return this.checkDisk(rollsLog, bytes)
+      return yield* this.checking(rollsLog, bytes)
     }
     for (const directory of rollsLog ? [snapshotDirectory, logDirectory] : [snapshotDirectory]) {
-      const inodes = disk.inodes?.(directory) ?? null
+      const inodes = (yield* ask(disk, 'inodes', directory)) ?? null
       if (inodes !== null && inodes.free <= RESERVED_INODES)
         throw noRoomError(snapshotDirectory, `${directory} has only ${inodes.free} inodes left`)
-      if (!disk.isWritable(directory)) throw new DiskError('create a file in', directory, 'it is not writable')
+      if (!(yield* ask(disk, 'isWritable', directory))) throw new DiskError('create a file in', directory, 'it is not writable')
     }
   }
 
@@ -253,20 +252,14 @@ export class SnapshotService {
     }
     const startedMs = runtime.clock.monotonicMs()
     const files: DiskFile[] = []
-    const publish: PublishSnapshot = (path, name) => {
-      for (const _ of this.waiting) files.push(runtime.disk.open(path, 'read'))
-      this.keepOrRemove(path, name)
-    }
+    const publishing = (path: string, name: string): DiskJob => this.keepOrRemove(path, name, files)
+    const awaitLog = (done: Done): void => this.awaitLog(done)
+    const check = isBackup ? this.checking(false) : undefined
     try {
-      if (isBackup) this.checkDisk(false)
       const options = isBackup ? this.writerOptions(database, this.backupOf(database)) : this.writerOptions()
-      const writer = new SnapshotWriter({ ...options, publish, keepsReserve: true }, (error) => {
+      const writer = new SnapshotWriter({ ...options, check, awaitLog, publishing, keepsReserve: true }, (error) => {
         this.writer = null
-        if (error !== null) {
-          for (const file of files) file.close()
-          this.failAlone(error)
-          return
-        }
+        if (error !== null) return this.failAlone(error)
         const nowMs = runtime.clock.monotonicMs()
         const durationMs = nowMs - startedMs
         this.restUntilMs = nowMs + Math.min(REST_PER_SNAPSHOT * durationMs, REST_MS_MAX)
@@ -274,6 +267,8 @@ export class SnapshotService {
         if (isBackup) metrics.sideJobs.succeeded('backup', logger)
         const requests = this.takeWaiting()
         for (const [index, file] of files.entries()) requests[index]?.resolve({ zxid: options.source.zxid, file })
+        // The server asked for a snapshot when this one was already being removed.
+        if (this.isWanted) this.write()
       })
       this.start(writer, () => this.waiting.length + this.waitingForNext.length > 0)
     } catch (error) {
@@ -281,17 +276,34 @@ export class SnapshotService {
     }
   }
 
-  /** A backup that is only downloaded loses its name at once, so that its room is free when the last reader closes it. */
-  private keepOrRemove(unfinishedPath: string, name: string): void {
+  /** The tree may be ahead of the log. A start that found only the snapshot would take the logs for those of an older history. */
+  private awaitLog(done: Done): void {
+    this.parts.log().whenSynced(done)
+  }
+
+  /**
+   * Opens the file for each request. A backup that is only downloaded loses its name at once, so that its room is free when the last
+   * reader closes it.
+   */
+  private *keepOrRemove(unfinishedPath: string, name: string, opened: DiskFile[]): DiskJob {
+    const { writer } = this
     const { disk } = this.parts.runtime
     const { snapshotDirectory } = this.parts.directories
-    if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
-      this.parts.makeWayFor(`${snapshotDirectory}/${name}`)
-      disk.rename(unfinishedPath, `${snapshotDirectory}/${name}`)
-      disk.syncDirectory(snapshotDirectory)
-      this.stored()
-      this.parts.onStored(`${snapshotDirectory}/${name}`, parseFileZxid(name, SNAPSHOT_PREFIX))
-    } else disk.remove(unfinishedPath)
+    const files: DiskFile[] = []
+    try {
+      for (const _ of this.waiting) files.push(yield* ask(disk, 'open', unfinishedPath, 'read'))
+      if (this.isWanted || this.waiting.some(({ isKept }) => isKept)) {
+        this.parts.makeWayFor(`${snapshotDirectory}/${name}`)
+        yield* ask(disk, 'rename', unfinishedPath, `${snapshotDirectory}/${name}`)
+        yield* ask(disk, 'syncDirectory', snapshotDirectory)
+        if (this.writer !== writer) return
+        this.stored()
+        this.parts.onStored(`${snapshotDirectory}/${name}`, parseFileZxid(name, SNAPSHOT_PREFIX))
+      } else yield* ask(disk, 'remove', unfinishedPath)
+      if (this.writer === writer) opened.push(...files.splice(0))
+    } finally {
+      for (const file of files) yield* ask(file, 'close')
+    }
   }
 
   private stored(): void {
@@ -354,7 +366,8 @@ export class SnapshotService {
       }
       const request = { isKept, resolve, reject }
       if (this.writer !== null) {
-        this.waitingForNext.push(request)
+        if (this.waitingForNext.length < WAITING_MAX) this.waitingForNext.push(request)
+        else reject(new Error('too many backups are waiting for the disk: try again later'))
         return
       }
       this.waiting.push(request)
@@ -377,22 +390,18 @@ export class SnapshotService {
    */
   writeNow(done: () => void, recovers: (error: DiskError) => boolean = () => false): void {
     this.abandon()
-    const options = { ...this.writerOptions(), publish: this.parts.publish, isUrgent: true }
-    const failed = (error: unknown): void => {
-      if (!(error instanceof DiskError && recovers(error))) this.fail(error)
-    }
-    try {
-      const writer = new SnapshotWriter(options, (error) => {
+    const awaitLog = (synced: Done): void => this.awaitLog(synced)
+    const writer = new SnapshotWriter(
+      { ...this.writerOptions(), awaitLog, publish: this.parts.publish, isUrgent: true },
+      (error) => {
         this.writer = null
         if (error === null) {
           this.stored()
           done()
-        } else failed(error)
-      })
-      this.start(writer, () => true)
-    } catch (error) {
-      failed(error)
-    }
+        } else if (!(error instanceof DiskError && recovers(error))) this.fail(error)
+      },
+    )
+    this.start(writer, () => true)
   }
 
   private fail(cause: unknown): void {
@@ -406,52 +415,10 @@ export class SnapshotService {
     )
   }
 
-  /** Deletes old files now and then periodically, if autopurge is enabled. */
-  startPurging(): void {
-    const { config, logger } = this.parts
-    logger.info(`autopurge.snapRetainCount set to ${config.autopurgeSnapRetainCount}`)
-    logger.info(`autopurge.purgeInterval set to ${config.autopurgePurgeIntervalHours}`)
-    if (config.autopurgePurgeIntervalHours <= 0) logger.info('Purge task is not scheduled.')
-    else this.purge()
-  }
-
-  private purge(): void {
-    const { runtime, config, mayPurge } = this.parts
-    if (mayPurge()) this.purgeNow()
-    this.purgeTimer = runtime.timers.after(config.autopurgePurgeIntervalHours * HOUR_MS, () => this.purge())
-  }
-
-  private purgeNow(): void {
-    const { runtime, config, directories, logger } = this.parts
-    logger.info('Purge task started.')
-    const { snapshotDirectory, logDirectory } = directories
-    try {
-      const { disk, clock } = runtime
-      const sinceMs = clock.nowMs() - config.historyRetainHours * HOUR_MS
-      const retention = { disk, sinceMs, shareMax: config.historyShareMax }
-      const spare = (surplus: SurplusFiles): Set<string> => retainedHistory(retention, surplus)
-      const retainCount = config.autopurgeSnapRetainCount
-      const common = { disk, snapshotDirectory, logDirectory, retainCount, logger }
-      const { failed } = purge(config.historyRetainHours > 0 ? { ...common, spare } : common)
-      removeExpiredHistory({
-        disk: runtime.disk,
-        directories,
-        clock: runtime.clock,
-        logger,
-        retainDays: config.setAsideRetainDays,
-        historyRetainHours: earlierPartHours({ disk, directories, clock }, config.historyRetainHours),
-      })
-      if (failed[0] !== undefined) throw failed[0].error
-      this.parts.metrics.sideJobs.succeeded('purge', logger)
-    } catch (error) {
-      const problem = `The purge of old files failed; it is tried again at the next interval: ${String(error)}`
-      this.parts.metrics.sideJobs.failed('purge', logger, problem)
-    }
-    logger.info('Purge task completed.')
-  }
-
-  /** Cancels the snapshot in progress, and rejects all requests for backups. */
+  /** Cancels the snapshot and the purge in progress, and rejects all requests for backups. Call it before files are moved or cut. */
   abandon(): void {
+    this.purges.interrupt()
+    this.check = null
     this.cancelRetry()
     this.task?.cancel()
     this.pauseTimer?.cancel()
@@ -468,7 +435,7 @@ export class SnapshotService {
   }
 
   stop(): void {
-    this.purgeTimer?.cancel()
     this.abandon()
+    this.purges.stop()
   }
 }

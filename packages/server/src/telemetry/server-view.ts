@@ -4,6 +4,7 @@
 // Zxids and times are numbers, and session ids are bigints. Monotonic times are those of the runtime's monotonic clock.
 
 import type { Membership } from '@tskeeper/core'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import type { Whitelist } from '../config/whitelist.ts'
 import type { EnvironmentView } from '../runtime/node/machine.ts'
 import type { MetricReadings } from './metrics/metric-readings.ts'
@@ -79,6 +80,8 @@ export interface ServerView {
   configurationText(): string
   dataDirectorySizeBytes(): number
   logDirectorySizeBytes(): number
+  /** Brings the readings of the history up to date, and runs the job. Null if the disk is too slow. */
+  lookAtFiles<T>(job: DiskJob<T>): Promise<T | null>
   /** The newest snapshot on disk. */
   lastSnapshot(): SnapshotView | null
   environment(): EnvironmentView

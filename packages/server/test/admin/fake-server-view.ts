@@ -1,4 +1,5 @@
 import { parseMembershipText } from '@tskeeper/core'
+import { type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
 import { Whitelist } from '../../src/config/whitelist.ts'
 import type { EnvironmentView } from '../../src/runtime/node/machine.ts'
 import { ServerMetrics } from '../../src/telemetry/metrics/server-metrics.ts'
@@ -72,6 +73,10 @@ export class FakeServerView implements ServerView {
 
   logDirectorySizeBytes(): number {
     return 67108880
+  }
+
+  lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
+    return Promise.resolve(runNow(job))
   }
 
   lastSnapshot(): SnapshotView | null {

@@ -4,6 +4,7 @@ import { VirtualServer } from '../requests/virtual-server.ts'
 
 test('a four-letter word that cannot read a directory fails alone', async () => {
   const server = await VirtualServer.start({ '4lw.commands.whitelist': '*' })
+  server.settle()
   vi.spyOn(server.disk, 'list').mockImplementationOnce((path) => {
     throw new DiskError('open', path, Object.assign(new Error('EMFILE'), { code: 'EMFILE' }))
   })

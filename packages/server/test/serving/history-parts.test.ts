@@ -15,6 +15,7 @@ import { ByteWriter, Op, type Transaction, type TxnBody, writeTransaction } from
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { HEARTBEAT_NAME, heartbeatBytes } from '@tskeeper/storage/directory/heartbeat'
 import { removeExpiredHistory } from '@tskeeper/storage/directory/set-aside-removal'
+import { runNow } from '@tskeeper/storage/disk/disk-job'
 import type { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { expect, test } from 'vitest'
@@ -219,8 +220,7 @@ test('a node is not reported as never having existed when the log with its creat
 })
 
 function restorableOf(disk: MemoryDisk) {
-  const steps = new RestorableSearch(sourceOf(disk)).run(true)
-  for (let step = steps.next(); ; step = steps.next()) if (step.done) return step.value
+  return runNow(new RestorableSearch(sourceOf(disk)).run(true))
 }
 
 const EMPTIED = [create(EPOCH + 1, '/a'), set(EPOCH + 2, '/a'), remove(EPOCH + 3, '/a')]

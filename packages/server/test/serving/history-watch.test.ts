@@ -86,14 +86,14 @@ class Life {
   }
 
   purge(): void {
-    this.replica?.snapshots.startPurging()
+    this.replica?.snapshots.purges.start()
     this.replica?.snapshots.stop()
   }
 
   report(): HistoryReadings {
     this.clock.steadyMs += 60_000
     this.replica?.history.read()
-    this.timers.run()
+    this.disk.completeSyncs()
     return this.replica?.history.read() ?? expect.unreachable()
   }
 

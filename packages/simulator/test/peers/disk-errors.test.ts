@@ -2,7 +2,9 @@
 // that is not on the disk.
 
 import { Op, QuorumPacketType } from '@tskeeper/protocol/server'
-import { expect, test } from 'vitest'
+import { DiskKeeper } from '@tskeeper/server/internals'
+import { expect, onTestFinished, test } from 'vitest'
+import { insteadOf } from '../../src/probe/instead-of.ts'
 import { serverAddress } from '../../src/world/server-node.ts'
 import { create, RawClient } from '../raw-client.ts'
 import { agree, EPOCH, FakePeers, follow, lead, learnerInfo, tellEpoch, transaction } from './fake-peers.ts'
@@ -81,6 +83,9 @@ test('a leader that cannot remove the file that approves new disks exits without
 test('a member that cannot read its files when a role begins exits with the reason', async () => {
   const peers = new FakePeers()
   await peers.until(() => peers.says('LOOKING'))
+  await peers.world.runUntil(peers.world.nowMs + 100)
+  // Only a member that knows of no snapshot looks for one.
+  onTestFinished(insteadOf(DiskKeeper, 'snapshot', () => () => null))
   peers.node.disk.disk.failNext({ operation: 'list', code: 'EIO' })
   peers.answer = follow(1)
   await untilEnded(peers)

@@ -6,8 +6,10 @@
 
 import type { DiskUse } from '@tskeeper/core'
 import { utf8Bytes, utf8Read } from '@tskeeper/protocol/server'
-import { writeFileAtomically } from '../disk/atomic-file.ts'
+import { replaceFile, writeFileAtomically } from '../disk/atomic-file.ts'
 import type { Disk } from '../disk/disk.ts'
+import { type DiskJob, runNow } from '../disk/disk-job.ts'
+import { readLater } from '../disk/read-later.ts'
 import { CURRENT_EPOCH_FILE } from './epoch-files.ts'
 
 const ALONE_FILE = 'served-alone'
@@ -37,17 +39,17 @@ export function useOf(disk: Disk, snapshotDirectory: string, serverId: number): 
 /** Durably records that the directory belongs to this member and holds the ensemble's data. */
 export function claimDisk(disk: Disk, snapshotDirectory: string, serverId: number): void {
   if (hasServedAlone(disk, snapshotDirectory)) disk.remove(`${snapshotDirectory}/${ALONE_FILE}`)
-  recordOwner(disk, snapshotDirectory, serverId)
+  runNow(recordOwner(disk, snapshotDirectory, serverId))
 }
 
 /** Durably makes the disk count as new, until a leader has synchronised it. */
 export function disownDisk(disk: Disk, snapshotDirectory: string): void {
-  recordOwner(disk, snapshotDirectory, NO_MEMBER)
+  runNow(recordOwner(disk, snapshotDirectory, NO_MEMBER))
 }
 
-function recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): void {
-  if (ownerOf(disk, snapshotDirectory) !== serverId)
-    writeFileAtomically(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
+export function* recordOwner(disk: Disk, snapshotDirectory: string, serverId: number): DiskJob {
+  if ((yield* readLater(disk, (known) => ownerOf(known, snapshotDirectory))) !== serverId)
+    yield* replaceFile(disk, `${snapshotDirectory}/${MEMBER_FILE}`, utf8Bytes(`${serverId}\n`))
 }
 
 function ownerOf(disk: Disk, snapshotDirectory: string): number | null {

@@ -8,7 +8,8 @@
 import { changedRecord, type DiskRecord, type RecordChange } from '@tskeeper/core'
 import { adler32OfView, ByteReader, ByteWriter } from '@tskeeper/protocol/server'
 import { writeFileAtomically } from '../disk/atomic-file.ts'
-import { type Disk, DiskError } from '../disk/disk.ts'
+import { type Disk, DiskError, type DiskFile, errorCodeOf } from '../disk/disk.ts'
+import { ask, type DiskJob } from '../disk/disk-job.ts'
 import { isFullDisk } from '../disk/full-disk.ts'
 import { SECTOR_SIZE } from '../log/torn-tail.ts'
 import type { DataDirectories } from './data-directories.ts'
@@ -70,28 +71,28 @@ function readIfIntact(read: () => Uint8Array | null): Uint8Array | null {
   }
 }
 
-/** Overwrites the file without blocking. Throws if it cannot be opened. */
-export function writeRecordLater(
-  disk: Disk,
-  path: string,
-  record: DiskRecord,
-  isSynced: boolean,
-  done: (error: Error | null) => void,
-): void {
-  const file = disk.open(path, disk.exists(path) ? 'update' : 'create')
-  const end = (error: Error | null): void => {
-    file.close()
-    done(error)
+/** Asks for the record only when the file is open, because `writeRecordNow` may store a lower one until then. Null writes nothing. */
+export function* overwriteRecord(disk: Disk, path: string, latest: () => DiskRecord | null, isSynced: boolean): DiskJob {
+  let file: DiskFile
+  try {
+    file = yield* ask(disk, 'open', path, 'update')
+  } catch (error) {
+    if (errorCodeOf(error) !== 'ENOENT' || latest() === null) throw error
+    file = openRecord(disk, path)
   }
-  file.writeLater(recordBytes(record), 0, SECTOR_SIZE, 0, (error) => {
-    if (error !== null || !isSynced) return end(error)
-    try {
-      file.datasync(end)
-    } catch (failure) {
-      if (!(failure instanceof DiskError)) throw failure
-      end(failure)
-    }
-  })
+  try {
+    const record = latest()
+    if (record === null) return
+    yield* ask(file, 'write', recordBytes(record), 0, SECTOR_SIZE, 0)
+    if (isSynced) yield* ask(file, 'datasyncNow')
+  } finally {
+    yield* ask(file, 'close')
+  }
+}
+
+/** Creates a missing file. This blocks, because a late creation could empty the file of a `writeRecordNow`. */
+export function openRecord(disk: Disk, path: string): DiskFile {
+  return disk.open(path, disk.exists(path) ? 'update' : 'create')
 }
 
 /** Writes the file durably. It is replaced, so that a write in the background cannot undo this one, unless the disk is too full. */

@@ -5,6 +5,7 @@
 // files that are put back must stop nothing.
 
 import { type Disk, DiskError, type Pin } from '../disk/disk.ts'
+import { ask, type DiskJob, runLater } from '../disk/disk-job.ts'
 import { directoryOf, LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '../disk/file-names.ts'
 import type { DataDirectories } from './data-directories.ts'
 
@@ -48,20 +49,37 @@ export class OwnFiles {
   }
 
   /** The file that is at the path now is one that the server has loaded or written. */
-  add(path: string): void {
+  *add(path: string): DiskJob {
+    const awaited = { ...UNPINNED }
     this.forget(path)
-    this.files.set(path, this.pin(path))
-    // A released pin never reports a replacement.
-    ;[...this.files.values()].at(-PINNED_FILES_MAX - 1)?.release()
+    this.files.set(path, awaited)
+    this.unpin([...this.files.keys()].at(-PINNED_FILES_MAX - 1) ?? '')
+    const pin = (yield* ask(this.disk, 'pin', path)) ?? UNPINNED
+    if (this.files.get(path) === awaited) this.files.set(path, pin)
+    else yield* ask(pin, 'release')
+  }
+
+  /** If the path was added, any file there counts as the server's own from now on. */
+  unpin(path: string): void {
+    const pin = this.files.get(path)
+    if (pin === undefined) return
+    this.files.set(path, UNPINNED)
+    runLater(ask(pin, 'release'), () => {})
   }
 
   forget(path: string): void {
-    this.files.get(path)?.release()
+    this.unpin(path)
     this.files.delete(path)
   }
 
+  /** Whether another file or directory has taken the path of an own one. */
+  isReplaced(path: string): DiskJob<boolean> {
+    return ask(this.files.get(path) ?? this.directories.get(path) ?? UNPINNED, 'isReplaced')
+  }
+
   forgetAll(): void {
-    for (const path of this.files.keys()) this.forget(path)
+    for (const pin of this.files.values()) pin.release()
+    this.files.clear()
   }
 
   /** Whether the path was added, and no other file has taken it since. */

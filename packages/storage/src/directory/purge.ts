@@ -2,8 +2,10 @@
 
 import { assert, type Logger } from '@tskeeper/protocol/basics'
 import { type Disk, DiskError } from '../disk/disk.ts'
-import { LOG_PREFIX, listNamed, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
-import { listPlausibleSnapshots } from '../snapshot/snapshot-format.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
+import { LOG_PREFIX, namedFiles, SNAPSHOT_PREFIX, type StoredFile } from '../disk/file-names.ts'
+import { readLater } from '../disk/read-later.ts'
+import { isPlausibleSnapshot } from '../snapshot/snapshot-format.ts'
 
 /** The minimum number of snapshots to keep. */
 export const RETAINED_SNAPSHOTS_MIN = 3
@@ -47,30 +49,44 @@ export interface PurgeResult {
  * no zxid. Removes nothing if there is no plausible snapshot.
  */
 export function purge(options: PurgeOptions): PurgeResult {
-  const { disk, snapshotDirectory, logDirectory, logger } = options
-  const retained = listPlausibleSnapshots(disk, snapshotDirectory, Math.max(options.retainCount, RETAINED_SNAPSHOTS_MIN))
+  const found = runNow(findSurplus(options))
+  return runNow(removeSurplus(options, found, options.spare?.(found)))
+}
+
+export function* findSurplus({ disk, snapshotDirectory, logDirectory, retainCount }: PurgeOptions): DiskJob<SurplusFiles> {
+  const snapshots = yield* namedFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX)
+  const retained: StoredFile[] = []
+  for (const file of snapshots.toReversed()) {
+    if (retained.length >= Math.max(retainCount, RETAINED_SNAPSHOTS_MIN)) break
+    if (file.zxid >= 0 && (yield* readLater(disk, (known) => isPlausibleSnapshot(known, file)))) retained.push(file)
+  }
   const oldest = retained.at(-1)
-  if (oldest === undefined) return { removed: [], failed: [] }
-  const snapshots = listNamed(disk, snapshotDirectory, SNAPSHOT_PREFIX)
-  const logs = listNamed(disk, logDirectory, LOG_PREFIX)
+  if (oldest === undefined) return { snapshots: [], logs: [], nextLog: null }
+  const logs = yield* namedFiles(disk, logDirectory, LOG_PREFIX)
   const lastLogNeeded = Math.max(-1, ...logs.filter((file) => file.zxid <= oldest.zxid).map((file) => file.zxid))
   const neededLogs = logs.filter((file) => file.zxid >= 0 && file.zxid >= lastLogNeeded)
-  const found = {
+  return {
     snapshots: snapshots.filter((file) => file.zxid < oldest.zxid),
     logs: logs.filter((file) => file.zxid < oldest.zxid && (file.zxid < lastLogNeeded || file.zxid === -1)),
     nextLog: neededLogs[0] ?? null,
     needed: { snapshots: retained.toReversed(), logs: neededLogs },
   }
-  const spared = options.spare?.(found) ?? new Set()
+}
+
+export function* removeSurplus(
+  { disk, logger, onRemove }: Pick<PurgeOptions, 'disk' | 'logger' | 'onRemove'>,
+  found: SurplusFiles,
+  spared: ReadonlySet<string> = new Set(),
+): DiskJob<PurgeResult> {
   const surplus = [...found.snapshots, ...found.logs].filter(({ path }) => !spared.has(path))
-  const needed = [...retained, found.nextLog].map((file) => file?.path)
+  const needed = [...(found.needed?.snapshots ?? []), found.nextLog].map((file) => file?.path)
   assert(!surplus.some(({ path }) => needed.includes(path)), 'a purge must keep the retained snapshots and their first log')
   const removed: string[] = []
   const failed: { path: string; error: DiskError }[] = []
   for (const file of surplus) {
     try {
-      options.onRemove?.(file.path)
-      disk.remove(file.path)
+      onRemove?.(file.path)
+      yield* ask(disk, 'remove', file.path)
       removed.push(file.path)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error

@@ -2,7 +2,9 @@
 // accepting writes matters more than keeping them. That does not hold for an operator's files, or for the only copy of a tree.
 
 import { DiskError } from '../disk/disk.ts'
+import { ask, type DiskJob, runNow } from '../disk/disk-job.ts'
 import { allocatedBytesOf } from '../disk/free-bytes.ts'
+import { readLater } from '../disk/read-later.ts'
 import { readEarlierParts } from './earlier-lineage.ts'
 import { type HistoryStore, nameOfOpenFolder } from './lineage-change.ts'
 import type { PurgeResult } from './purge.ts'
@@ -25,18 +27,22 @@ export interface ExpiryOptions extends HistoryStore {
 
 /** Removes the folders that are older than `retainDays`. */
 export function removeExpiredHistory(options: ExpiryOptions): PurgeResult {
+  return runNow(removeExpired(options))
+}
+
+export function* removeExpired(options: ExpiryOptions): DiskJob<PurgeResult> {
   const { disk, directories, clock, logger, retainDays, historyRetainHours = 0, onRemove } = options
-  const earlier = new Set(readEarlierParts(disk, directories).map(({ name }) => name))
+  const earlier = new Set((yield* readLater(disk, (known) => readEarlierParts(known, directories))).map(({ name }) => name))
   const removed: string[] = []
   const failed: { path: string; error: DiskError }[] = []
-  for (const history of removable(options)) {
+  for (const history of yield* readLater(disk, (known) => removable({ ...options, disk: known }))) {
     const days = Math.max(retainDays, earlier.has(history.name) ? historyRetainHours / 24 : 0)
     if (clock.nowMs() - history.createdMs < days * DAY_MS) continue
-    const { files, directories: emptied } = contentsOf(disk, history)
+    const { files, directories: emptied } = yield* readLater(disk, (known) => contentsOf(known, history))
     for (const path of [...files, ...emptied]) {
       try {
         if (files.includes(path)) onRemove?.(path)
-        disk.remove(path)
+        yield* ask(disk, 'remove', path)
         if (files.includes(path)) removed.push(path)
       } catch (error) {
         if (!(error instanceof DiskError)) throw error

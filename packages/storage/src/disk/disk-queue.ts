@@ -10,6 +10,10 @@ export class DiskQueue {
   private readonly waiting = new Ring<() => void>()
   private isBusy = false
 
+  get size(): number {
+    return this.waiting.size
+  }
+
   /** Once `isCancelled`, the job is dropped: it makes no further call, its `finally` blocks do not run, and `done` is not called. */
   run<T>(job: DiskJob<T>, done: Done<T> = () => {}, isCancelled: () => boolean = () => false): void {
     runLater(job, done, (call, answer) => {

@@ -28,6 +28,8 @@ export interface Disk extends Background {
   size(path: string): number
   /** The disk space that the file takes. Logs are sparse, so that is often far below `size`. */
   allocatedBytes?(path: string): number
+  /** The time of the last write, in milliseconds since 1970. */
+  modifiedMs?(path: string): number | undefined
   /** The number of hard links to the file; 0 if the path is a symbolic link. */
   linkCount?(path: string): number
   /** Bytes that may still be written to the file system that holds the directory. */

@@ -3,7 +3,7 @@ import { type Disk, DiskError, HUNG_MS } from './disk.ts'
 /** The free bytes on the directory's file system; null if the query fails or the disk hangs. */
 export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory: string): number | null {
   // The query is synchronous, so skip it while the disk hangs.
-  if (disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_MS && path.startsWith(`${directory}/`))) return null
+  if (isHung(disk, directory)) return null
   try {
     // An in-memory disk may report Infinity.
     return Math.min(disk.freeBytes(directory), Number.MAX_SAFE_INTEGER)
@@ -11,6 +11,10 @@ export function freeBytesOf(disk: Pick<Disk, 'freeBytes' | 'pending'>, directory
     if (error instanceof DiskError) return null
     throw error
   }
+}
+
+export function isHung(disk: Pick<Disk, 'pending'>, directory: string): boolean {
+  return disk.pending?.some(({ path, durationMs }) => durationMs >= HUNG_MS && `${path}/`.startsWith(`${directory}/`)) === true
 }
 
 /** The space that the removal of the file would free. */

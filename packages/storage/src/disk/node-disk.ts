@@ -64,6 +64,10 @@ export class NodeDisk implements Disk {
     return runNow(this.jobs.allocatedBytes(path))
   }
 
+  modifiedMs(path: string): number {
+    return runNow(this.jobs.modifiedMs(path))
+  }
+
   linkCount(path: string): number {
     return runNow(this.jobs.linkCount(path))
   }
@@ -179,6 +183,10 @@ class Jobs {
     const { blocks, size } = yield* statsOf(path)
     // The unit is 512 bytes, whatever the block size. Some file systems report no blocks.
     return blocks > 0 ? blocks * 512 : size
+  }
+
+  *modifiedMs(path: string): DiskJob<number> {
+    return (yield* statsOf(path)).mtimeMs
   }
 
   *linkCount(path: string): DiskJob<number> {

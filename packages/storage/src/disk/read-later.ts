@@ -4,7 +4,7 @@
 import type { Disk, DiskFile } from './disk.ts'
 import { ask, type DiskJob, orNull, perform, runLater } from './disk-job.ts'
 
-const QUERIES = ['list', 'listFiles', 'exists', 'size', 'readFile'] as const
+const QUERIES = ['list', 'listFiles', 'exists', 'size', 'readFile', 'freeBytes', 'totalBytes', 'inodes'] as const
 const UNANSWERED = new Error('the disk has not answered yet')
 
 /**
@@ -12,7 +12,10 @@ const UNANSWERED = new Error('the disk has not answered yet')
  * Keep a loop over many files outside it.
  */
 export function readLater<T>(disk: Disk, read: (disk: Disk) => T): DiskJob<T> {
-  return perform({ now: () => read(disk), later: (done) => runLater(repeat(disk, read), done) })
+  return perform({
+    now: () => read(disk),
+    later: (done) => (disk.later ? runLater(repeat(disk, read), done) : done(null, read(disk))),
+  })
 }
 
 function* repeat<T>(disk: Disk, read: (disk: Disk) => T): DiskJob<T> {

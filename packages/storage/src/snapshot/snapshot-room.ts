@@ -1,6 +1,7 @@
 // The room that a snapshot needs, and the reserve that it leaves to the log.
 
 import { type Disk, DiskError } from '../disk/disk.ts'
+import { ask, type DiskJob } from '../disk/disk-job.ts'
 
 const MIB = 1024 * 1024
 const RESERVE_SHARE = 0.05
@@ -10,9 +11,9 @@ export const RESERVED_INODES = 16
 /** A stored node has two lengths, an ACL id and a Stat beside its path and data. */
 const NODE_BYTES = 76
 
-/** The free bytes that snapshots leave on the directory's file system. */
-export function logReserveOf(disk: Disk, directory: string): number {
-  return Math.min(Math.ceil(RESERVE_SHARE * (disk.totalBytes?.(directory) ?? 0)), RESERVE_BYTES_MAX)
+/** The free bytes that snapshots leave on a file system of this size. */
+export function logReserveOf(totalBytes = 0): number {
+  return Math.min(Math.ceil(RESERVE_SHARE * totalBytes), RESERVE_BYTES_MAX)
 }
 
 /** The size of an uncompressed snapshot, without its sessions and ACLs. */
@@ -29,11 +30,12 @@ export function noRoomError(directory: string, reason: string): DiskError {
 }
 
 /** Throws a `DiskError` unless `bytes` fit beside the log's reserve. Returns how many more would fit. */
-export function requireRoom(disk: Disk, directory: string, bytes: number): number {
+export function* requireRoom(disk: Disk, directory: string, bytes: number): DiskJob<number> {
+  const totalBytes = yield* ask(disk, 'totalBytes', directory)
   // Some network file systems report no size at all.
-  if (disk.totalBytes?.(directory) === 0) return Number.POSITIVE_INFINITY
-  const neededBytes = bytes + logReserveOf(disk, directory)
-  const freeBytes = disk.freeBytes(directory)
+  if (totalBytes === 0) return Number.POSITIVE_INFINITY
+  const neededBytes = bytes + logReserveOf(totalBytes)
+  const freeBytes = yield* ask(disk, 'freeBytes', directory)
   if (freeBytes >= neededBytes) return freeBytes - neededBytes
   throw noRoomError(directory, `no space left: with the reserve for its log, the server ${roomText(neededBytes, freeBytes)}`)
 }

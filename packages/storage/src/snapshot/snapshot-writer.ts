@@ -1,4 +1,4 @@
-// Writes a snapshot in slices between requests. A slice serializes a few hundred nodes into the page cache, so its duration does
+// Writes a snapshot in slices between requests. A slice serializes a few hundred nodes into a buffer, so its duration does
 // not depend on the tree's size. The file is synced as it grows, so that log syncs never wait behind a large backlog. It gets its
 // final name only when it is fully durable, so a crash never leaves a partial snapshot.
 
@@ -14,7 +14,9 @@ import {
   writeFileHeader,
   writeVector,
 } from '@tskeeper/protocol/server'
-import type { Disk, DiskFile } from '../disk/disk.ts'
+import { type Disk, type DiskFile, type Done, errorCodeOf } from '../disk/disk.ts'
+import { ask, type DiskJob, orNull, runLater, runNow } from '../disk/disk-job.ts'
+import { asOneCall, DiskQueue } from '../disk/disk-queue.ts'
 import { unfinishedName } from '../disk/file-names.ts'
 import { createSnapshotEncoder, type SnapshotEncoder } from './snapshot-encoder.ts'
 import { type SnapshotFormat, snapshotName } from './snapshot-format.ts'
@@ -31,6 +33,8 @@ const SYNC_EVERY_BYTES = 1 << 20
 const URGENT_SYNC_EVERY_BYTES = 16 << 20
 /** The writer pauses when it is this many syncs ahead of the one in progress. */
 const SYNCS_AHEAD_MAX = 2
+/** The writer also pauses when this much waits for the write in progress. */
+const UNWRITTEN_BYTES_MAX = 2 << 20
 
 export interface SnapshotWriterOptions {
   readonly disk: Disk
@@ -52,6 +56,14 @@ export interface SnapshotWriterOptions {
   readonly logger: Logger
   /** Durably gives the complete, synced file its final name. The default is a rename followed by a directory sync. */
   readonly publish?: PublishSnapshot
+  /** Replaces `publish` with a job. */
+  readonly publishing?: (unfinishedPath: string, name: string) => DiskJob
+  /** Runs before the file is created, and may fail the snapshot. */
+  readonly check?: DiskJob | undefined
+  /** The complete file gets its name only after this has called back. */
+  readonly awaitLog?: (done: Done) => void
+  /** Writers of one directory must share it, because they may use the same temporary name. */
+  readonly queue?: DiskQueue
 }
 
 export type PublishSnapshot = (unfinishedPath: string, name: string) => void
@@ -61,13 +73,7 @@ export type PublishSnapshot = (unfinishedPath: string, name: string) => void
  * failure.
  */
 export function writeSnapshotNow(options: SnapshotWriterOptions): string {
-  let failure: Error | null = null
-  const writer = new SnapshotWriter(options, (error) => {
-    failure = error
-  })
-  writer.writeAll()
-  if (failure !== null) throw failure
-  return writer.path
+  return new SnapshotWriter(options, () => {}).writeAll()
 }
 
 /** Appends what precedes the nodes, in a file and in a leader's stream. */
@@ -89,12 +95,17 @@ export class SnapshotWriter {
   readonly path: string
   private readonly options: SnapshotWriterOptions
   private readonly done: (error: Error | null) => void
-  private readonly unfinishedPath: string
+  private unfinishedPath: string
   private readonly name: string
   private readonly out = new ByteWriter(SLICE_BYTES + (SLICE_BYTES >> 2))
   private readonly encoder: SnapshotEncoder
   private readonly startMs: number
-  private readonly file: DiskFile
+  private readonly queue: DiskQueue
+  private file: DiskFile | null = null
+  /** Slices gather in one buffer while the other is being written. */
+  private unwritten = new ByteWriter(SLICE_BYTES)
+  private spare = new ByteWriter(SLICE_BYTES)
+  private isWriting = false
   private readonly syncEveryBytes: number
   private position = 0
   /** The file position up to which the disk is known to have room. */
@@ -104,13 +115,13 @@ export class SnapshotWriter {
   /** The number of bytes of `out` that `sum` includes. */
   private summedTo = 0
   private isBegun = false
-  private state: 'writing' | 'finishing' | 'ended' = 'writing'
+  private state: 'writing' | 'finishing' | 'failing' | 'ended' = 'writing'
   private isSyncing = false
   /** The file position when the last sync began. */
   private syncedTo = 0
 
   /**
-   * Creates the file, or throws `DiskError`. `done` is called once: with null when the snapshot is durable under its final name,
+   * `done` is called once: with null when the snapshot is durable under its final name,
    * or with an error after the unfinished file was removed.
    */
   constructor(options: SnapshotWriterOptions, done: (error: Error | null) => void) {
@@ -122,12 +133,7 @@ export class SnapshotWriter {
     this.unfinishedPath = `${options.directory}/${unfinishedName(this.name)}`
     this.encoder = createSnapshotEncoder(options.format)
     this.startMs = options.clock.monotonicMs()
-    try {
-      this.file = options.disk.open(this.unfinishedPath, 'create')
-    } catch (error) {
-      options.source.cancel()
-      throw error
-    }
+    this.queue = options.queue ?? new DiskQueue()
     options.logger.info(`Snapshotting: ${hexText(options.source.zxid)} to ${this.path}`)
   }
 
@@ -136,6 +142,7 @@ export class SnapshotWriter {
     if (this.state !== 'writing') return false
     return (
       this.options.source.isHalted === true ||
+      this.unwritten.position >= UNWRITTEN_BYTES_MAX ||
       (this.isSyncing && this.position - this.syncedTo >= SYNCS_AHEAD_MAX * this.syncEveryBytes)
     )
   }
@@ -146,38 +153,45 @@ export class SnapshotWriter {
     if (this.isWaiting) return true
     try {
       if (this.writeSlice()) this.state = 'finishing'
-      else if (this.position - this.syncedTo >= this.syncEveryBytes && !this.isSyncing) this.beginSync()
     } catch (error) {
       this.fail(error)
-      return false
     }
-    if (this.state === 'writing') return true
-    this.finish()
-    return false
+    this.advance()
+    return this.state === 'writing'
   }
 
-  /** Writes and syncs the rest of the snapshot, blocking. Calls `done` before it returns. */
-  writeAll(): void {
-    assert(this.state === 'writing', 'a snapshot must be written only once')
+  /** Writes the whole snapshot, blocking, and returns its path. Throws on failure. */
+  writeAll(): string {
+    assert(!this.isBegun, 'a snapshot must be written only once')
+    // A cancelled writer may still be creating its file.
+    this.unfinishedPath += '.now'
     try {
-      while (!this.writeSlice()) {
-        // The whole file is synced at the end.
-      }
-      this.state = 'finishing'
-      this.file.datasyncNow()
+      while (!this.writeSlice()) runNow(this.flush())
+      runNow(this.flush())
+      this.file?.datasyncNow()
       this.syncedTo = this.position
-      this.publish()
+      this.state = 'finishing'
+      runNow(this.publish())
+      return this.path
     } catch (error) {
-      this.fail(error)
-      return
+      this.cancel()
+      throw error
     }
-    this.done(null)
   }
 
-  /** Stops and removes the unfinished file, without calling `done`. Does nothing if the writer has already ended. */
+  /**
+   * Stops without calling `done`. It removes the unfinished file at once, blocking, so that a rename in progress cannot add a snapshot
+   * to files that the caller goes on to change.
+   */
   cancel(): void {
     if (this.state === 'ended') return
-    this.abandon()
+    this.state = 'ended'
+    this.options.source.cancel()
+    runNow(this.discard())
+  }
+
+  private get isActive(): boolean {
+    return this.state === 'writing' || this.state === 'finishing'
   }
 
   /** Returns true after the last slice. */
@@ -190,15 +204,15 @@ export class SnapshotWriter {
     const isLast = source.writeNodes(out, this.options.sliceBytes ?? SLICE_BYTES)
     if (isLast) this.writeEnd()
     this.sumOut()
-    this.write(this.encoder.encode(out.bytes, out.position))
-    if (isLast) this.write(this.encoder.end())
+    this.unwritten.writeBytes(this.encoder.encode(out.bytes, out.position))
+    if (isLast) this.unwritten.writeBytes(this.encoder.end())
     return isLast
   }
 
   private writeStart(): void {
     const { source } = this.options
     const out = this.out
-    this.write(this.encoder.begin())
+    this.unwritten.writeBytes(this.encoder.begin())
     writeFileHeader(out, { magic: SNAPSHOT_MAGIC, version: FILE_FORMAT_VERSION, dbid: SNAPSHOT_DBID })
     writeSessionsAndAcls(out, source)
     this.isBegun = true
@@ -233,73 +247,110 @@ export class SnapshotWriter {
     this.summedTo = this.out.position
   }
 
-  private write(bytes: Uint8Array): void {
-    if (bytes.length === 0) return
-    const { disk, directory, keepsReserve } = this.options
-    const end = this.position + bytes.length
+  /** Begins the file calls that are due. One write and one sync may be in progress. */
+  private advance(): void {
+    if (!this.isActive || this.isWriting) return
+    const isWritten = this.state === 'finishing' && this.unwritten.position === 0
+    if (!this.isSyncing && this.position - this.syncedTo >= (isWritten ? 1 : this.syncEveryBytes)) this.beginSync()
+    if (this.unwritten.position > 0) {
+      this.isWriting = true
+      this.run(this.flush(), () => {
+        this.isWriting = false
+        this.advance()
+      })
+    } else if (isWritten && !this.isSyncing) {
+      const { awaitLog = (done) => done(null) } = this.options
+      awaitLog(this.ifActive(() => this.run(this.publish(), () => this.end(null))))
+    }
+  }
+
+  private run(job: DiskJob, next: () => void): void {
+    this.queue.run(asOneCall(job), this.ifActive(next), () => !this.isActive)
+  }
+
+  private ifActive(next: () => void): Done {
+    return (error) => {
+      if (error !== null) this.fail(error)
+      else if (this.isActive) next()
+    }
+  }
+
+  private *flush(): DiskJob {
+    const { disk, directory, keepsReserve, check } = this.options
+    if (this.file === null) {
+      if (check !== undefined) yield* check
+      if (this.isActive) this.file = yield* ask(disk, 'open', this.unfinishedPath, 'create')
+      if (this.file !== null && !this.isActive) return yield* this.discard()
+    }
+    const { bytes, position: length } = this.unwritten
+    ;[this.unwritten, this.spare] = [this.spare, this.unwritten]
+    this.unwritten.reset()
+    const end = this.position + length
     // The log grows meanwhile, so only half of the spare room counts.
     if (keepsReserve === true && end > this.roomTo)
-      this.roomTo = end + Math.min(requireRoom(disk, directory, bytes.length) / 2, SYNC_EVERY_BYTES)
-    this.file.write(bytes, 0, bytes.length, this.position)
-    this.position += bytes.length
+      this.roomTo = end + Math.min((yield* requireRoom(disk, directory, length)) / 2, SYNC_EVERY_BYTES)
+    if (this.file !== null) yield* ask(this.file, 'write', bytes, 0, length, this.position)
+    this.position = end
   }
 
   private beginSync(): void {
-    assert(!this.isSyncing, 'a snapshot must have at most one sync in progress')
+    assert(this.file !== null, 'a snapshot must be open until it is synced')
     this.isSyncing = true
     this.syncedTo = this.position
-    this.file.datasync((error) => {
+    const synced = (): void => {
       this.isSyncing = false
-      if (this.state === 'ended') return
-      if (error !== null) this.fail(error)
-      else if (this.state === 'finishing') this.finish()
-    })
+      this.advance()
+    }
+    runLater(ask(this.file, 'datasyncNow'), this.ifActive(synced))
   }
 
-  /** Waits for any sync in progress, syncs the rest, and then gives the file its final name. */
-  private finish(): void {
-    if (this.isSyncing) return
-    if (this.syncedTo < this.position) {
-      this.beginSync()
-      return
-    }
-    try {
-      this.publish()
-    } catch (error) {
-      this.fail(error)
-      return
-    }
-    this.done(null)
-  }
-
-  private publish(): void {
-    const { disk, directory, clock, logger, publish } = this.options
+  private *publish(): DiskJob {
+    const { disk, directory, clock, logger, publish, publishing } = this.options
     assert(this.state === 'finishing', 'a snapshot must be complete before it gets its final name')
     assert(this.syncedTo === this.position, 'a snapshot must be fully synced before it gets its final name')
-    this.file.close()
-    if (publish === undefined) {
-      disk.rename(this.unfinishedPath, this.path)
-      disk.syncDirectory(directory)
-    } else publish(this.unfinishedPath, this.name)
-    this.state = 'ended'
+    yield* this.close()
+    if (!this.isActive) return
+    if (publishing !== undefined) yield* publishing(this.unfinishedPath, this.name)
+    else if (publish !== undefined) publish(this.unfinishedPath, this.name)
+    else {
+      yield* ask(disk, 'rename', this.unfinishedPath, this.path)
+      yield* ask(disk, 'syncDirectory', directory)
+    }
     logger.info(`Snapshot taken in ${Math.round(clock.monotonicMs() - this.startMs)} ms`)
   }
 
   private fail(error: unknown): void {
-    if (this.state === 'ended') return
-    this.abandon()
-    this.done(asError(error))
+    if (!this.isActive) return
+    this.state = 'failing'
+    this.options.source.cancel()
+    // A blocking `publish` may have left the files in doubt, so the caller must learn of its failure in the same turn.
+    if (this.file === null && this.options.publish !== undefined) {
+      runNow(this.discard())
+      this.end(asError(error))
+    } else this.queue.run(asOneCall(this.discard()), () => this.end(asError(error)))
   }
 
-  private abandon(): void {
+  private end(error: Error | null): void {
+    if (this.state === 'ended') return
     this.state = 'ended'
-    this.options.source.cancel()
+    this.done(error)
+  }
+
+  private *close(): DiskJob {
+    const { file } = this
+    this.file = null
+    if (file !== null) yield* ask(file, 'close')
+  }
+
+  private *discard(): DiskJob {
+    const { disk, logger } = this.options
+    yield* orNull(this.close())
     try {
-      this.file.close()
-      this.options.disk.remove(this.unfinishedPath)
+      yield* ask(disk, 'remove', this.unfinishedPath)
     } catch (error) {
       // The next start removes the file. Do not let this error hide the original one.
-      this.options.logger.warn(`Could not remove the unfinished snapshot ${this.unfinishedPath}`, { error })
+      if (errorCodeOf(error) !== 'ENOENT')
+        logger.warn(`Could not remove the unfinished snapshot ${this.unfinishedPath}`, { error })
     }
   }
 }

@@ -8,6 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { locateDirectories } from '../../src/directory/data-directories.ts'
 import { OwnFiles } from '../../src/directory/own-files.ts'
 import type { DiskFile } from '../../src/disk/disk.ts'
+import { runNow } from '../../src/disk/disk-job.ts'
 import { NodeDisk } from '../../src/disk/node-disk.ts'
 
 function stage() {
@@ -21,7 +22,7 @@ function stage() {
   // A copy that is made within one tick of the clock must still differ from its original.
   for (const path of [log, directory]) fs.utimesSync(path, 1, 1)
   const own = new OwnFiles(disk, locateDirectories(root, root))
-  own.add(log)
+  runNow(own.add(log))
   onTestFinished(() => {
     vi.restoreAllMocks()
     syncBuiltinESMExports()
@@ -111,7 +112,7 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
     swap(() => {})
     expect(own.foreignDirectories()).toEqual([])
     fs.writeFileSync(log, 'written again')
-    own.add(log)
+    runNow(own.add(log))
     fs.renameSync(directory, `${root}/meanwhile`)
     fs.renameSync(`${root}/old`, directory)
 

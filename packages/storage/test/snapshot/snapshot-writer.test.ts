@@ -113,6 +113,7 @@ test('a snapshot keeps a temporary name until it is complete and durable', () =>
 
 test('the file is synced as it grows, and the writer waits for a disk that falls behind', () => {
   const disk = emptyDisk()
+  disk.scheduleCall = (complete) => complete()
   const { writer, outcomes } = startWriter(writerOptions(disk, new ListSource(sampleTree(10_000, 700), 9)))
   let steps = 0
   while (!writer.isWaiting) {
@@ -130,6 +131,17 @@ test('the file is synced as it grows, and the writer waits for a disk that falls
   finish(writer, disk)
   expect(outcomes).toEqual([null])
   expect(steps).toBeGreaterThan(40)
+})
+
+test('the writer holds about 2 MiB while a write hangs, and then writes them in one call', () => {
+  const disk = emptyDisk()
+  const { writer } = startWriter(writerOptions(disk, new ListSource(sampleTree(10_000, 700), 9)))
+  for (let steps = 0; steps < 1000; steps++) writer.step()
+  const calls: string[] = []
+  disk.onChange = (operation) => void calls.push(operation)
+  disk.completeSyncs()
+  expect(calls).toEqual(['write', 'write', 'datasync'])
+  expect(disk.size(`${DIRECTORY}/tskeeper-unfinished-snapshot.9`) / 2 ** 20).toBeCloseTo(2, 0)
 })
 
 test('a full disk fails the snapshot once and leaves no file', () => {

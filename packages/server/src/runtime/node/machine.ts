@@ -1,6 +1,8 @@
-import { readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { readdirSync, readFileSync, type Stats, statSync } from 'node:fs'
 import { arch, availableParallelism, hostname, release, totalmem, type, userInfo } from 'node:os'
 import { dirname } from 'node:path'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { system } from '@tskeeper/storage/disk/node-calls'
 import { readGroupMemoryBytes, readGroupProcessors } from './control-groups.ts'
 
 /** Facts about the machine and the process. */
@@ -50,11 +52,6 @@ export function processUser(): { readonly username: string; readonly homedir: st
   }
 }
 
-/** A file's modification time in milliseconds since 1970; null if the file does not exist, as with an in-memory disk. */
-export function modifiedAtMs(path: string): number | null {
-  return statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? null
-}
-
 /**
  * Whether both paths lead to the same directory, for example through links or mounts. False if one is missing, as with an
  * in-memory disk.
@@ -73,11 +70,11 @@ const OTHERS_READ = 0o004
 const OTHERS_ENTER = 0o001
 
 /** Whether every user of the machine can read the file, or enter the directory. False if that is unknown, as on Windows. */
-export function isWorldReadable(path: string): boolean {
+export function* isWorldReadable(path: string): DiskJob<boolean> {
   if (process.platform === 'win32') return false
   try {
-    for (let place = realpathSync(path); ; place = dirname(place)) {
-      const stats = statSync(place)
+    for (let place = yield* system<string>('realpath', path); ; place = dirname(place)) {
+      const stats = yield* system<Stats>('stat', place)
       if ((stats.mode & (stats.isDirectory() ? OTHERS_ENTER : OTHERS_READ)) === 0) return false
       if (place === dirname(place)) return true
     }

@@ -3,19 +3,22 @@
 import { formatMembership } from '@tskeeper/core'
 import { holdsLineage, listSetAside } from '@tskeeper/storage/directory/set-aside-folder'
 import { type Disk, DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { freeBytesOf } from '@tskeeper/storage/disk/free-bytes'
+import { readLater } from '@tskeeper/storage/disk/read-later'
 import { logReserveOf } from '@tskeeper/storage/snapshot/snapshot-room'
 import type { ServerConfig } from '../../../config/server-config.ts'
 import { sharedLimits } from '../../../config/shared-limits.ts'
 import { VERSION_TEXT } from '../../../config/version.ts'
 import { readMemoryMaxBytes } from '../../../runtime/node/machine.ts'
+import type { Access } from '../../../security/auth/access.ts'
 import { loopbackAtStart } from '../../../security/own-loopback.ts'
 import type { HistoryReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ServerView } from '../../../telemetry/server-view.ts'
 import { fingerprintOf } from '../../member-sync.ts'
 import { whyNoClients } from '../../why-not-serving.ts'
-import { type Command, type CommandFields, defineCommand } from '../command.ts'
+import { type Command, type CommandContext, type CommandFields, commandResponse } from '../command.ts'
 import { Double, type JsonObject, type JsonValue } from '../json-text.ts'
 import { securityChecklist } from './security-checklist.ts'
 
@@ -26,11 +29,17 @@ const DIGESTS_MAX = 256
 /** Replaces the path of a node that the caller may not see. The command needs no login. */
 const CLOSED_PATH = "a closed node (see the server's log)"
 
-export const diagnosis: Command = defineCommand(
-  'diagnosis',
-  [],
-  'what [`tskeeper doctor`](runbook.md#doctor) compares between the members',
-  ({ config, runtime, view }, _request, access) => ({
+export const diagnosis: Command = {
+  name: 'diagnosis',
+  aliases: [],
+  summary: 'what [`tskeeper doctor`](runbook.md#doctor) compares between the members',
+  isAlwaysReady: true,
+  takesPost: false,
+  answer: async (context, _request, access) => commandResponse('diagnosis', factsOf(context, access, await filesOf(context))),
+}
+
+function factsOf({ config, runtime, view }: CommandContext, access: Access, files: CommandFields): CommandFields {
+  return {
     server_id: view.ensemble?.serverId ?? null,
     instance: view.instanceId,
     version: VERSION_TEXT,
@@ -56,7 +65,7 @@ export const diagnosis: Command = defineCommand(
     loopback_only: loopbackAtStart.reason,
     limits: sharedLimits(config),
     acl_inherit: config.inheritingPaths.join(),
-    ...filesOf(config, runtime.disk, view),
+    ...files,
     failed_side_jobs: new Map(view.metrics.sideJobs.failures),
     disk_repairs: view.metrics.failures.diskRepairsOfDay(runtime.clock.nowMs()),
     log_sync: syncTimesOf(view.metrics),
@@ -73,9 +82,8 @@ export const diagnosis: Command = defineCommand(
     container_backlog: view.metrics.containerBacklog,
     container_max_per_minute: Number.isFinite(config.containerMaxPerMinute) ? config.containerMaxPerMinute : null,
     ...usageOf(view),
-  }),
-  { isAlwaysReady: true },
-)
+  }
+}
 
 /** A member without a leader reports no digests, because its tree may be half loaded or contain uncommitted changes. */
 function syncOf(view: ServerView): CommandFields {
@@ -111,18 +119,21 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
   }
 }
 
-/** File system calls block, so they are skipped while a disk hangs. */
-function filesOf(config: ServerConfig, disk: Disk, view: ServerView): CommandFields {
+/** A slow or hung disk leaves the lists empty. */
+async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const oldest = disk.pending?.[0]
   if (oldest !== undefined && oldest.durationMs >= HUNG_MS) {
     const { operation, path, durationMs } = oldest
     return { hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [], set_aside: [] }
   }
+  return { hung_disk: null, disks: [], set_aside: [], ...(await view.lookAtFiles(readFiles(config, disk, view))) }
+}
+
+function* readFiles(config: ServerConfig, disk: Disk, view: ServerView): DiskJob<CommandFields> {
   return {
-    hung_disk: null,
-    disks: disksOf(config, disk),
-    set_aside: setAsideIn(config, disk),
-    security: securityChecklist(config, view),
+    security: yield* securityChecklist(config, view),
+    disks: yield* readLater(disk, (known) => disksOf(config, known)),
+    set_aside: yield* readLater(disk, (known) => setAsideIn(config, known)),
   }
 }
 
@@ -132,7 +143,12 @@ function disksOf(config: ServerConfig, disk: Disk): JsonValue {
   return [...new Set([dataDir, dataLogDir])].map((path) => {
     const freeBytes = freeBytesOf(disk, path)
     if (freeBytes === null) return { path, free_bytes: null, inodes: null }
-    return { path, free_bytes: freeBytes, reserve_bytes: logReserveOf(disk, path), inodes: disk.inodes?.(path) ?? null }
+    return {
+      path,
+      free_bytes: freeBytes,
+      reserve_bytes: logReserveOf(disk.totalBytes?.(path)),
+      inodes: disk.inodes?.(path) ?? null,
+    }
   })
 }
 

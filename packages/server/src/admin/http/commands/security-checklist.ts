@@ -1,5 +1,6 @@
 // Checks this server against docs/operating/security.md, for `tskeeper doctor --security`. The result names no user, and no node that a client has made.
 
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { mayHoldSecret } from '../../../config/hidden-secrets.ts'
 import { hasSuperUser, type ServerConfig } from '../../../config/server-config.ts'
 import { isRunningAsRoot, isWorldReadable } from '../../../runtime/node/machine.ts'
@@ -34,7 +35,7 @@ export type SecurityItem =
 const HARMLESS_WORDS: ReadonlySet<string> = new Set(['srvr', 'ruok', 'isro'])
 const USUAL_REQUEST_BYTES_MAX = 1024 * 1024
 
-export function securityChecklist(config: ServerConfig, view: ServerView): SecurityChecklist {
+export function* securityChecklist(config: ServerConfig, view: ServerView): DiskJob<SecurityChecklist> {
   const { admin, clientTls, peerTls, sasl } = config
   const { isRootAdministered, changeable } = view.openSystemNodes()
   const isQuota = (path: string): boolean => path === '/zookeeper/quota'
@@ -57,8 +58,8 @@ export function securityChecklist(config: ServerConfig, view: ServerView): Secur
       (word) => /^(\*|[a-z]{4})$/.test(word) && !HARMLESS_WORDS.has(word),
     ),
     user: when(isRunningAsRoot(), 'root'),
-    'data directories': [...new Set([config.dataDir, config.dataLogDir])].filter((path) => isWorldReadable(`${path}/version-2`)),
-    'files with secrets': secretFiles(config).filter(isWorldReadable),
+    'data directories': yield* worldReadable(new Set([config.dataDir, config.dataLogDir]), '/version-2'),
+    'files with secrets': yield* worldReadable(secretFiles(config)),
     'admin address': when(isAdminRemote, `admin.serverAddress=${admin.address}`),
     administrator: when(!hasSuperUser(config), 'no super user'),
     'anonymous clients': when(admitsAnonymous, 'no SASL login or certificate required'),
@@ -96,4 +97,10 @@ function secretFiles({
 
 function when(isOpen: boolean, subject: string): string[] {
   return isOpen ? [subject] : []
+}
+
+function* worldReadable(paths: Iterable<string>, suffix = ''): DiskJob<string[]> {
+  const found: string[] = []
+  for (const path of paths) if (yield* isWorldReadable(path + suffix)) found.push(path)
+  return found
 }

@@ -25,7 +25,7 @@ import {
   type SessionEnding,
   sharesSessions,
 } from '@tskeeper/core'
-import { asError, epochEnd, hexText } from '@tskeeper/protocol/basics'
+import { epochEnd, hexText } from '@tskeeper/protocol/basics'
 import { isFullDisk } from '@tskeeper/storage/disk/full-disk'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { checkRoomToRestore, type RestoreOptions, RestoreRefusedError } from '../../../admin/data-control.ts'
@@ -187,11 +187,7 @@ export class DataReplacement implements RestoreTarget {
       else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
       else if (this.placing === placing) this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
     }
-    try {
-      placing.writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
-    } catch (error) {
-      return written(asError(error))
-    }
+    placing.writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
     yield* snapshotSteps(placing.writer)
   }
 

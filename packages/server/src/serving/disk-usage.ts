@@ -1,0 +1,65 @@
+// The size and the free space of a data directory, for metrics and commands, which must not wait for the disk.
+
+import type { Disk } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import { directoryOf } from '@tskeeper/storage/disk/file-names'
+
+/** The size costs a call for each file. */
+const TICKS_PER_SIZE = 10
+
+/** The latest result of a job. The first run blocks. */
+class Reading {
+  private value: number | Error
+  private readonly job: () => DiskJob<number>
+  private readonly queue: DiskQueue
+  private requestCount = 0
+
+  constructor(queue: DiskQueue, job: () => DiskJob<number>) {
+    this.queue = queue
+    this.job = job
+    this.value = runNow(orNull(job())) ?? new Error('the directory could not be read')
+  }
+
+  /** Returns the outcome that is known now. All calls during one run share the next. */
+  refresh(): number | Error {
+    if (this.requestCount++ > 0) return this.value
+    this.queue.run(this.job(), (error, value = 0) => {
+      const isOutdated = this.requestCount > 1
+      this.value = error ?? value
+      this.requestCount = 0
+      if (isOutdated) this.refresh()
+    })
+    return this.value
+  }
+
+  /** Like `refresh`, but throws the error. */
+  read(): number {
+    const value = this.refresh()
+    if (value instanceof Error) throw value
+    return value
+  }
+}
+
+export class DiskUsage {
+  readonly size: Reading
+  readonly free: Reading
+  private tickCount = 0
+
+  constructor(disk: Disk, directory: string, queue: DiskQueue) {
+    this.size = new Reading(queue, () => sizeOf(disk, directory))
+    this.free = new Reading(queue, () => ask(disk, 'freeBytes', directoryOf(directory)))
+  }
+
+  /** Call about once a second. */
+  tick(): void {
+    this.free.refresh()
+    if (++this.tickCount % TICKS_PER_SIZE === 0) this.size.refresh()
+  }
+}
+
+function* sizeOf(disk: Disk, directory: string): DiskJob<number> {
+  let bytes = 0
+  for (const name of yield* ask(disk, 'list', directory)) bytes += (yield* orNull(ask(disk, 'size', `${directory}/${name}`))) ?? 0
+  return bytes
+}

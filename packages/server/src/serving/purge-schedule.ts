@@ -1,0 +1,103 @@
+// Deletes old files at the start and then periodically, if autopurge is enabled. A purge chooses its files first and removes them one
+// by one, so it must end as soon as the history changes: its choice may then include files that a start needs.
+
+import { findPartHours, findRetained } from '@tskeeper/history/retention'
+import type { Logger } from '@tskeeper/protocol/basics'
+import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
+import { findSurplus, removeSurplus } from '@tskeeper/storage/directory/purge'
+import { removeExpired } from '@tskeeper/storage/directory/set-aside-removal'
+import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-job'
+import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
+import type { ServerConfig } from '../config/server-config.ts'
+import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
+import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
+
+const HOUR_MS = 60 * 60 * 1000
+/** The delay after an interrupted purge. */
+const RETRY_MS = 60_000
+
+export interface PurgeParts {
+  readonly runtime: Runtime
+  readonly config: ServerConfig
+  readonly directories: DataDirectories
+  readonly queue: DiskQueue
+  /** True while the files and the database do not have the same history. */
+  readonly isReplacing: () => boolean
+  /** False while files are damaged, because the older ones may then be the best that are left. */
+  readonly mayPurge: () => boolean
+  readonly logger: Logger
+  readonly metrics: ServerMetrics
+}
+
+export class PurgeSchedule {
+  private readonly parts: PurgeParts
+  private timer: TimerHandle | null = null
+  private job: DiskJob | null = null
+  /** The file whose removal may be in progress. */
+  private removing: string | null = null
+
+  constructor(parts: PurgeParts) {
+    this.parts = parts
+  }
+
+  start(): void {
+    const { config, logger, mayPurge } = this.parts
+    logger.info(`autopurge.snapRetainCount set to ${config.autopurgeSnapRetainCount}`)
+    logger.info(`autopurge.purgeInterval set to ${config.autopurgePurgeIntervalHours}`)
+    if (config.autopurgePurgeIntervalHours <= 0) return logger.info('Purge task is not scheduled.')
+    if (mayPurge()) runNow(this.purge())
+    this.rest()
+  }
+
+  private rest(delayMs = this.parts.config.autopurgePurgeIntervalHours * HOUR_MS): void {
+    this.job = null
+    this.removing = null
+    this.timer = this.parts.runtime.timers.after(delayMs, () => this.begin())
+  }
+
+  private begin(): void {
+    const { queue, mayPurge, isReplacing } = this.parts
+    if (!mayPurge() || isReplacing()) return this.rest(RETRY_MS)
+    const job = this.purge()
+    const isCancelled = (): boolean => {
+      if (this.job === job && !mayPurge()) this.rest(RETRY_MS)
+      return this.job !== job
+    }
+    this.job = job
+    queue.run(job, () => this.rest(), isCancelled)
+  }
+
+  /** No file disappears after this call. A removal in progress cannot be recalled, so it is completed, blocking. */
+  interrupt(): void {
+    if (this.removing !== null) runNow(orNull(ask(this.parts.runtime.disk, 'remove', this.removing)))
+    if (this.job !== null) this.rest(RETRY_MS)
+  }
+
+  private *purge(): DiskJob {
+    const { runtime, config, directories, logger, metrics } = this.parts
+    const { disk, clock } = runtime
+    const onRemove = (path: string): void => {
+      this.removing = path
+    }
+    const store = { disk, directories, clock, logger, onRemove }
+    logger.info('Purge task started.')
+    try {
+      const retention = { disk, sinceMs: clock.nowMs() - config.historyRetainHours * HOUR_MS, shareMax: config.historyShareMax }
+      const surplus = yield* findSurplus({ ...store, ...directories, retainCount: config.autopurgeSnapRetainCount })
+      const spared = config.historyRetainHours > 0 ? yield* findRetained(retention, surplus) : undefined
+      const { failed } = yield* removeSurplus(store, surplus, spared)
+      const historyRetainHours = yield* findPartHours(store, config.historyRetainHours)
+      yield* removeExpired({ ...store, retainDays: config.setAsideRetainDays, historyRetainHours })
+      if (failed[0] !== undefined) throw failed[0].error
+      metrics.sideJobs.succeeded('purge', logger)
+    } catch (error) {
+      const problem = `The purge of old files failed; it is tried again at the next interval: ${String(error)}`
+      metrics.sideJobs.failed('purge', logger, problem)
+    }
+    logger.info('Purge task completed.')
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+  }
+}
