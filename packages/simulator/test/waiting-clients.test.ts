@@ -43,6 +43,12 @@ async function start(mode: string, settings: Settings, isOnlyOwnDisk = false) {
   return {
     client,
     pass,
+    /** Fills the window for connect requests, so that later ones are queued. */
+    crowd: async () => {
+      const crowd = Array.from({ length: mode === 'standalone' ? 520 : 180 }, () => connect(0n))
+      await pass(50)
+      return crowd
+    },
     resume: () => connect(sessionId),
     isExpired: () => log.some((line) => line.startsWith('Expiring') && line.includes(hexText(sessionId))),
     /** The write of `writer` takes this long. */
@@ -128,6 +134,50 @@ describe.each<[string, Settings]>([
     const waiting = resume()
     await pass(STALL_MS)
     expect([waiting.sessionId, isExpired()]).toEqual([client.sessionId, false])
+  })
+
+  test('a queued attempt keeps its session, replaces an older one, and ignores a stranger', async () => {
+    const { client, stall, crowd, resume, knock, pass, isExpired } = await start(mode, { ...own, maxClientCnxns: '0' })
+    await stall(STALL_MS)
+    const others = await crowd()
+    const older = resume()
+    await pass(50)
+    const newer = resume()
+    await pass(50)
+    newer.send(exists(1, '/'))
+    knock(false)
+    await pass(50)
+    expect([client.isClosed, older.isClosed, newer.isClosed]).toEqual([false, true, false])
+    await pass(STALL_MS)
+    expect([newer.sessionId, newer.replies.length, client.isClosed, isExpired()]).toEqual([client.sessionId, 1, true, false])
+    expect(others.filter(({ sessionId }) => sessionId === null)).toEqual([])
+  })
+
+  test('a queued attempt that its client has left does not take the session', async () => {
+    const { client, stall, crowd, knock, pass } = await start(mode, { ...own, maxClientCnxns: '0' })
+    await stall(TIMEOUT_MS / 4)
+    await crowd()
+    knock(true)
+    await pass(TIMEOUT_MS / 2)
+    client.send(create(1, '/mine'))
+    await pass(100)
+    expect(client.replies).toEqual([{ xid: 1, err: 0, path: '/mine' }])
+  })
+
+  test('a queued attempt counts for at most eight timeouts, and a stranger adds nothing', async () => {
+    const { stall, crowd, resume, knock, pass, isExpired } = await start(mode, { ...own, maxClientCnxns: '0' })
+    await stall(20 * TIMEOUT_MS)
+    await crowd()
+    resume()
+    await pass(8 * TIMEOUT_MS)
+    expect(isExpired()).toBe(false)
+    for (let count = 0; count < 4; count++) {
+      knock(false)
+      await pass(LIFE_MS / 4)
+    }
+    // The crowd's sessions may fill the window for expiries until the stall ends.
+    if (mode === 'standalone') await pass(12 * TIMEOUT_MS - LIFE_MS + 100)
+    expect(isExpired()).toBe(true)
   })
 
   test('a wait counts for at most eight timeouts', async () => {

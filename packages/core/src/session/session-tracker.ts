@@ -32,6 +32,9 @@ export interface SessionsDue<Attachment extends object = object> {
   readonly sessions: readonly Session<Attachment>[]
 }
 
+/** Each member asks for a confirmation at least once a second, so all get one in this time. */
+const WAIT_NOTICE_MS = 3000
+
 const NONE: readonly never[] = []
 
 export class SessionTracker<Attachment extends object = object> {
@@ -45,8 +48,9 @@ export class SessionTracker<Attachment extends object = object> {
   unheardUntilMs: (owner: SessionOwner | null) => number = () => Number.NEGATIVE_INFINITY
   private readonly byId = new SessionMap<Attachment>()
   private readonly buckets = new Map<number, ExpiryBucket<Attachment>>()
-  /** The buckets up to this tick have been processed. No new bucket is created at or before it. */
+  /** The buckets up to this tick have come due. No new bucket is created at or before it. */
   private doneTick = 0
+  private waitsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(tickMs: number) {
     assert(tickMs > 0, 'the tick time must be positive')
@@ -97,6 +101,20 @@ export class SessionTracker<Attachment extends object = object> {
     return true
   }
 
+  /**
+   * The session's client waits in some server's queue of connect requests. Owner and timeout stay, because the request may be dropped,
+   * and the client may still be with the owner.
+   */
+  touchWaiting(id: bigint, nowMs: number): void {
+    const session = this.byId.get(id)
+    if (session !== null && this.touch(session, nowMs)) this.waitsUntilMs = nowMs + WAIT_NOTICE_MS
+  }
+
+  /** While this is true, a leader must not vouch for proofs of silence: no record tells a session's last member that its client waits. */
+  hasWaits(nowMs: number): boolean {
+    return nowMs < this.waitsUntilMs
+  }
+
   /** Resumes a session on a new connection, with that connection's timeout. Returns false if the session is closing. */
   resume(session: Session<Attachment>, timeoutMs: number, owner: SessionOwner, nowMs: number): boolean {
     if (session.isClosing) return false
@@ -117,6 +135,7 @@ export class SessionTracker<Attachment extends object = object> {
   carry([id, silentMs]: Silence, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
     if (session === null || (session.owner !== null && session.owner !== member)) return
+    if (this.hasWaits(nowMs)) return
     const extraMs = session.isExpiryExtended ? 0 : session.timeoutMs / 3
     if (nowMs - silentMs + session.timeoutMs >= this.expiryMs(session) + extraMs) return
     session.owner = member
@@ -142,18 +161,17 @@ export class SessionTracker<Attachment extends object = object> {
 
   /**
    * Marks the expired sessions as closing and returns them, earliest first. Call it at `nextExpiryMs()`, after reading all input
-   * that clients have sent so far.
+   * that clients have sent so far. Sessions beyond `countMax` stay alive and due.
    */
-  expired(nowMs: number): readonly Session<Attachment>[] {
+  expired(nowMs: number, countMax: number = Number.POSITIVE_INFINITY): readonly Session<Attachment>[] {
     const nowTick = Math.floor(nowMs / this.tickMs)
-    if (nowTick <= this.doneTick) return NONE
-    this.doneTick = nowTick
+    this.doneTick = Math.max(this.doneTick, nowTick)
     const due = [...this.buckets.values()]
       .filter((bucket) => bucket.tick <= nowTick)
       .sort((left, right) => left.tick - right.tick)
     if (due.length === 0) return NONE
     const expired: Session<Attachment>[] = []
-    for (const bucket of due) this.emptyBucket(bucket, nowTick, expired)
+    for (const bucket of due) this.emptyBucket(bucket, nowTick, expired, countMax)
     return expired.sort((left, right) => left.expiryTick - right.expiryTick)
   }
 
@@ -197,7 +215,7 @@ export class SessionTracker<Attachment extends object = object> {
 
   /** Sets a new expiry tick. The session changes buckets only if the new tick is earlier than its bucket's. */
   private reschedule(session: Session<Attachment>, tick: number): void {
-    // A processed tick is never visited again, so a session must not be placed there, even if the clock is stuck.
+    // A session must not be placed in a tick that has come due, even if the clock is stuck.
     session.expiryTick = tick > this.doneTick ? tick : this.doneTick + 1
     if (session.bucket !== null && session.bucket.tick <= session.expiryTick) return
     this.leaveBucket(session)
@@ -232,8 +250,8 @@ export class SessionTracker<Attachment extends object = object> {
     session.expiryTick = Math.min(neededTick, expiryTick + Math.ceil(timeoutMs / 3 / this.tickMs))
   }
 
-  private emptyBucket(bucket: ExpiryBucket<Attachment>, nowTick: number, expired: Session<Attachment>[]): void {
-    for (let session = bucket.first; session !== null; session = bucket.first) {
+  private emptyBucket(bucket: ExpiryBucket<Attachment>, nowTick: number, expired: Session<Attachment>[], countMax: number): void {
+    for (let session = bucket.first; session !== null && expired.length < countMax; session = bucket.first) {
       this.leaveBucket(session)
       if (session.left !== null && this.expiryMs(session) >= session.left.untilMs + session.timeoutMs) session.left = null
       if (session.expiryTick <= nowTick && !session.isExpiryExtended) this.extend(session)

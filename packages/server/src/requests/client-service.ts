@@ -7,6 +7,7 @@
 import { hexText } from '@tskeeper/protocol/basics'
 import type { ClientConnection, ConnectionService } from '../connections/listener/client-connection.ts'
 import { ReplyFlusher } from '../connections/listener/reply-flusher.ts'
+import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { FanOut, ServedReads } from '../runtime/network.ts'
 import type { Clock, Timers } from '../runtime/runtime.ts'
 import { RequestLimits, type RequestLimitsParts } from './request-limits.ts'
@@ -18,6 +19,7 @@ import { StaleRequests, type StaleRequestsParts } from './stale-requests.ts'
 export interface ClientServiceParts extends RequestReaderParts, RequestRouterParts, RequestLimitsParts, StaleRequestsParts {
   readonly clock: Clock
   readonly timers: Timers
+  readonly warnings: CountedWarnings
   /** Sends events that have thousands of recipients; null to write them to each connection separately. */
   readonly fanOut: FanOut | null
   /** The I/O threads, which must be told when the tree changes; null if there are none. */
@@ -66,6 +68,7 @@ export class ClientService implements ConnectionService {
   stop(): void {
     this.router.stop()
     this.limits.stop()
+    this.parts.sessions.connects.clear()
   }
 
   /** Call before applying a batch of writes, or one slice of a long transaction. */
@@ -98,6 +101,7 @@ export class ClientService implements ConnectionService {
   }
 
   inputEnded(connection: ClientConnection): void {
+    this.parts.sessions.connects.drop(connection)
     this.reader.endInput(connection)
   }
 
@@ -122,7 +126,7 @@ export class ClientService implements ConnectionService {
   }
 
   refuse(connection: ClientConnection, reason: string): void {
-    this.parts.logger.warn(`Closing ${connection.name}: ${reason}`)
+    this.parts.warnings.closed('warn', connection, `Closing ${connection.name}: ${reason}`)
     this.parts.metrics.stateObserver?.closing(connection.socket.remotePort, 'refused')
     connection.destroy()
   }
@@ -138,6 +142,7 @@ export class ClientService implements ConnectionService {
 
   closed(connection: ClientConnection): void {
     const { session } = connection
+    this.parts.sessions.connects.drop(connection)
     this.parts.removeWatcher(connection)
     this.countEnd(connection)
     this.limits.dropQueue(connection)

@@ -16,18 +16,26 @@ import {
 import { hexText } from '@tskeeper/protocol/basics'
 import { type ByteReader, Op, writeConnectResponse } from '@tskeeper/protocol/server'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
+import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import { RefusedZxids } from '../telemetry/refused-zxids.ts'
+import type { WritePath } from '../writes/write-path.ts'
+import type { ConnectAttempt } from './connect-queue.ts'
 import type { ConnectionThrottle } from './connection-throttle.ts'
 import type { SessionAuthority, SessionService, SessionServiceParts } from './session-service.ts'
+
+/** The requests that a resumed session must wait for. */
+type OlderRequests = Pick<WritePath, 'inProcess' | 'whenApplied'>
 
 /** A connection that waits for the leader's answer about its session. */
 interface Question {
   readonly connection: ClientConnection
   /** See `SessionWaits.addStandIn`. Its lease holds only if the leader finds the session valid. */
   readonly standIn: Session<ClientConnection>
+  olderRequests: OlderRequests
 }
 
 export interface HandshakeParts extends SessionServiceParts {
+  readonly warnings: CountedWarnings
   /** The longest timeout that each session has had. */
   readonly loggedTimeouts: ReadonlyMap<bigint, number>
   /** The server's number, the top byte of its session ids. */
@@ -102,14 +110,16 @@ export class Handshake {
     if (parts.throttle !== null && !this.isAdmitted(connection, parts.throttle, sessionId === 0n)) return
     if (lastZxidSeen > parts.lastZxid()) {
       this.refusedZxids.record(lastZxidSeen, parts.clock.monotonicMs())
-      parts.logger.info(
+      parts.warnings.closed(
+        'info',
+        connection,
         `Refusing session request for client ${connection.name} as it has seen zxid 0x${lastZxidSeen.toString(16)} our last zxid is 0x${parts.lastZxid().toString(16)} client must try another server`,
       )
       connection.destroy()
       return
     }
     if (parts.isReadOnly && !isReadOnlyWelcome) {
-      parts.logger.info(`Refusing session request from not-read-only client ${connection.name}`)
+      parts.warnings.closed('info', connection, `Refusing session request from not-read-only client ${connection.name}`)
       connection.destroy()
       return
     }
@@ -134,13 +144,13 @@ export class Handshake {
 
   /** Asks the connection throttle. A refused connection is closed without a response. */
   private isAdmitted(connection: ClientConnection, throttle: ConnectionThrottle, isNew: boolean): boolean {
-    const { clock, logger, metrics } = this.parts
+    const { clock, warnings, metrics } = this.parts
     const isAdmitted = throttle.admit(this.weightClassOf(isNew), clock.monotonicMs())
     metrics.connections.tokenDeficit.record(throttle.missingTokens)
     metrics.connections.dropProbability = throttle.dropProbability
     if (isAdmitted) return true
     metrics.connections.rejected++
-    logger.info(`Closing ${connection.name}: refused by the connection throttle`)
+    warnings.closed('info', connection, `Closing ${connection.name}: refused by the connection throttle`)
     connection.destroy()
     return false
   }
@@ -152,20 +162,19 @@ export class Handshake {
 
   private begin(connection: ClientConnection, timeoutMs: number): void {
     const { local, idsInUse } = this.parts
-    const sessionId = this.ids.next(idsInUse)
     if (local === null) {
       connection.state = ConnectionState.CONNECTING
-      this.sessions.createGlobal(connection, sessionId, timeoutMs, true)
+      const start = (): void => this.sessions.createGlobal(connection, this.ids.next(idsInUse), timeoutMs, true)
+      this.sessions.connects.add({ connection, sessionId: 0n, timeoutMs, start }, false)
       return
     }
-    connection.session = local.begin(sessionId, timeoutMs, connection)
+    connection.session = local.begin(this.ids.next(idsInUse), timeoutMs, connection)
     this.accept(connection, connection.session, true)
     connection.statistics.sent++
   }
 
   private resume(connection: ClientConnection, sessionId: bigint, password: Uint8Array | null, timeoutMs: number): void {
-    const { authority } = this.sessions
-    const { tracker, clock, metrics } = this.parts
+    const { loggedTimeouts, clock, metrics } = this.parts
     metrics.sessions.revalidated++
     // The password is checked first, so that a client without it cannot disconnect the session's owner.
     if (!passwordMatches(sessionId, password)) {
@@ -184,6 +193,13 @@ export class Handshake {
       connection.destroy()
       return
     }
+    const attempt: ConnectAttempt = { connection, sessionId, timeoutMs, start: () => this.resumeGlobal(attempt) }
+    if (!this.sessions.connects.add(attempt, loggedTimeouts.has(sessionId))) this.sessions.keepAlive([attempt])
+  }
+
+  private resumeGlobal({ connection, sessionId, timeoutMs }: ConnectAttempt): void {
+    const { authority } = this.sessions
+    const { tracker, clock } = this.parts
     if (authority !== null) {
       this.ask(authority, connection, sessionId, timeoutMs)
       return
@@ -204,11 +220,14 @@ export class Handshake {
     standIn.attachment = connection
     standIn.confirmedMs = this.parts.clock.monotonicMs()
     this.sessions.waits.addStandIn(standIn)
-    const question = { connection, standIn }
+    const question: Question = { connection, standIn, olderRequests: this.parts.writes }
     const asking = this.questions.get(sessionId)
     if (asking === undefined) this.questions.set(sessionId, [question])
     else asking.push(question)
     authority.revalidate(sessionId, timeoutMs)
+    // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
+    // would take a second commit.
+    if (asking === undefined) question.olderRequests = requestsSoFar(this.parts.writes)
   }
 
   /** The leader's answer about a session. */
@@ -220,7 +239,7 @@ export class Handshake {
       this.sessions.waits.dropStandIn(sessionId)
     }
     if (question === undefined) return
-    const { connection, standIn } = question
+    const { connection, standIn, olderRequests } = question
     const { timeoutMs, confirmedMs } = standIn
     if (!isValid || !connection.isOpen) this.detachIfUnused(sessionId)
     if (!connection.isOpen) return
@@ -233,7 +252,7 @@ export class Handshake {
     const nowMs = clock.monotonicMs()
     const session = tracker.add(sessionId, timeoutMs, nowMs)
     // `resume` fails if a closeSession from an older connection of this client is in progress.
-    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.takeUp(connection, session, confirmedMs)
+    if (tracker.resume(session, timeoutMs, localOwner, nowMs)) this.takeUp(connection, session, confirmedMs, olderRequests)
     else this.refuseWhenOver(connection)
     connection.continueInput()
   }
@@ -242,7 +261,12 @@ export class Handshake {
    * Attaches the session to the connection. Its lease starts at `confirmedMs`. On a learner, a sync with the leader confirms the
    * lease before the connection opens.
    */
-  private takeUp(connection: ClientConnection, session: Session<ClientConnection>, confirmedMs = Number.NEGATIVE_INFINITY): void {
+  private takeUp(
+    connection: ClientConnection,
+    session: Session<ClientConnection>,
+    confirmedMs = Number.NEGATIVE_INFINITY,
+    older: OlderRequests = this.parts.writes,
+  ): void {
     this.closeOldConnection(session, connection)
     session.attachment = connection
     connection.session = session
@@ -251,19 +275,23 @@ export class Handshake {
     if (!session.isLocal) this.sessions.expiry.watch(session)
     const { writes } = this.parts
     const isRecorded = session.isLocal || writes.sessionResumed?.(session) !== false
-    if (isRecorded && writes.inProcess === 0) {
+    if (isRecorded && older.inProcess === 0) {
       this.open(connection, session)
       return
     }
     // The session may have unfinished writes from older connections. Its new requests have to come after those.
     connection.state = ConnectionState.CONNECTING
-    writes.whenApplied(() => this.caughtUp(connection, session))
+    older.whenApplied(() => this.caughtUp(connection, session))
   }
 
   private closeOldConnection(session: Session<ClientConnection>, connection: ClientConnection): void {
     const previous = session.attachment
     if (previous === null || previous === connection) return
-    this.parts.logger.info(`Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`)
+    this.parts.warnings.closed(
+      'info',
+      previous,
+      `Closing ${previous.name}: its session ${hexText(session.id)} was resumed by ${connection.name}`,
+    )
     session.attachment = null
     previous.session = null
     previous.destroy()
@@ -291,7 +319,11 @@ export class Handshake {
   private open(connection: ClientConnection, session: Session<ClientConnection>): void {
     // The rule `close-at-resumption`, for a record that was applied during the handshake. Leaders of other releases name no zxid.
     if (connection.ownResumptionZxid > 0 && hasMoved(connection)) {
-      this.parts.logger.info(`Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`)
+      this.parts.warnings.closed(
+        'info',
+        connection,
+        `Closing ${connection.name}: its session ${hexText(session.id)} was resumed on another connection`,
+      )
       connection.destroy()
       return
     }
@@ -370,6 +402,22 @@ export class Handshake {
     for (const sessionId of this.questions.keys()) this.sessions.waits.dropStandIn(sessionId)
     this.questions.clear()
   }
+}
+
+/** The requests that are in process now, without later ones. Only one caller may wait for them. */
+function requestsSoFar(writes: OlderRequests): OlderRequests {
+  let waiter = (): void => {}
+  const requests = {
+    inProcess: writes.inProcess,
+    whenApplied: (done: () => void): void => {
+      waiter = done
+    },
+  }
+  writes.whenApplied(() => {
+    requests.inProcess = 0
+    waiter()
+  })
+  return requests
 }
 
 /** Writes the response to a connect request. Without a session, it tells the client that its session has expired. */

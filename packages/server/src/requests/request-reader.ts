@@ -163,8 +163,8 @@ export class RequestReader {
   private updatePause(connection: ClientConnection): void {
     if (!connection.isOpen) return
     const { pause, input, state } = connection
-    // Most clients send nothing before they have a session, so the socket is paused only if input has arrived.
-    pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size > 0)
+    // A paused socket would hide that the client has given up its connect request.
+    pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= HEARD_BYTES_MAX)
     if (!pause.holdsRequests || input.size === 0) connection.waitingSinceMs = -1
     else if (connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
     // A client must not lose its session while it waits for a slot or receives a long backlog, so its pings are still read.

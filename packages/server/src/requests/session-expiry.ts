@@ -1,7 +1,7 @@
 import { OTHERS_FIRST, type Session, type SessionTracker, type Steps } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
-import { Priority, Scheduler } from '../runtime/scheduler.ts'
+import { Priority, Scheduler, type Task } from '../runtime/scheduler.ts'
 import type { SessionJournal } from './session-journal.ts'
 
 /**
@@ -16,6 +16,8 @@ export class SessionExpiry {
   expiresFromMs: () => number = () => 0
   /** Calls `done` when the tracker knows of all activity so far. */
   afterReports: (done: () => void) => void = (done) => done()
+  /** How many more sessions may expire now. Its owner must call `reschedule` when that grows. */
+  room: () => number = () => Number.POSITIVE_INFINITY
   /** True between `start` and `stop`. */
   isRunning = false
   private readonly tracker: SessionTracker<ClientConnection>
@@ -23,6 +25,7 @@ export class SessionExpiry {
   private readonly timers: Timers
   private readonly onExpired: (session: Session<ClientConnection>, nowMs: number) => void
   private readonly journal: SessionJournal | null
+  private task: Task | null = null
   private timer: TimerHandle | null = null
   /** The monotonic time for which the timer is set; Infinity if there is no timer. */
   private timerDueMs = Number.POSITIVE_INFINITY
@@ -75,25 +78,23 @@ export class SessionExpiry {
       this.timerDueMs = Number.POSITIVE_INFINITY
       const firedMs = clock.monotonicMs()
       // The task starts after the event loop has read the sockets, so pings that have already arrived still count.
-      this.afterReports(() => Scheduler.of({ clock, timers }).run(this.expire(firedMs), Priority.HIGH))
+      this.afterReports(() => {
+        if (!this.task?.isActive) this.task = Scheduler.of({ clock, timers }).run(this.expire(firedMs), Priority.HIGH)
+      })
     })
   }
 
   /** Expires the sessions that were due at `firedMs`. Activity since then may be unreported, if the process has paused again. */
   private *expire(firedMs: number): Steps {
-    if (!this.isRunning) return
-    const nowMs = this.clock.monotonicMs()
-    const fromMs = this.expiresFromMs()
-    if (nowMs < fromMs) {
-      this.schedule(fromMs)
-      return
-    }
-    const sessions = this.tracker.expired(firedMs)
-    this.reschedule()
-    for (const [index, session] of sessions.entries()) {
-      if (index > 0 && index % ENDED_PER_TURN === 0) yield OTHERS_FIRST
-      if (!this.isRunning) return
-      this.onExpired(session, nowMs)
+    while (this.isRunning && this.room() > 0) {
+      const nowMs = this.clock.monotonicMs()
+      const fromMs = this.expiresFromMs()
+      if (nowMs < fromMs) return this.schedule(fromMs)
+      // A session is marked as closing only when its closeSession is submitted, because a handshake waits for just that write.
+      for (const session of this.tracker.expired(firedMs, Math.min(ENDED_PER_TURN, this.room())))
+        if (this.isRunning) this.onExpired(session, nowMs)
+      if (this.tracker.nextExpiryMs() > firedMs) return this.reschedule()
+      yield OTHERS_FIRST
     }
   }
 }

@@ -5,11 +5,14 @@ import { localOwner, type Session, type SilentSessions } from '@tskeeper/core'
 import { hexText, type Logger } from '@tskeeper/protocol/basics'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../connections/listener/request-cursor.ts'
+import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
+import { type ConnectAttempt, ConnectQueue } from './connect-queue.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
 import { SessionWaits, type SessionWaitsParts } from './session-waits.ts'
+import { SessionWindow } from './session-window.ts'
 
 /** The leader's interface for a learner's questions about sessions. */
 export interface SessionAuthority {
@@ -17,6 +20,8 @@ export interface SessionAuthority {
   revalidate(sessionId: bigint, timeoutMs: number): void
   /** The session's client has disconnected. Its recent activity must still be reported to the leader. */
   leftBehind(sessionId: bigint, timeoutMs: number): void
+  /** Keeps the sessions of queued attempts alive, without moving them here. */
+  reportWaiting(attempts: readonly ConnectAttempt[]): void
 }
 
 export interface SessionServiceParts extends SessionWaitsParts {
@@ -29,10 +34,16 @@ export interface SessionServiceParts extends SessionWaitsParts {
   readonly journal: SessionJournal | null
   /** True for a member of an ensemble, which has no leader until `attach`. */
   readonly needsLeader: boolean
+  /** How many transactions of sessions a leader can have in process. */
+  readonly sessionsPerCommit: number
+  /** The number of servers that share the leader. */
+  readonly memberCount: () => number
 }
 
 export class SessionService {
   readonly waits: SessionWaits
+  readonly connects: ConnectQueue
+  private readonly expiries: SessionWindow
   private readonly parts: SessionServiceParts
   /** The leader of a learner. Null if this server tracks all sessions itself, or has no leader. */
   authority: SessionAuthority | null = null
@@ -42,7 +53,15 @@ export class SessionService {
   constructor(parts: SessionServiceParts) {
     this.parts = parts
     this.isLeaderless = parts.needsLeader
-    this.waits = new SessionWaits(parts)
+    const { writes, sessionsPerCommit, memberCount } = parts
+    this.connects = new ConnectQueue(Scheduler.of(parts), writes, () => sessionsPerCommit / memberCount())
+    // Expiries must keep up with the new sessions of all members, whose clients may all have left.
+    this.expiries = new SessionWindow(
+      writes,
+      () => sessionsPerCommit,
+      () => this.reschedule(),
+    )
+    this.waits = new SessionWaits(parts, this.connects, (attempts) => this.keepAlive(attempts))
     this.expiry = new SessionExpiry(
       parts.tracker,
       parts.clock,
@@ -50,6 +69,7 @@ export class SessionService {
       (session, nowMs) => this.expired(session, nowMs),
       parts.journal,
     )
+    this.expiry.room = () => this.expiries.room
   }
 
   /**
@@ -89,6 +109,8 @@ export class SessionService {
     this.authority = null
     this.isLeaderless = true
     this.expiry.stop()
+    this.expiries.clear()
+    this.connects.clear()
     this.parts.local?.clear()
     this.forgetUnconnected()
   }
@@ -122,6 +144,14 @@ export class SessionService {
   }
 
   // --- creating and closing --------------------------------------------------------------------
+
+  /** Counts queued attempts as activity of their sessions. */
+  keepAlive(attempts: readonly ConnectAttempt[]): void {
+    const { tracker, clock } = this.parts
+    const resuming = attempts.filter(({ sessionId }) => sessionId !== 0n)
+    if (this.authority === null) for (const { sessionId } of resuming) tracker.touchWaiting(sessionId, clock.monotonicMs())
+    else if (resuming.length > 0) this.authority.reportWaiting(resuming)
+  }
 
   createGlobal(connection: ClientConnection, sessionId: bigint, timeoutMs: number, isAnswered: boolean): void {
     const { tracker, clock, writes } = this.parts
@@ -197,6 +227,7 @@ export class SessionService {
     journal?.expired(session, 'silence')
     logger.info(`Expiring session ${hexText(session.id)}, timeout of ${session.timeoutMs}ms exceeded`)
     writes.submitCloseSession(null, session.id, 0, clock.nowMs(), nowMs)
+    this.expiries.add()
   }
 
   /**

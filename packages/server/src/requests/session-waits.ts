@@ -6,6 +6,7 @@
 import type { Session, SessionTimeoutLimits, SessionTracker } from '@tskeeper/core'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
 import type { Clock, TimerHandle, Timers } from '../runtime/runtime.ts'
+import type { ConnectAttempt, ConnectQueue } from './connect-queue.ts'
 import type { LocalSessions } from './local-sessions.ts'
 import type { SessionLeases } from './session-leases.ts'
 
@@ -27,11 +28,16 @@ export interface SessionWaitsParts {
 
 export class SessionWaits {
   private readonly parts: SessionWaitsParts
+  private readonly connects: ConnectQueue
+  private readonly onQueued: (attempts: readonly ConnectAttempt[]) => void
   /** By session id: the stand-in of the newest connection that waits for the leader's answer. */
   private readonly standIns = new Map<bigint, ClientSession>()
   private timer: TimerHandle | null = null
 
-  constructor(parts: SessionWaitsParts) {
+  /** `onQueued` gets the attempts in `connects` that count as activity. */
+  constructor(parts: SessionWaitsParts, connects: ConnectQueue, onQueued: (attempts: readonly ConnectAttempt[]) => void) {
+    this.connects = connects
+    this.onQueued = onQueued
     this.parts = parts
   }
 
@@ -64,17 +70,23 @@ export class SessionWaits {
     const trackers = local === null ? [tracker] : [tracker, local.tracker]
     for (const own of trackers) for (const session of own.sessions()) if (this.excuse(session, nowMs)) own.touch(session, nowMs)
     for (const session of this.standIns.values()) this.excuse(session, nowMs)
+    this.onQueued([...this.connects.waiting()].filter(({ connection, timeoutMs }) => noteWait(connection, timeoutMs, nowMs)))
     this.timer = null
-    if (this.standIns.size > 0 || trackers.some(({ size }) => size > 0)) this.watch()
+    if (this.standIns.size + this.connects.size > 0 || trackers.some(({ size }) => size > 0)) this.watch()
   }
 
   /** Returns true if the session counts as active now. */
   private excuse(session: ClientSession, nowMs: number): boolean {
     const connection = session.attachment
-    if (connection === null || !connection.isWaitingForServer || session.isClosing) return false
-    if (nowMs - connection.lastHeardMs > WAIT_TIMEOUTS_MAX * session.timeoutMs) return false
-    connection.lastWaitMs = nowMs
+    if (connection === null || session.isClosing || !noteWait(connection, session.timeoutMs, nowMs)) return false
     this.parts.leases.heard(session, nowMs)
     return true
   }
+}
+
+/** Returns true if the client waits, and its wait still counts. */
+function noteWait(connection: ClientConnection, timeoutMs: number, nowMs: number): boolean {
+  if (!connection.isWaitingForServer || nowMs - connection.lastHeardMs > WAIT_TIMEOUTS_MAX * timeoutMs) return false
+  connection.lastWaitMs = nowMs
+  return true
 }

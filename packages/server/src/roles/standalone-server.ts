@@ -118,6 +118,8 @@ class StandaloneServer implements RunningServer {
       syncsOf: null,
       outstandingLimit: () => config.globalOutstandingLimit,
       writeRoom: () => replica.memory.writeRoom(),
+      memberCount: () => 1,
+      warnings: endpoints.warnings,
       words: endpoints,
       threads: endpoints.threads,
       onEnding: (connection) => listener.ended(connection),

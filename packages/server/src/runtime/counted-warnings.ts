@@ -9,9 +9,16 @@ const INTERVAL_MS = 10_000
 const KINDS_MAX = 32
 /** The most addresses that a line names. */
 const ADDRESSES_MAX = 5
+/** Operators look for single clients in the log, so this many closed connections of a kind get their own line in each interval. */
+const CLOSED_LINES_MAX = 20
+
+type Level = 'info' | 'warn'
 
 /** The warnings of one kind that have not been logged yet. */
 interface Tally {
+  readonly level: Level
+  /** The lines that were logged singly. */
+  lineCount: number
   count: number
   lastMessage: string
   /** Holds at most one more than `ADDRESSES_MAX`. */
@@ -31,12 +38,22 @@ export class CountedWarnings {
   }
 
   warn(kind: string, address: string, message: string): void {
+    this.log('warn', kind, address, message, 1)
+  }
+
+  /** Logs why a connection is closed. Messages are of one kind if only their words with digits differ. */
+  closed(level: Level, { socket }: { readonly socket: { readonly remoteAddress: string } }, message: string): void {
+    const kind = message.split(' ').filter((word) => !/\d/.test(word))
+    this.log(level, kind.join(' '), socket.remoteAddress, message, CLOSED_LINES_MAX)
+  }
+
+  private log(level: Level, kind: string, address: string, message: string, linesMax: number): void {
     if (this.isStopped) return
-    const key = this.tallies.has(kind) || this.tallies.size < KINDS_MAX ? kind : ''
-    const tally = this.tallies.get(key)
-    if (tally === undefined) {
-      this.logger.warn(message)
-      this.beginInterval(key)
+    const key = this.tallies.has(kind) || this.tallies.size < KINDS_MAX ? kind : level
+    const tally = this.tallies.get(key) ?? this.beginInterval(key, level, 0)
+    if (tally.lineCount < linesMax) {
+      tally.lineCount++
+      this.logger[level](message)
       return
     }
     tally.count++
@@ -50,20 +67,21 @@ export class CountedWarnings {
     for (const [key, tally] of this.tallies) this.endInterval(key, tally)
   }
 
-  private beginInterval(key: string): void {
+  private beginInterval(key: string, level: Level, lineCount: number): Tally {
     const timer = this.timers.after(INTERVAL_MS, () => {
       this.endInterval(key, tally)
-      if (tally.count > 0) this.beginInterval(key)
+      if (tally.count > 0) this.beginInterval(key, level, 1)
     })
-    const tally: Tally = { count: 0, lastMessage: '', addresses: new Set(), timer }
+    const tally: Tally = { level, lineCount, count: 0, lastMessage: '', addresses: new Set(), timer }
     this.tallies.set(key, tally)
+    return tally
   }
 
-  private endInterval(key: string, { count, lastMessage, addresses, timer }: Tally): void {
+  private endInterval(key: string, { level, count, lastMessage, addresses, timer }: Tally): void {
     timer.cancel()
     this.tallies.delete(key)
     if (count === 0) return
     const from = [...addresses].slice(0, ADDRESSES_MAX).join(', ') + (addresses.size > ADDRESSES_MAX ? ' and others' : '')
-    this.logger.warn(`${lastMessage} (${count} more of this kind in the last ${INTERVAL_MS / 1000} s, from ${from})`)
+    this.logger[level](`${lastMessage} (${count} more of this kind in the last ${INTERVAL_MS / 1000} s, from ${from})`)
   }
 }

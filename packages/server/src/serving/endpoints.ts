@@ -66,7 +66,7 @@ export class Endpoints implements WordService {
   private readonly parts: EndpointsParts
   private readonly accessControl: AccessControl
   private readonly idle: IdleService
-  private readonly warnings: CountedWarnings
+  readonly warnings: CountedWarnings
   private readonly percentiles: PercentileWindow
   private readonly pauses: PauseDetector | null
   private readonly diskWatch: DiskWatch

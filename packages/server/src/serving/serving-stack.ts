@@ -31,6 +31,7 @@ import { NO_LEADER, SessionLeases } from '../requests/session-leases.ts'
 import { SessionService } from '../requests/session-service.ts'
 import { TransactionGate } from '../requests/transaction-gate.ts'
 import { WatchResumption } from '../requests/watch-resumption.ts'
+import type { CountedWarnings } from '../runtime/counted-warnings.ts'
 import type { Runtime } from '../runtime/runtime.ts'
 import { Priority, Scheduler, type SliceFrame, type Task } from '../runtime/scheduler.ts'
 import type { Authentication } from '../security/auth/authentication.ts'
@@ -38,6 +39,7 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { type OversizedList, oversizedListWarning } from '../telemetry/oversized-lists.ts'
 import type { AuditLog } from '../writes/audit/audit-log.ts'
 import { CommitStage } from '../writes/commit-stage.ts'
+import { SESSION_LOAD } from '../writes/write-load.ts'
 import type { SyncPath, WritePath } from '../writes/write-path.ts'
 
 export interface ServingStackParts<Writes extends WritePath> {
@@ -57,6 +59,9 @@ export interface ServingStackParts<Writes extends WritePath> {
   readonly outstandingLimit: () => number
   /** See `MemoryGuard`. */
   readonly writeRoom: () => number
+  /** The number of servers that share the leader. */
+  readonly memberCount: () => number
+  readonly warnings: CountedWarnings
   readonly words: WordService
   /** Null without I/O threads. */
   readonly threads: IoThreads | null
@@ -169,6 +174,9 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       journal: sessionJournal,
       throttle: connectionThrottleOf(config, runtime),
       needsLeader,
+      sessionsPerCommit: this.commits.loadMax / SESSION_LOAD,
+      memberCount: parts.memberCount,
+      warnings: parts.warnings,
       idsInUse: { has: (id) => this.tracker.has(id) || database.sessions.has(id) || parts.local?.tracker.has(id) === true },
       local: parts.local,
       isReadOnly: parts.isReadOnly,
@@ -215,6 +223,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       local: parts.local,
       syncs: parts.syncsOf === null ? null : parts.syncsOf(this.writes),
       words: parts.words,
+      warnings: parts.warnings,
       share: new FairShare(scheduler),
       gate: new TransactionGate(database, scheduler),
       leases,

@@ -7,7 +7,7 @@ import { Op } from '@tskeeper/protocol/server'
  * The load of creating or closing a session. It is higher than that of other writes, because the server also answers or closes a
  * connection, and writes to the journal.
  */
-const SESSION_LOAD = 8
+export const SESSION_LOAD = 8
 const ACL_ENTRIES_PER_LOAD = 8
 
 /**

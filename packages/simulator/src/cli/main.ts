@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { loseEnsemble } from '../disaster/disaster.ts'
 import { Violation } from '../invariants/violation.ts'
 import { raceThreads } from '../race/thread-race.ts'
+import { stormOfClients } from '../run/client-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { FEATURES, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Scenario } from '../scenario/scenario.ts'
@@ -33,6 +34,7 @@ const HELP = `npm run sim -- --seed N [--transcript] [--logs]   one run
                                                    ${EXTRAS.join(', ')}
              --races COUNT [--from N]              runs COUNT races between the threads of a server, with seeds from N (1)
              --disasters COUNT [--from N]          loses and restores COUNT ensembles under running programs, with seeds from N (1)
+             --storms COUNT [--from N]             runs COUNT storms of impatient clients on slow disks, with seeds from N (1)
 
 features: ${FEATURES.join(', ')}`
 
@@ -47,6 +49,7 @@ const options = parseOptions({
     seeds: { type: 'string' },
     races: { type: 'string' },
     disasters: { type: 'string' },
+    storms: { type: 'string' },
     from: { type: 'string' },
     minutes: { type: 'string' },
     with: { type: 'string' },
@@ -69,7 +72,7 @@ const options = parseOptions({
   },
 })
 
-checkNumbers(options, { seed: 0, seeds: 1, races: 1, disasters: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
+checkNumbers(options, { seed: 0, seeds: 1, races: 1, disasters: 1, storms: 1, from: 0, minutes: 0, changes: 0, jobs: 1 })
 const complaint = complaintAbout(options)
 if (complaint !== null) refuse(complaint)
 if (!options.worker) for (const conflict of conflictsIn(options)) console.error(`warning: ${conflict}`)
@@ -90,6 +93,7 @@ async function run(): Promise<number> {
   else if (options.help) console.log(HELP)
   else if (options.races !== undefined) return runRaces(Number(options.from ?? 1), Number(options.races))
   else if (options.disasters !== undefined) return runDisasters(Number(options.from ?? 1), Number(options.disasters))
+  else if (options.storms !== undefined) return runStorms(Number(options.from ?? 1), Number(options.storms))
   else if (options.scenario !== undefined) return runOne(readScenario(options.scenario))
   else if (options.seeds !== undefined) return runMany(Number(options.from ?? 1), Number(options.seeds), Number.POSITIVE_INFINITY)
   else if (options.minutes !== undefined) return runMany(freshSeed(), Number.POSITIVE_INFINITY, Number(options.minutes) * 60_000)
@@ -137,6 +141,17 @@ async function runDisasters(from: number, count: number): Promise<number> {
     return 1
   }
   console.log(`${count} disasters passed; ${failed} restores failed and were repeated; ${kept} sessions continued`)
+  return 0
+}
+
+async function runStorms(from: number, count: number): Promise<number> {
+  for (let seed = from; seed < from + count; seed++) {
+    const failure = await stormOfClients(seed)
+    if (failure === null) continue
+    console.log(`${failure.stack}\nrepeat it with: npm run sim -- --storms 1 --from ${seed}`)
+    return 1
+  }
+  console.log(`${count} storms passed`)
   return 0
 }
 

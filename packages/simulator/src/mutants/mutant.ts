@@ -9,6 +9,8 @@ export interface Mutant {
   readonly needsRace?: boolean
   /** True if the bug shows only after the loss of an ensemble. */
   readonly needsDisaster?: boolean
+  /** True if the bug shows only in a storm of impatient clients. */
+  readonly needsStorm?: boolean
   /** Selects the seeds whose races can show the bug. */
   readonly fitsSeed?: (seed: number) => boolean
   /** Plants the bug into all servers of this process. Returns a function that removes it. */

@@ -15,6 +15,7 @@ import { LEADERSHIP } from './leadership.ts'
 import { LEASES } from './leases.ts'
 import type { Mutant } from './mutant.ts'
 import { OPERATORS } from './operators.ts'
+import { OVERLOAD } from './overload.ts'
 import { RECIPES } from './recipes.ts'
 import { REPLAY } from './replay.ts'
 import { RETRIES } from './retries.ts'
@@ -54,4 +55,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLAY,
   ...CONFIG_FILES,
   ...DELIVERY,
+  ...OVERLOAD,
 ]

@@ -79,7 +79,7 @@ function resumeAtOnce(): () => void {
           this.parts.writes,
           'whenApplied',
           (done: () => void) => done(),
-          () => own.apply(this, call),
+          () => own.apply(this, call.slice(0, 3)),
         )
       },
   )

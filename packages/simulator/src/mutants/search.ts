@@ -2,6 +2,7 @@
 
 import { loseEnsemble } from '../disaster/disaster.ts'
 import { raceThreads } from '../race/thread-race.ts'
+import { stormOfClients } from '../run/client-storm.ts'
 import { simulate } from '../run/simulation.ts'
 import { featuresOfSeed, scenarioOfSeed } from '../scenario/generator.ts'
 import type { Mutant } from './mutant.ts'
@@ -152,7 +153,8 @@ export function* seedsFor({ name, fitsSeed = () => true }: Mutant, count: number
 }
 
 /** Runs the seed as the bug needs it, whether it is planted or not. */
-export async function failureOf({ name, needsRace, needsDisaster }: Mutant, seed: number): Promise<Error | null> {
+export async function failureOf({ name, needsRace, needsDisaster, needsStorm }: Mutant, seed: number): Promise<Error | null> {
+  if (needsStorm === true) return stormOfClients(seed)
   if (needsDisaster === true) return (await loseEnsemble(seed)).failure
   const { failure } = await (needsRace === true ? raceThreads(seed) : simulate((OWN_SCENARIOS[name] ?? scenarioOfSeed)(seed)))
   return failure

@@ -280,7 +280,7 @@ export class ClientListener {
   }
 
   private sweep(nowMs: number): void {
-    const { metrics, logger, sessionlessTimeoutMs } = this.parts
+    const { metrics, warnings, sessionlessTimeoutMs } = this.parts
     for (const connection of this.connections) {
       const allowedMs = connection.session?.timeoutMs ?? sessionlessTimeoutMs
       if (nowMs - connection.silentFromMs < allowedMs) continue
@@ -290,7 +290,13 @@ export class ClientListener {
         continue
       }
       if (connection.session === null) metrics.connections.sessionlessExpired++
-      logger.info(`Closing ${connection.name}: the client has been silent for ${Math.round(nowMs - connection.lastHeardMs)} ms`)
+      const isOwed = connection.state === ConnectionState.CONNECTING || connection.queue.writeCount > 0
+      const why = isOwed ? 'the server has not answered its request' : 'the client has been silent'
+      warnings.closed(
+        'info',
+        connection,
+        `Closing ${connection.name}: ${why} for ${Math.round(nowMs - connection.lastHeardMs)} ms`,
+      )
       metrics.stateObserver?.closing(connection.socket.remotePort, 'silent')
       connection.destroy()
     }

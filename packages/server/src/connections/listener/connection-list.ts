@@ -46,6 +46,10 @@ export class ConnectionList<Connection extends ListLinks<Connection>> {
     return this.first
   }
 
+  newest(): Connection | null {
+    return this.last
+  }
+
   /** Iterates over a copy, so that the list may change meanwhile. */
   [Symbol.iterator](): IterableIterator<Connection> {
     const members: Connection[] = []

@@ -104,7 +104,7 @@ export class ClientSide {
   private moved(connection: ClientConnection): void {
     if (this.leader === null) this.close(connection, 'moved')
     else {
-      this.parts.logger.info(`Closing ${connection.name}: ${NOT_KEPT.moved}`)
+      this.parts.endpoints.warnings.closed('info', connection, `Closing ${connection.name}: ${NOT_KEPT.moved}`)
       connection.destroy()
     }
   }

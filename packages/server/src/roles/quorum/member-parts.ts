@@ -59,6 +59,8 @@ export function stackPartsOf(
     database: replica.database,
     serverId: idByteOf(serverId),
     writeRoom: () => replica.memory.writeRoom(),
+    memberCount: () => parts.membership.committed.membership.members.size,
+    warnings: endpoints.warnings,
     words: endpoints,
     threads: endpoints.threads,
     onEnding: (connection) => listener.ended(connection),

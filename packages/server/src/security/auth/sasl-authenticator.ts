@@ -16,6 +16,8 @@ export interface SaslFailure {
 
 export interface SaslConnection {
   readonly isOpen: boolean
+  /** The client has closed its side. The connection stays open while the server owes it a reply. */
+  readonly hasClientLeft?: boolean
 }
 
 /** The server side of SASL for clients. */

@@ -36,7 +36,8 @@ export class ClientExchanges implements SaslAuthenticator {
   }
 
   step(connection: SaslConnection, token: Token): SaslStep | Promise<SaslStep> {
-    const exchange = this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen)
+    const exchange =
+      this.exchanges.get(connection) ?? this.mechanism.accept(() => connection.isOpen && connection.hasClientLeft !== true)
     this.exchanges.set(connection, exchange)
     const conclude = (answer: Token | SaslError): SaslStep => this.conclude(connection, exchange.username, answer)
     const answer = attempt(() => exchange.step(token))

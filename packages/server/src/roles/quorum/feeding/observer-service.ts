@@ -22,7 +22,7 @@ import {
   txnType,
 } from '@tskeeper/protocol/server'
 import type { Listener, NetworkConnection } from '../../../runtime/network.ts'
-import { LEASE_QUESTION } from '../link/learner-packets.ts'
+import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
 import { LinkTraffic } from '../link/link-metrics.ts'
 import {
   answerValidity,
@@ -182,7 +182,8 @@ export class ObserverService implements LinkHost, ObserverMasterEffects<QuorumLi
     const reader = new ByteReader(bytes)
     reader.reset(bytes, view, dataStart, dataEnd)
     if (type === QuorumPacketType.ping) {
-      this.touched(link, reader)
+      if (isWaitingReport(reader)) this.upstream.forward(bytes.subarray(packet.start, end))
+      else this.touched(link, reader)
       return
     }
     const isForwarded =

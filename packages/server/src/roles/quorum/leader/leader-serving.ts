@@ -186,8 +186,9 @@ export class LeaderServing {
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. `link` is the learner that asks, null for this server. */
   private confirm(link: QuorumLink | null, confirmed: (isVouchedFor: boolean) => void): void {
     const round = this.leader.requestRound(link)
-    if (round === 0) confirmed(this.isVouching)
-    else this.renewals.add(round, () => confirmed(this.isVouching))
+    const answer = (): void => confirmed(this.isVouching && !this.stack.tracker.hasWaits(this.parts.runtime.clock.monotonicMs()))
+    if (round === 0) answer()
+    else this.renewals.add(round, answer)
   }
 
   beginRoundSoon(): void {

@@ -16,7 +16,7 @@ import { makesEphemeral } from '../../../requests/ephemeral-requests.ts'
 import type { Clock } from '../../../runtime/runtime.ts'
 import type { ServerMetrics } from '../../../telemetry/metrics/server-metrics.ts'
 import type { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
-import { LEASE_QUESTION } from '../link/learner-packets.ts'
+import { isWaitingReport, LEASE_QUESTION } from '../link/learner-packets.ts'
 import { answerValidity, NOT_VALID } from '../link/master-packets.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 
@@ -179,10 +179,15 @@ export class LearnerRequests {
     const { tracker, clock } = this.parts
     const nowMs = clock.monotonicMs()
     this.parts.onReport?.(link)
+    const isWaiting = isWaitingReport(this.reader)
     while (this.reader.remaining() >= TOUCH_SIZE) {
       const session = tracker.get(this.reader.readLong())
       const timeoutMs = this.reader.readInt()
       if (session === null) continue
+      if (isWaiting) {
+        tracker.touchWaiting(session.id, nowMs)
+        continue
+      }
       // The server that a session has left may still report it as active. Such a report must not change the session's timeout.
       claim(session, link)
       if (session.owner === link) session.timeoutMs = timeoutMs

@@ -4,6 +4,7 @@ import type { LeaderTerm, Revalidation, Session, Silence } from '@tskeeper/core'
 import { type ByteWriter, type Extension, Op, QuorumPacketType } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
 import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
+import type { ConnectAttempt } from '../../../requests/connect-queue.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../../requests/session-service.ts'
 import type { RequestSender } from '../../../writes/forwarded-requests.ts'
@@ -13,6 +14,8 @@ import type { ObserverService, ObserverUpstream } from '../feeding/observer-serv
 import { sendMove } from '../link/handover-packets.ts'
 import {
   LEASE_QUESTION,
+  TouchedSessions,
+  WAITING_REPORT,
   writeIntRequest,
   writeRequest,
   writeRevalidation,
@@ -186,6 +189,18 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
 
   leftBehind(sessionId: bigint, timeoutMs: number): void {
     this.learner.serving?.touched.add(sessionId, timeoutMs)
+  }
+
+  reportWaiting(attempts: readonly ConnectAttempt[]): void {
+    const link = this.openLink()
+    if (link === null) return
+    const { sessions } = this.parts.replica.database
+    const report = new TouchedSessions()
+    report.add(WAITING_REPORT, 0)
+    // A leader that reads an ordinary report adopts the timeout, which must not undercut the lease of an older connection.
+    for (const { sessionId, timeoutMs } of attempts) report.add(sessionId, Math.max(timeoutMs, sessions.get(sessionId) ?? 0))
+    writeSessionReport(link.out, 0, report)
+    link.flushLater()
   }
 
   // --- LeaseGrantor ----------------------------------------------------------------------------

@@ -59,6 +59,16 @@ export function writeSessionReport(out: ByteWriter, zxid: number, touched: Touch
   endDataPacket(out, start)
 }
 
+/**
+ * A report that begins with this session id lists the sessions of queued connect requests: see `SessionTracker.touchWaiting`. No
+ * session has the id, so Apache's leader and earlier releases skip it, and read an ordinary report.
+ */
+export const WAITING_REPORT = 0n
+
+export function isWaitingReport(report: ByteReader): boolean {
+  return report.remaining() >= 8 && report.view.getBigInt64(report.position) === WAITING_REPORT
+}
+
 /** Writes a client's request. The remaining bytes of `input` are its record; `input` is null if it has none. */
 export function writeRequest(
   out: ByteWriter,

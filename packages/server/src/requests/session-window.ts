@@ -1,0 +1,37 @@
+import type { WritePath } from '../writes/write-path.ts'
+
+/**
+ * Counts the connect requests or expiries in process. They come in thousands at once, and no write budget covers them. One leaves the
+ * window when the leader has done its work, not when its client gives up.
+ */
+export class SessionWindow {
+  private readonly writes: Pick<WritePath, 'whenApplied'>
+  private readonly size: () => number
+  private readonly onRoom: () => void
+  private inProcess = { count: 0 }
+
+  constructor(writes: Pick<WritePath, 'whenApplied'>, size: () => number, onRoom: () => void) {
+    this.writes = writes
+    this.size = size
+    this.onRoom = onRoom
+  }
+
+  get room(): number {
+    return Math.ceil(this.size()) - this.inProcess.count
+  }
+
+  /** Call right after submitting the work. */
+  add(): void {
+    const { inProcess } = this
+    inProcess.count++
+    this.writes.whenApplied(() => {
+      inProcess.count--
+      this.onRoom()
+    })
+  }
+
+  /** Forgets the work that a lost leader may never finish. */
+  clear(): void {
+    this.inProcess = { count: 0 }
+  }
+}

@@ -1,0 +1,35 @@
+// Bugs that show in a storm of impatient clients.
+
+import { SessionTracker } from '@tskeeper/core'
+import { ConnectionState, ConnectQueue, SessionWindow } from '@tskeeper/server/internals'
+import { type Mutant, mutant } from './mutant.ts'
+
+export const OVERLOAD: readonly Mutant[] = [
+  mutant(
+    'no-session-window',
+    'connect requests and expiries go to the leader without a limit',
+    SessionWindow,
+    'add',
+    () => () => {},
+  ),
+  mutant(
+    'abandoned-attempts-start',
+    'a server forwards the connect requests of clients that have left',
+    ConnectQueue,
+    'add',
+    (own) =>
+      function (this: ConnectQueue, ...[attempt, isReturning]: Parameters<ConnectQueue['add']>): unknown {
+        const connection = { isOpen: true, destroy: () => {} }
+        if (this.size === 0) return own.call(this, attempt, isReturning)
+        attempt.connection.state = ConnectionState.CONNECTING
+        return own.call(this, { ...attempt, sessionId: 0n, connection }, isReturning)
+      },
+  ),
+  mutant(
+    'queued-sessions-expire',
+    'a queued connect request does not count as activity',
+    SessionTracker,
+    'touchWaiting',
+    () => () => {},
+  ),
+].map((bug) => ({ ...bug, needsStorm: true }))
