@@ -119,3 +119,18 @@ test('only-unowned: a member that keeps rejoining its leader does not prolong a 
   }
   expect(isExpired(ensemble, sessionId)).toBe(true)
 })
+
+test('the time in the connect queue of another member is not carried as silence', async () => {
+  const ensemble = await Trio.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
+  const [from, to] = ensemble.followerIds
+  const { sessionId } = await ensemble.openSession(from, TIMEOUT_MS)
+  ensemble.slowDown(TIMEOUT_MS + 500)
+  for (let count = 0; count < 180; count++) ensemble.connect(to, 0n)
+  await ensemble.pass(200)
+  const waiting = new RawClient(ensemble.network, ensemble.machine, to, sessionId, [], TIMEOUT_MS)
+  await ensemble.pass(TIMEOUT_MS)
+  expect([waiting.sessionId, waiting.isClosed]).toEqual([null, false])
+  ensemble.slowDown(1)
+  ensemble.node(ensemble.leaderId).crash()
+  expect(await timeLeft(ensemble, sessionId)).toBeGreaterThan(TIMEOUT_MS)
+})

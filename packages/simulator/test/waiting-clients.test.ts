@@ -46,7 +46,7 @@ async function start(mode: string, settings: Settings, isOnlyOwnDisk = false) {
     /** Fills the window for connect requests, so that later ones are queued. */
     crowd: async () => {
       const crowd = Array.from({ length: mode === 'standalone' ? 520 : 180 }, () => connect(0n))
-      await pass(50)
+      await pass(200)
       return crowd
     },
     resume: () => connect(sessionId),
@@ -155,7 +155,7 @@ describe.each<[string, Settings]>([
 
   test('a queued attempt that its client has left does not take the session', async () => {
     const { client, stall, crowd, knock, pass } = await start(mode, { ...own, maxClientCnxns: '0' })
-    await stall(TIMEOUT_MS / 4)
+    await stall(TIMEOUT_MS / 2)
     await crowd()
     knock(true)
     await pass(TIMEOUT_MS / 2)

@@ -49,7 +49,7 @@ export class ConnectQueue {
   private readonly bySession = new Map<bigint, Entry>()
   private task: Task | null = null
 
-  constructor(scheduler: Scheduler, writes: WritePath, inProcessMax: () => number) {
+  constructor(scheduler: Scheduler, writes: Pick<WritePath, 'whenApplied'>, inProcessMax: () => number) {
     this.scheduler = scheduler
     this.window = new SessionWindow(writes, inProcessMax, () => this.wake())
   }

@@ -5,7 +5,7 @@ import type { ClientConnection } from '../../src/connections/listener/client-con
 import { SessionExpiry } from '../../src/requests/session-expiry.ts'
 
 /** A thousand sessions have just expired, and the first group of them has been ended. */
-function manyExpired(): { readonly timers: ManualTimers; readonly expiry: SessionExpiry; readonly ended: Set<bigint> } {
+function manyExpired() {
   const [clock, timers] = [new ManualClock(), new ManualTimers()]
   const tracker = new SessionTracker<ClientConnection>(1000)
   for (let id = 1n; id <= 1000n; id++) tracker.add(id, 5000, 0)
@@ -14,7 +14,7 @@ function manyExpired(): { readonly timers: ManualTimers; readonly expiry: Sessio
   expiry.start()
   clock.advance(10_000)
   while (ended.size === 0) timers.turn()
-  return { timers, expiry, ended }
+  return { timers, tracker, expiry, ended }
 }
 
 test('sessions that expire together are ended in groups, one per turn', () => {
@@ -29,4 +29,16 @@ test('stopping leaves the remaining expired sessions alone', () => {
   expiry.stop()
   while (timers.turn() > 0);
   expect(ended.size).toBe(50)
+})
+
+test('sessions beyond the room for expiries stay alive until there is room', () => {
+  const { timers, tracker, expiry, ended } = manyExpired()
+  expiry.room = () => 70 - ended.size
+  while (timers.turn() > 0);
+  expect([...tracker.sessions()].filter(({ isClosing }) => isClosing)).toHaveLength(70)
+  tracker.touchWaiting(500n, 10_000)
+  expiry.room = () => 1000
+  expiry.reschedule()
+  for (let turn = 0; turn < 100; turn++) timers.turn()
+  expect([ended.size, ended.has(500n)]).toEqual([999, false])
 })

@@ -32,3 +32,16 @@ test('ever new kinds do not flood the log, and stopping logs the pending count',
   expect(lines).toHaveLength(34)
   expect(lines.at(-1)).toBe('refused (967 more of this kind in the last 10 s, from a)')
 })
+
+test('twenty closed connections get their own lines for each reason, and the others are counted', () => {
+  const { warnings, time, lines } = makeWarnings()
+  const connection = { socket: { remoteAddress: 'a' } }
+  for (let port = 0; port < 100; port++) warnings.closed('warn', connection, `Closing /a:${port}: late`)
+  warnings.closed('warn', connection, 'Closing /a:1: malformed')
+  time.advance(10_000)
+  expect(lines.slice(19)).toEqual([
+    'Closing /a:19: late',
+    'Closing /a:1: malformed',
+    'Closing /a:99: late (80 more of this kind in the last 10 s, from a)',
+  ])
+})

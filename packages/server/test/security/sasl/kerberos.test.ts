@@ -3,8 +3,10 @@
 import { describe, expect, test } from 'vitest'
 import type { Kerberos } from '../../../../kerberos/src/index.ts'
 import { RecordingLogger } from '../../../../protocol/test/basics/recording-logger.ts'
+import type { SaslSettings } from '../../../src/config/sasl-settings.ts'
 import { AuthenticatedNetwork } from '../../../src/roles/quorum/link/authenticated-network.ts'
 import { idleHandler } from '../../../src/runtime/network.ts'
+import { ClientExchanges } from '../../../src/security/sasl/client-exchanges.ts'
 import { KerberosAcceptor } from '../../../src/security/sasl/kerberos-acceptor.ts'
 import { KerberosMembers } from '../../../src/security/sasl/kerberos-members.ts'
 import type { KerberosCredentials, KerberosLibrary } from '../../../src/security/sasl/kerberos-package.ts'
@@ -190,6 +192,15 @@ test('waiting logins are bounded, and those of closed connections never reach th
   // 16 steps run, and 512 wait.
   expect(results.filter((result) => result.status === 'rejected' && result.reason instanceof TemporarySaslError)).toHaveLength(72)
   expect(await acceptor.begin(() => true).step(token)).toEqual(Uint8Array.of(1))
+})
+
+test('the login of a client that has closed its side never reaches the library', async () => {
+  const library = new FakeLibrary()
+  const acceptor = new KerberosAcceptor(library, KEY)
+  const accept = (isOpen: () => boolean) => acceptor.begin(isOpen)
+  const exchanges = new ClientExchanges({ accept, passwordOf: () => null, idOf: String, failures: null }, {} as SaslSettings)
+  for (const hasClientLeft of [true, false]) await exchanges.step({ isOpen: true, hasClientLeft }, Uint8Array.of(1))
+  expect(library.acceptedSteps).toBe(1)
 })
 
 test('each reason for a failure is logged three times in a minute, and at most 50 reasons', () => {
