@@ -138,3 +138,14 @@ test.runIf(process.platform !== 'win32')('only the owner can enter the directory
   using work = makeWorkDirectory('backup')
   expect(statSync(work.path).mode & 0o777).toBe(0o700)
 })
+
+test("a new member's folder that lacks a flag is kept, unless the flag protects the ensemble", () => {
+  const wish = { id: 2, address: 'zk2', role: 'participant', folder: at('member'), dataDir: undefined } as const
+  const membership = parseMembershipText('server.1=zk1:2888:3888;2181', true)
+  const plan = (flags: object) => planMember(wish, membership, new Map(Object.entries({ dataDir: '/nowhere', ...flags })))
+  writeFolder(plan({}))
+
+  expect(writeFolder(plan({ snapCount: '5' }), ['snapCount'])).toEqual(['snapCount'])
+  expect(() => writeFolder(plan({ snapCount: '5' }))).toThrow('differs in snapCount')
+  expect(() => writeFolder(plan({ sslQuorum: 'true' }), ['sslQuorum'])).toThrow('differs in sslQuorum')
+})

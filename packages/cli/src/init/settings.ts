@@ -26,7 +26,7 @@ import { quoted } from './member-folder.ts'
 export type Settings = ReadonlyMap<string, string>
 
 /** The settings that decide which clients and members get access. */
-const PROTECTION =
+export const PROTECTION: RegExp =
   /auth|sasl|ssl|skipACL|^acl\.|super|password|forceHttps|whitelist|portUnification|^audit\.enable|^(admin|console)\..*enabled?/i
 /** Those of them that grant access by being present. */
 const OPENING = /skipACL|super|letAnySaslUser|allowSaslFailed|whitelist|portUnification/i

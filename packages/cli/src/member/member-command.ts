@@ -21,7 +21,7 @@ import { SERVER_OPTIONS } from '../connect/options.ts'
 import { usualConfigPath } from '../connect/own-file.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
-import { accessDifferences, askSettings, currentSettings, filesToCopy } from '../init/settings.ts'
+import { accessDifferences, askSettings, currentSettings, filesToCopy, readSettings } from '../init/settings.ts'
 import type { Start } from '../survey/ask-ensemble.ts'
 import { whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
@@ -277,7 +277,11 @@ class Job {
     if (isMoved && !this.isManual && !options.auth && !environment.variables['TSKEEPER_AUTH'])
       connector.warn("the change of the list usually needs a login. Set TSKEEPER_AUTH='digest super:PASSWORD'")
     if (isReplacement || isMoved || isResumed) {
-      writeFolder(newcomer)
+      const inFile = readSettings(path)
+      const flagKeys = [...source.keys()].filter((key) => !inFile.has(key))
+      const lacking = writeFolder(newcomer, flagKeys)
+      if (lacking.length > 0)
+        connector.warn(`${newcomer.config} lacks ${lacking.join(', ')}. Set the same -D flags on the new member`)
       writeFileSync(marker, '')
     } else if (!reliableIds(view).includes(id) && !options.archive)
       throw new CommandError(`Server ${id} is a member already, but does not serve. Start it, or use member replace`)

@@ -17,7 +17,7 @@ import { CommandError } from '../command/command-error.ts'
 import { syncName } from '../command/durable-name.ts'
 import { isLoopbackHost, listenerOf, machineOf, PORT_MAX, readAddress, shortest } from '../init/init-members.ts'
 import { type Machine, type MemberFolder, placeFolder, writeAllOrNone } from '../init/member-folder.ts'
-import { ADDRESS_KEYS, idOf, PORT_KEYS, readSettings, type Settings } from '../init/settings.ts'
+import { ADDRESS_KEYS, idOf, PORT_KEYS, PROTECTION, readSettings, type Settings } from '../init/settings.ts'
 
 const DEFAULT_ADMIN_PORT = 8080
 
@@ -123,8 +123,11 @@ export function lineOf(member: Member): string {
   return membershipLines({ members: new Map([[member.id, member]]), hierarchy: null, version: 0 }).join()
 }
 
-/** Writes the folder, or keeps the one of an earlier run. Throws a `CommandError` if that one is out of date. */
-export function writeFolder({ id, config, settings, member, next }: Newcomer): void {
+/**
+ * Writes the folder, or keeps the one of an earlier run. Throws a `CommandError` if that one is out of date. 0.6.0 did not read the
+ * flags in `java.env`, so its folder may lack those of `flagKeys` that protect nothing. Returns them.
+ */
+export function writeFolder({ id, config, settings, member, next }: Newcomer, flagKeys: readonly string[] = []): string[] {
   const folder = dirname(config)
   if (existsSync(folder)) {
     const found = existsSync(config) ? readSettings(config) : new Map<string, string>()
@@ -133,7 +136,7 @@ export function writeFolder({ id, config, settings, member, next }: Newcomer): v
     const lines = found.size === 0 ? null : parseProperties(readFileSync(config))
     if (lines?.has('dynamicConfigFile') === false && `server.${id}=${lines.get(`server.${id}`)}` !== lineOf(member))
       keys.push(`server.${id}`)
-    if (keys.length === 0) return
+    if (keys.every((key) => flagKeys.includes(key) && !found.has(key) && !PROTECTION.test(key))) return keys
     const difference = lines === null ? 'has no zoo.cfg' : `differs in ${keys.join(', ')}`
     throw new CommandError(`${folder} exists already, and ${difference}. Move it away, or name a new folder with --dir`)
   }
@@ -155,4 +158,5 @@ export function writeFolder({ id, config, settings, member, next }: Newcomer): v
   writeAllOrNone(files)
   renameSync(staged, folder)
   syncName(folder)
+  return []
 }
