@@ -1,5 +1,6 @@
 // Replaces the members of an ensemble one by one while clients write: from each release to today's, and back.
 
+import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
 import { SERVER_VERSION } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
@@ -72,6 +73,21 @@ test.each(WAYS)(
     expect({ violations, lost }).toEqual({ violations: [], lost: 0 })
   },
 )
+
+test.each(RELEASES)('a follower of $version joins a winner whose disk is slow at its first attempt', async ({ version }) => {
+  const preload = `--require ${JSON.stringify(join(import.meta.dirname, 'slow-syncs.cjs'))}`
+  const checkout = checkoutOf(version)
+  await using ensemble = await ProcessEnsemble.plan(MEMBERS, {
+    config: { tickTime: 2000 },
+    environment: (id) => (id === 3 ? { NODE_OPTIONS: preload } : {}),
+    checkout: (id) => (id === 3 ? REPOSITORY : checkout),
+  })
+  await Promise.all([ensemble.launch(3), ensemble.launch(2)])
+
+  expect(await ensemble.whenServing()).toBe(3)
+  expect(ensemble.process(2).log().split('FOLLOWING in epoch 1,')[0]).not.toMatch(/FOLLOWING is over/)
+  await expect.poll(() => write(ensemble, 2, new Uint8Array(1)), patiently).toBe('written')
+})
 
 test.each([
   ['follower', 1],

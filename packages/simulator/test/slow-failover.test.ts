@@ -61,3 +61,19 @@ test('a member whose disk hangs lets its clients go soon after its role', async 
   await trio.pass(1100)
   expect(old.isClosed).toBe(true)
 })
+
+test('an epoch that a killed process has not synced is durable before the next one acts on it', async () => {
+  const trio = await trioWith(2000)
+  const node = trio.node(2)
+  const accepted = () => Buffer.from(node.disk.disk.readFile('/data/version-2/acceptedEpoch')).toString()
+  trio.node(3).killProcess()
+  await trio.until(() => accepted() === '2')
+  trio.node(1).killProcess()
+  node.killProcess()
+  node.disk.pace.blocks = false
+  node.start()
+  await trio.until(() => node.server !== null)
+  node.killProcess()
+  node.disk.disk.crash()
+  expect(accepted()).toBe('2')
+})

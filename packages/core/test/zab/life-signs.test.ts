@@ -11,7 +11,7 @@ const RELEASES = {
 type Release = keyof typeof RELEASES
 
 /** Server 1 leads. Its learners have the ids 2, 3 and so on, followers first. */
-function lead(followers: readonly Release[], observers: readonly Release[] = [], leaderSilenceLimitMs = 900) {
+function lead(followers: readonly Release[], observers: readonly Release[] = [], leaderSilenceLimitMs = 900, isServing = true) {
   const links = [...followers, ...observers].map((release, i) => ({ sid: i + 2, release }))
   type Link = (typeof links)[number]
   const [forwarding, observing] = [links.slice(0, followers.length), links.slice(followers.length)]
@@ -19,6 +19,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
   const leader = {
     ...{ forwarding, observing, committed, lastSeen: committed, lastCommitted: 7, lastProposed: 7 },
     sidOf: ({ sid }: Link) => sid,
+    awaitingDisk: links,
     isInBroadcast: () => true,
     synchronisingSids: () => [],
   }
@@ -37,7 +38,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     sendSign: (link, isFailoverAllowed, isUnheard) => void sent.set(link, { isFailoverAllowed, isUnheard }),
     resign: (reason) => void reasons.push(reason),
   })
-  signs.start()
+  if (isServing) signs.start()
   for (const link of links) signs.heard(link)
   return {
     signs,
@@ -127,4 +128,13 @@ test.for([
   expect(leader.sent.size).toBe(count)
   leader.pass(1)
   expect(leader.sent.size).toBe(count)
+})
+
+test('a winner signs only while its disk answers, and only for releases that accept it', () => {
+  const { signs, pass } = lead(['new', 'old', 'apache'], [], 900, false)
+  for (let call = 0; call < 3; call++) {
+    signs.diskWorks()
+    expect(pass(15)).toEqual([true, null, null])
+  }
+  expect(pass(1)).toEqual([null, null, null])
 })

@@ -5,6 +5,7 @@ import { Violation } from '../invariants/violation.ts'
 import { CONFIG_STEPS, type Fault, type ServerEvent } from '../scenario/scenario.ts'
 import type { Administrator } from '../workload/administrator.ts'
 import type { Machine } from '../world/machine.ts'
+import { HEALTHY_PACE } from '../world/machine-disk.ts'
 import { CONFIG_DIRECTORY, type ServerNode } from '../world/server-node.ts'
 import type { VirtualNetwork } from '../world/virtual-network.ts'
 import type { World } from '../world/world.ts'
@@ -107,7 +108,7 @@ export class Faults {
     node.calm()
     node.disk.disk.clearFaults()
     node.disk.disk.capacityBytes = Number.POSITIVE_INFINITY
-    node.disk.pace.syncMaxMs = SYNC_MAX_MS
+    Object.assign(node.disk.pace, HEALTHY_PACE)
     node.machine.resume()
     this.parts.world.after(0, () => this.restart(node))
   }
@@ -279,10 +280,8 @@ export class Faults {
         this.parts.ensemble.outOfMemory.add(node.id)
         return () => this.parts.ensemble.outOfMemory.delete(node.id)
       case 'slow-disk':
-        pace.syncMaxMs = fault.syncMs
-        return () => {
-          pace.syncMaxMs = SYNC_MAX_MS
-        }
+        Object.assign(pace, { syncMaxMs: fault.syncMs }, fault.callMs && { callMaxMs: fault.callMs, blocks: true })
+        return () => Object.assign(pace, HEALTHY_PACE)
       case 'failing-disk':
         disk.failNext({ operation: fault.operation, code: 'EIO' })
         return () => {
@@ -408,8 +407,6 @@ export class Faults {
   }
 }
 
-/** The longest time of a sync on a healthy disk. */
-const SYNC_MAX_MS = 2
 const CONGESTION_STEP_MS = 5
 
 /** Only snapshots that may fail keep the reserve, and only `failing-config` gives this code. */

@@ -113,6 +113,11 @@ export const SERVER_FAULTS: Features = {
     const syncMs = 10 + d.below(d.pick([100, 700]))
     return oneOrAll(d).map((server) => ({ ...when, kind: 'slow-disk', server, syncMs }))
   }),
+  'slow-calls': fault(0.1, (d, when) => {
+    const callMs = 1 + d.below(d.pick([5, 40]))
+    const syncMs = callMs + d.below(100)
+    return oneOrAll(d).map((server) => ({ ...when, kind: 'slow-disk', server, syncMs, callMs }))
+  }),
   'failing-disk': atServer(0.06, (d, where) => ({
     ...where,
     kind: 'failing-disk',

@@ -119,7 +119,8 @@ export type Fault = Timing &
      */
     | { readonly kind: 'late-bytes'; readonly client: number; readonly silentMs: number; readonly handshakeCount: number }
     | { readonly kind: 'clock-jump'; readonly server: number; readonly jumpMs: number }
-    | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number }
+    /** With `callMs`, the other calls are slow too, and a blocking one pauses the server. */
+    | { readonly kind: 'slow-disk'; readonly server: number; readonly syncMs: number; readonly callMs?: number }
     | { readonly kind: 'failing-disk'; readonly server: number; readonly operation: 'write' | 'sync' | 'rename' }
     /** This step fails each time, for the configuration files whose names contain `file`. */
     | {

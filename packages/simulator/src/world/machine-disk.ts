@@ -14,12 +14,14 @@ export interface DiskPace {
   blocks: boolean
 }
 
+export const HEALTHY_PACE: Readonly<DiskPace> = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
+
 /** The methods of disks, files and pins that never wait. */
 const NOT_BLOCKING = /[lL]ater$|^(datasync|prefetch|whenFull|guard)$/
 
 export class MachineDisk {
   disk: MemoryDisk = new MemoryDisk()
-  readonly pace: DiskPace = { syncMinMs: 0.1, syncMaxMs: 2, callMaxMs: 0.05, blocks: false }
+  readonly pace: DiskPace = { ...HEALTHY_PACE }
   /** Called at each blocking call of the server. */
   onBlocking: (method: string, path: string) => void = () => {}
   private isInGuard = false

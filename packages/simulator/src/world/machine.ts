@@ -58,6 +58,7 @@ export class Machine {
   kill(): void {
     this.incarnation.isAlive = false
     this.paused = null
+    this.blockedUntilMs = 0
     this.held = []
   }
 

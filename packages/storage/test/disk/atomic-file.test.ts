@@ -1,6 +1,10 @@
-import { expect, test } from 'vitest'
-import { writeFileAtomically } from '../../src/disk/atomic-file.ts'
+import { linkSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { expect, onTestFinished, test } from 'vitest'
+import { replaceSector, writeFileAtomically } from '../../src/disk/atomic-file.ts'
+import { runNow } from '../../src/disk/disk-job.ts'
 import type { MemoryDisk } from '../../src/disk/memory-disk.ts'
+import { NodeDisk } from '../../src/disk/node-disk.ts'
 import { DIRECTORY, emptyDisk, putFile } from '../log/sample-log.ts'
 
 const PATH = `${DIRECTORY}/currentEpoch`
@@ -53,3 +57,45 @@ test.each(['open', 'write', 'sync', 'rename'] as const)(
     expect(disk.list(DIRECTORY)).toEqual(['currentEpoch'])
   },
 )
+
+test.each([
+  ['10', 1],
+  ['9', 2],
+  ['100', 2],
+  [null, 2],
+])('a sector that held %s is replaced with %i syncs, and no power failure mixes the two', (old, syncCount) => {
+  const disk = emptyDisk()
+  if (old !== null) putFile(disk, PATH, bytesOf(old))
+  const moments: [string, MemoryDisk][] = []
+  disk.onChange = (operation) => moments.push([operation, disk.clone()])
+  runNow(replaceSector(disk, PATH, bytesOf('21')))
+
+  expect(moments.filter(([operation]) => /sync/.test(operation))).toHaveLength(syncCount)
+  for (const [, moment] of moments) {
+    for (let luck = 0; luck < 8; luck++) {
+      const crashed = moment.clone()
+      crashed.crash({ survivingNameChanges: luck >> 1, survives: () => luck % 2 === 0 })
+      expect([old, '21']).toContain(textAt(crashed))
+    }
+  }
+  disk.crash()
+  expect(textAt(disk)).toBe('21')
+})
+
+test('a sector whose file is not writable is replaced by a rename', () => {
+  const disk = emptyDisk()
+  putFile(disk, PATH, bytesOf('1'))
+  disk.failNext({ operation: 'open', code: 'EACCES' })
+  runNow(replaceSector(disk, PATH, bytesOf('2')))
+  expect(textAt(disk)).toBe('2')
+})
+
+test('a backup of hard links keeps its sector', () => {
+  const directory = mkdtempSync(`${tmpdir()}/tskeeper-sector-`)
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const [path, backup] = [`${directory}/epoch`, `${directory}/backup`]
+  writeFileSync(path, '1')
+  linkSync(path, backup)
+  runNow(replaceSector(new NodeDisk(), path, bytesOf('2')))
+  expect([readFileSync(path, 'utf8'), readFileSync(backup, 'utf8')]).toEqual(['2', '1'])
+})

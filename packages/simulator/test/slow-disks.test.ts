@@ -1,0 +1,154 @@
+// Ensembles with default timeouts on slow disks, where a blocking file call pauses its server. Each seed draws the members, the
+// disks' speed and an ordinary mishap. `TSKEEPER_DISK_SEEDS` sets the number of seeds, and `TSKEEPER_SEED` the first.
+
+import { LifeSigns, SeededRandom } from '@tskeeper/core'
+import { silentLogger } from '@tskeeper/server'
+import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { expect, onTestFinished, test } from 'vitest'
+import { insteadOf } from '../src/probe/instead-of.ts'
+import type { ServerNode } from '../src/world/server-node.ts'
+import { World } from '../src/world/world.ts'
+import { create, exists, RawClient } from './raw-client.ts'
+import { placeServers } from './virtual-servers.ts'
+
+const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
+const SEEDS = Array.from({ length: Number(process.env['TSKEEPER_DISK_SEEDS'] ?? 16) }, (_, index) => FIRST_SEED + index)
+const STEP_MS = 200
+const SETTINGS = {
+  tickTime: '2000',
+  snapCount: '300',
+  'autopurge.purgeInterval': '1',
+  'audit.enable': 'true',
+  'log.dir': '/audit',
+}
+/** The rare operations that may block, by a function on their stack. So may a server that starts or stops. */
+const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot)\b/
+/** The elections that each mishap justifies. */
+const MISHAPS = {
+  none: 0,
+  'follower restarts': 0,
+  'leader is killed': 1,
+  'leader is paused': 1,
+  'leader stops': 1,
+  'links break': 1,
+}
+
+function planOf(seed: number) {
+  const random = new SeededRandom(seed)
+  return {
+    seed,
+    voterCount: random.pick([3, 3, 5]),
+    observerCount: random.below(2),
+    syncMs: random.pick([2, 300, 1000, 2000]),
+    /** The shortest sync, and the longest other call, as fractions of `syncMs`. */
+    steadiness: random.pick([0.1, 1]),
+    callShare: random.pick([0.001, 0.1]),
+    mishap: random.pick(Object.keys(MISHAPS)) as keyof typeof MISHAPS,
+    mishapAtMs: random.below(15_000),
+  }
+}
+
+async function run(plan: ReturnType<typeof planOf>) {
+  const world = new World(plan.seed)
+  const seen = { electionCount: 0, blockingCalls: new Set<string>(), longestReadMs: 0, writeCount: 0 }
+  const log: string[] = []
+  const loggerOf = (id: number) => {
+    const info = (line: string) => {
+      if (line.endsWith('this one is leading')) seen.electionCount++
+      log.push(`${Math.round(world.nowMs)} server ${id}: ${line}`)
+    }
+    return { ...silentLogger, info, warn: info, error: info }
+  }
+  const options = { properties: SETTINGS, observerCount: plan.observerCount, loggerOf }
+  const { nodes, network, clientMachine } = placeServers(world, plan.voterCount + plan.observerCount, options)
+  const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
+  const inMode = (mode: string) => nodes.find(({ server }) => server?.mode === mode) as ServerNode
+
+  /** Calls `step` regularly with a connected client of the server. */
+  const keepClient = (node: ServerNode, step: (client: RawClient) => void, client?: RawClient): void => {
+    if (client?.isClosed === false && client.sessionId) step(client)
+    const isDue = client?.isClosed !== false && node.server?.mode != null && !node.isStopping
+    const next = isDue ? new RawClient(network, clientMachine, node.id, 0n, [], 40_000) : client
+    world.after(STEP_MS, () => keepClient(node, step, next))
+  }
+  let xid = 0
+  for (const node of nodes) {
+    world.after(0, () => node.start())
+    keepClient(node, (client) => {
+      seen.writeCount += client.replies.splice(0).length
+      client.send(create(++xid, `/n${xid}`))
+    })
+    const asked = new Map<RawClient, number>()
+    keepClient(node, (client) => {
+      if (asked.has(client) && client.replies.pop() === undefined)
+        seen.longestReadMs = Math.max(seen.longestReadMs, world.nowMs - (asked.get(client) ?? 0))
+      else {
+        asked.set(client, world.nowMs)
+        client.send(exists(++xid, '/'))
+      }
+    })
+  }
+  await pass(3000)
+
+  seen.electionCount = 0
+  const { syncMs, steadiness, callShare, mishap } = plan
+  for (const node of nodes) {
+    Object.assign(node.disk.pace, { syncMinMs: syncMs * steadiness, syncMaxMs: syncMs, callMaxMs: syncMs * callShare })
+    node.disk.onBlocking = (method, path) => {
+      node.disk.pace.blocks = node.server !== null
+      if (node.server === null || node.isStopping || seen.blockingCalls.size >= 20) return
+      const stack = deepStack()
+      if (!MAY_BLOCK.test(stack)) seen.blockingCalls.add(`${method} ${path.replace(/\.[\da-f]+$/, '')} ${stack}`)
+    }
+  }
+  await pass(plan.mishapAtMs)
+  const victim = inMode(mishap === 'follower restarts' ? 'follower' : 'leader')
+  if (mishap === 'leader is paused') {
+    victim.machine.pause()
+    world.after(2500, () => victim.machine.resume())
+  } else if (mishap === 'links break') {
+    for (const { machine } of nodes) network.reset(machine.address, victim.machine.address)
+  } else if (mishap !== 'none') {
+    world.after(0, () => (mishap === 'leader stops' ? victim.stop() : victim.killProcess()))
+    world.after(15_000, () => victim.machine.isUp || victim.start())
+  }
+  await pass(50_000)
+  seen.writeCount = 0
+  await pass(15_000)
+  return { ...seen, log: log.join('\n') }
+}
+
+/** The names of the functions on the stack. */
+function deepStack(): string {
+  const { stackTraceLimit } = Error
+  Error.stackTraceLimit = 60
+  const { stack = '' } = new Error('a blocking call')
+  Error.stackTraceLimit = stackTraceLimit
+  return [...stack.matchAll(/at (?:async |new |get )?(\S+) \(.*packages.(?:server|history)/g)].map(([, name]) => name).join(' < ')
+}
+
+test.each(SEEDS.map(planOf))('slow disks only make writes slow: %j', async (plan) => {
+  const { electionCount, blockingCalls, longestReadMs, writeCount, log } = await run(plan)
+
+  expect.soft([...blockingCalls]).toEqual([])
+  expect.soft(electionCount, log).toBeLessThanOrEqual(MISHAPS[plan.mishap])
+  expect(writeCount, log).toBeGreaterThan(0)
+  if (plan.mishap === 'none') expect(longestReadMs, log).toBe(0)
+})
+
+const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1 }
+
+test('planted bug: a winner is silent while it stores its epochs', async () => {
+  onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))
+  expect((await run({ ...SLOWEST, mishap: 'links break' })).electionCount).toBeGreaterThan(1)
+})
+
+test('planted bug: background calls block', async () => {
+  const later = Object.getOwnPropertyDescriptor(MemoryDisk.prototype, 'later') as PropertyDescriptor
+  onTestFinished(() => void Object.defineProperty(MemoryDisk.prototype, 'later', later))
+  Reflect.deleteProperty(MemoryDisk.prototype, 'later')
+  const { blockingCalls, longestReadMs } = await run({ ...SLOWEST, callShare: 0.1, mishap: 'none', mishapAtMs: 0 })
+
+  expect(blockingCalls.size).toBeGreaterThan(0)
+  expect(longestReadMs).toBeGreaterThan(0)
+})

@@ -1,0 +1,7 @@
+// Preloaded into a server, so that each background sync takes long enough for several heartbeats.
+
+const fs = require('node:fs')
+
+const { fdatasync } = fs
+fs.fdatasync = (descriptor, done) => setTimeout(fdatasync, 400, descriptor, done)
+require('node:module').syncBuiltinESMExports()
