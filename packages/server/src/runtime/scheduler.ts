@@ -148,10 +148,9 @@ export class Scheduler {
     return new Promise((resolve) => this.adminQueue.add(resolve))
   }
 
-  /** Call for each new client, because more may be waiting for the next turn. */
+  /** Call for each new client, because more may be waiting. The length applies until tasks have next run. */
   shortenTurn(length: TurnLength): void {
     this.turnLength = Math.min(this.turnLength, length)
-    this.requestTurn()
   }
 
   private enqueue(task: ScheduledTask): void {

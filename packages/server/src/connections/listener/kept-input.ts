@@ -21,12 +21,12 @@ export class KeptInput {
   view: DataView = NO_VIEW
   start = 0
   private end = 0
-  private readonly spares: InputSpares | null
+  private readonly spares: InputSpares
   /** The owner of `bytes`, if they were borrowed from `spares`. */
   private borrowed: ByteWriter | null = null
 
   /** Other connections reuse the memory, so no view of `bytes` may be kept across `append` or `release`. */
-  constructor(spares: InputSpares | null = null) {
+  constructor(spares: InputSpares = threadSpares) {
     this.spares = spares
   }
 
@@ -82,7 +82,7 @@ export class KeptInput {
     const { size } = this
     let capacity = Math.max(this.bytes.length, BYTES_MIN)
     while (capacity < size + length) capacity *= 2
-    const borrowed = capacity >= REUSED_BYTES_MIN ? (this.spares?.take(capacity) ?? null) : null
+    const borrowed = capacity >= REUSED_BYTES_MIN ? this.spares.take(capacity) : null
     const spare = capacity === BYTES_MIN ? smallSpares.pop() : borrowed
     const { bytes, view } = spare ?? byteAreaOf(new Uint8Array(capacity))
     if (size > 0) bytes.set(this.bytes.subarray(this.start, this.end))
@@ -95,7 +95,7 @@ export class KeptInput {
   }
 
   private returnBorrowed(): void {
-    if (this.borrowed !== null) this.spares?.give(this.borrowed)
+    if (this.borrowed !== null) this.spares.give(this.borrowed)
   }
 }
 
@@ -115,3 +115,5 @@ export class InputSpares {
     this.byCapacity.get(buffer.bytes.length)?.give(buffer)
   }
 }
+
+const threadSpares: InputSpares = new InputSpares()

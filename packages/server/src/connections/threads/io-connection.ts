@@ -8,7 +8,7 @@ import type { ConnectionHandler, NetworkConnection } from '../../runtime/network
 import { HELD_BYTES_MIN } from '../../runtime/process-memory.ts'
 import type { Clock } from '../../runtime/runtime.ts'
 import type { FairShare } from '../fair-share.ts'
-import { IDLE_FRAME_LENGTH_MAX, InputSpares, KeptInput } from '../listener/kept-input.ts'
+import { IDLE_FRAME_LENGTH_MAX, KeptInput } from '../listener/kept-input.ts'
 import type { OutputPool } from '../listener/output-pool.ts'
 import { PauseReason, ReadPause } from '../listener/read-pause.ts'
 import { RequestCursor } from '../listener/request-cursor.ts'
@@ -71,13 +71,12 @@ export interface IoConnectionParts {
 
 /** All connections share this cursor, because the thread handles one request at a time. */
 const request = new RequestCursor()
-const inputSpares = new InputSpares()
 
 export class IoConnection implements ConnectionHandler {
   readonly id: number
   private readonly socket: NetworkConnection
   private readonly parts: IoConnectionParts
-  private readonly input = new KeptInput(inputSpares)
+  private readonly input = new KeptInput()
   private readonly output: IoOutput
   readonly permit: ReadPermit = new ReadPermit()
   private state: State = State.OPEN
