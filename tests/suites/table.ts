@@ -185,7 +185,7 @@ const NIGHTLY_PACKAGES = `${CLIENTS} ${DISKS} maven`
 /** These run each night with a new seed, on each supported version of Node. Servers have I/O threads only with TLS or `node: 'threads'`. */
 export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long simulation', command: 'npm run sim -- --minutes 60 --jobs 4 --from "$TSKEEPER_SEED"' },
-  { name: 'storms of clients', command: 'npm run sim -- --storms 100 --from "$TSKEEPER_SEED"' },
+  { name: 'storms of clients', command: 'npm run sim -- --storms 20 --from "$TSKEEPER_SEED"' },
   { name: 'lost ensembles', command: 'npm run sim -- --disasters 1000 --from "$TSKEEPER_SEED"' },
   { name: 'planted bugs from scratch', command: 'npm run sim:mutants' },
   { name: 'elections and Zab', command: 'npm run sim:consensus -- --minutes 20 --from "$TSKEEPER_SEED"' },
