@@ -85,11 +85,15 @@ test('turns of the event loop stay short, and all readers advance together', asy
 })
 
 test.each([
-  ['plain', plain],
-  ['TLS', secure],
-])('many %s clients get in during one round of the readers, which are still served', async (_kind, dial) => {
+  ['plain', plain, 16],
+  ['TLS', secure, 64],
+])('many %s clients get in during one round of the readers, which are still served', async (_kind, dial, repliesPerTurn) => {
   const before = replies
-  await arrive(dial)
+  const arrived = arrive(dial).then(() => true)
+  let shortTurns = 0
+  for (let last = replies; !(await Promise.race([arrived, nextTurn(false)])); last = replies)
+    if (replies - last <= repliesPerTurn) shortTurns++
+  expect(shortTurns).toBeGreaterThan(NEWCOMERS / 2)
   expect((replies - before) / READERS).toBeLessThan(NEWCOMERS / 5)
   expect(replies - before).toBeGreaterThanOrEqual(NEWCOMERS)
 })
