@@ -94,24 +94,24 @@ test('power failures lose no acknowledged write', () => loseAll('yes'))
 
 test('with forceSync=no, killed processes lose no acknowledged write', () => loseAll('no'))
 
-/** The method goes on without waiting for its writes. */
-function forgetWrites(method: string): void {
+/** The log goes on without waiting for these writes. */
+function forgetWrites(kind: 'entries' | 'zeros'): void {
   plant(
     OpenLog,
-    method,
+    'write',
     (own) =>
-      function* (this: OpenLog, ...args: unknown[]) {
-        const job = own.apply(this, args) as ReturnType<OpenLog['isOverwritten']>
-        if (!this.isNamed) yield* job
-        else for (const call of job) call.later(() => {})
+      function (this: OpenLog, bytes: Uint8Array, position: number, done: (error: null) => void) {
+        if (!this.isNamed || bytes.some(Boolean) !== (kind === 'entries')) return void own.call(this, bytes, position, done)
+        own.call(this, bytes.slice(), position, () => {})
+        done(null)
       },
   )
 }
 
 test.each([
-  ['a sync does not wait for its write', 'yes', () => forgetWrites('write')],
-  ['with forceSync=no, an ACK does not wait for the write', 'no', () => forgetWrites('write')],
-  ['entries do not wait for the zeros before them', 'yes', () => forgetWrites('pad')],
+  ['a sync does not wait for its write', 'yes', () => forgetWrites('entries')],
+  ['with forceSync=no, an ACK does not wait for the write', 'no', () => forgetWrites('entries')],
+  ['entries do not wait for the zeros before them', 'yes', () => forgetWrites('zeros')],
   ['a batch is reused before it is written', 'yes', () => plant(TxnLog, 'borrows', () => () => false)],
 ])('planted bug: %s', async (_bug, forceSync, plantBug) => {
   plantBug()
@@ -222,7 +222,7 @@ async function leadersLostToSlowDisks(callMaxMs: number): Promise<string[]> {
   return endedRoles(trio).filter((line) => line.startsWith('LEADING'))
 }
 
-test.each([100, 600, 2000])('the leader stays while all calls take up to %i ms on all disks', async (callMaxMs) => {
+test.each([100, 600, 1800, 1900, 2000])('the leader stays while all calls take up to %i ms on all disks', async (callMaxMs) => {
   expect(await leadersLostToSlowDisks(callMaxMs)).toEqual([])
 })
 

@@ -347,8 +347,10 @@ export class Leader<Link extends object> {
    * This server's disk has answered a call, and has synced up to `syncedZxid`. No follower is late with a proposal that neither this
    * working disk nor a quorum has yet. A new log takes many calls, so otherwise slow disks would cause an election.
    */
-  diskAnswered(syncedZxid: number): void {
-    for (const [, learner] of this.learners) learner.excuseAfter(Math.max(syncedZxid, this.lastCommitted))
+  diskAnswered(syncedZxid: number, lastSyncMs: number): void {
+    // An equal disk may have to finish an earlier sync first.
+    const graceBeats = Math.min(Math.floor(lastSyncMs / this.heartbeatMs), this.options.syncLimitTicks * 2)
+    for (const [, learner] of this.learners) learner.excuseAfter(Math.max(syncedZxid, this.lastCommitted), graceBeats)
   }
 
   /**

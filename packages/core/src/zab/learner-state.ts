@@ -94,10 +94,10 @@ export class LearnerState {
     this.nextZxid = 0
   }
 
-  /** The proposals after `zxid` count as sent just now. */
-  excuseAfter(zxid: number): void {
-    if (this.watchedZxid > zxid) this.watchedBeats = 0
-    if (this.nextZxid > zxid) this.nextBeats = 0
+  /** The proposals after `zxid` begin to age only after `graceBeats` more heartbeats. */
+  excuseAfter(zxid: number, graceBeats: number): void {
+    if (this.watchedZxid > zxid) this.watchedBeats = -graceBeats
+    if (this.nextZxid > zxid) this.nextBeats = -graceBeats
   }
 
   /** One heartbeat passes. It asks for an answer to `round`; an observer master has no rounds. */

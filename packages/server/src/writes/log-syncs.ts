@@ -44,6 +44,7 @@ export class LogSyncs {
   /** Takes an empty batch whose buffer is free. A quorum can commit a batch before this server has written it. */
   takeSpare<Batch extends { readonly entries: { readonly bytes: Uint8Array } }>(spares: Batch[]): Batch | undefined {
     const index = spares.findLastIndex(({ entries }) => !this.parts.log.borrows(entries.bytes))
+    if (index === spares.length - 1) return spares.pop()
     return index < 0 ? undefined : spares.splice(index, 1)[0]
   }
 

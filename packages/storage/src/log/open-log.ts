@@ -9,7 +9,7 @@
 // So zeros are written ahead of the entries in small chunks. On ext4 with an SSD, appending and syncing 4 KiB took 0.20 ms into a
 // hole and 0.14 ms into zeros (64 KiB: 0.28 and 0.21 ms). Chunks of 4 MiB caused pauses of 5 to 10 ms.
 
-import { assert, NO_BYTES } from '@tskeeper/protocol/basics'
+import { asError, assert, NO_BYTES } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
 import type { DiskFile, Done } from '../disk/disk.ts'
 import { ask, type DiskJob, orNull, runNow } from '../disk/disk-job.ts'
@@ -37,13 +37,20 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024
 export interface OpenLogParts {
   readonly firstZxid: number
   readonly create: () => DiskJob<DiskFile>
-  /** Runs a job in the background, or perhaps at once if it only writes. */
-  readonly run: (job: DiskJob, done: Done<void>, isWrite: boolean) => void
+  readonly run: (job: DiskJob, done: Done<void>) => void
+  readonly mayBlock: () => boolean
+  /** Called at each answer of the disk. Returns the log's failure, after which no call may begin. */
+  readonly answered: () => Error | null
   readonly isSyncForced: boolean
   /** The preallocation step. 0 or less disables preallocation. */
   readonly growthBytes: number
   /** A random number from 0 to 1 that shortens the first chunk of zeros. */
   readonly draw: number
+}
+
+interface Padding {
+  readonly bytes: Uint8Array
+  readonly position: number
 }
 
 export class OpenLog {
@@ -71,7 +78,8 @@ export class OpenLog {
   private readonly writes: { readonly write: PendingWrite; readonly done: Done<void> }[] = []
   private readonly spares: PendingWrite[] = []
   /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
-  private samples: { readonly end: number; readonly bytes: Uint8Array }[] = []
+  private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
+  private readonly sampleEnds: number[] = []
 
   constructor(parts: OpenLogParts) {
     this.parts = parts
@@ -117,11 +125,11 @@ export class OpenLog {
     if (this.writes.length === 1) this.writeNext()
   }
 
+  /** With callbacks instead of a job, because this runs for every batch. */
   private writeNext(): void {
     if (this.writes[0] === undefined) return
     const { write, done } = this.writes[0]
-    const { run } = this.parts
-    const { length } = write.bytes
+    if (this.file === null) return this.parts.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
     let remaining = 2
     const ended: Done<void> = (error) => {
       if (error !== null || --remaining === 0) done(error)
@@ -133,60 +141,91 @@ export class OpenLog {
       this.writeNext()
       ended(null)
     }
-    const written: Done<void> = (error) => {
+    this.write(write.bytes, this.writtenTo, (error) => {
       if (error !== null) return done(error)
+      const padding = this.written(write)
       // Side by side, so that the padding adds no delay on a slow disk.
-      run(this.syncWritten(), ended, false)
-      run(this.pad(length), padded, true)
-    }
-    run(this.write(write), written, this.file !== null)
+      this.syncWritten(ended)
+      if (padding === null) padded(null)
+      else this.write(padding.bytes, padding.position, padded)
+    })
   }
 
   /** Like `sync`, but blocking. */
   syncNow(): void {
     assert(this.writes.length === 0, 'a blocking write of a log must not overtake an asynchronous one')
-    const { length } = this.gathering.bytes
-    runNow(this.write(this.gathering))
-    runNow(this.pad(length))
-    runNow(this.syncWritten())
+    if (this.file === null) runNow(this.create())
+    const { opened, gathering } = this
+    if (gathering.bytes.length > 0) opened.write(gathering.bytes, 0, gathering.bytes.length, this.writtenTo)
+    const padding = this.written(gathering)
+    if (padding !== null) opened.write(padding.bytes, 0, padding.bytes.length, padding.position)
+    if (this.parts.isSyncForced) opened.datasyncNow()
+    this.syncedTo = this.writtenTo
   }
 
-  private *write(write: PendingWrite): DiskJob {
+  private *create(): DiskJob {
+    this.file = yield* this.parts.create()
+  }
+
+  private write(bytes: Uint8Array, position: number, done: Done<void>): void {
+    const { opened, parts } = this
+    if (bytes.length === 0) return done(null)
+    try {
+      if (!parts.mayBlock())
+        return opened.writeLater(bytes, 0, bytes.length, position, (error) => done(parts.answered() ?? error))
+      opened.write(bytes, 0, bytes.length, position)
+    } catch (error) {
+      return done(asError(error))
+    }
+    done(null)
+  }
+
+  /** Returns the zeros that must follow. */
+  private written(write: PendingWrite): Padding | null {
     const { bytes } = write
-    if (bytes.length === 0) return
-    this.file ??= yield* this.parts.create()
-    yield* ask(this.file, 'write', bytes, 0, bytes.length, this.writtenTo)
+    if (bytes.length === 0) return null
     this.writtenTo += bytes.length
     // The last slot always has the latest write.
-    const slot = Math.min(this.samples.length, SAMPLES_MAX - 1)
-    this.samples[slot] = { end: this.writtenTo, bytes: new Uint8Array(bytes.subarray(-SAMPLE_BYTES)) }
+    const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
+    this.sampleEnds[slot] = this.writtenTo
+    for (let at = 0; at < SAMPLE_BYTES; at++)
+      this.samples[slot * SAMPLE_BYTES + at] = bytes[bytes.length - SAMPLE_BYTES + at] ?? 0
     write.clear()
+    return this.pad(bytes.length)
   }
 
-  private *syncWritten(): DiskJob {
-    const { writtenTo } = this
-    if (this.parts.isSyncForced) yield* ask(this.opened, 'datasyncNow')
-    this.syncedTo = Math.max(this.syncedTo, writtenTo)
+  private syncWritten(done: Done<void>): void {
+    const { writtenTo, parts } = this
+    const synced: Done<void> = (error) => {
+      if (error === null) this.syncedTo = Math.max(this.syncedTo, writtenTo)
+      done(parts.answered() ?? error)
+    }
+    if (!parts.isSyncForced) return synced(null)
+    try {
+      this.opened.datasync(synced)
+    } catch (error) {
+      done(asError(error))
+    }
   }
 
   /**
-   * Grows the file, or else writes the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk takes
+   * The byte that grows the file, or else the next chunk of zeros, if needed after a write of `length` bytes. A sync that includes a chunk takes
    * several times longer than usual. All members log the same bytes, so they would all have their slow syncs at once. The first chunk has
    * a random size to prevent that.
    */
-  private *pad(length: number): DiskJob {
+  private pad(length: number): Padding | null {
     const { size, writtenTo, zeroedTo } = this
     const from = Math.max(zeroedTo, writtenTo)
     // No preallocated space is left if preallocation is off, or after a batch larger than one step.
-    if (size <= from) return
+    if (size <= from) return null
     if (this.grownTo < size) {
       this.grownTo = size
-      yield* ask(this.opened, 'write', ZEROS, 0, 1, size - 1)
-    } else if (zeroedTo - writtenTo < ZEROS_AHEAD_MIN_BYTES && length <= ZERO_CHUNK_BYTES / 2) {
-      const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
-      this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
-      yield* ask(this.opened, 'write', ZEROS, 0, this.zeroedTo - from, from)
+      return { bytes: ZEROS.subarray(0, 1), position: size - 1 }
     }
+    if (zeroedTo - writtenTo >= ZEROS_AHEAD_MIN_BYTES || length > ZERO_CHUNK_BYTES / 2) return null
+    const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
+    this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
+    return { bytes: ZEROS.subarray(0, this.zeroedTo - from), position: from }
   }
 
   /**
@@ -194,15 +233,18 @@ export class OpenLog {
    * length, so only the content shows that.
    */
   *isOverwritten(): DiskJob<boolean> {
-    const samples = [...this.samples]
+    const samples = this.samples.slice()
+    const ends = [...this.sampleEnds]
     const found = new Uint8Array(SAMPLE_BYTES)
-    for (const { end, bytes } of samples) {
-      const count = yield* orNull(ask(this.opened, 'read', found, 0, bytes.length, end - bytes.length))
+    for (const [slot, end] of ends.entries()) {
+      const count = yield* orNull(ask(this.opened, 'read', found, 0, SAMPLE_BYTES, end - SAMPLE_BYTES))
       // The check of all content reports a disk that cannot read.
       if (count === null) break
-      if (count < bytes.length || bytes.some((byte, at) => byte !== found[at])) return true
+      if (count < SAMPLE_BYTES || found.some((byte, at) => byte !== samples[slot * SAMPLE_BYTES + at])) return true
     }
-    this.samples = this.samples.filter(({ end }) => end >= (samples.at(-1)?.end ?? 0))
+    const checkedCount = this.sampleEnds.filter((end) => end < (ends.at(-1) ?? 0)).length
+    this.samples.copyWithin(0, checkedCount * SAMPLE_BYTES)
+    this.sampleEnds.splice(0, checkedCount)
     return false
   }
 }

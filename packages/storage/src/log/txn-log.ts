@@ -67,6 +67,8 @@ export interface TxnLogOptions extends SnapshotIntervalOptions {
 export class TxnLog {
   /** The number of syncs that reached the warning threshold. */
   slowSyncCount = 0
+  /** The duration of the last sync, with its write. */
+  lastSyncMs = 0
   /** The number of completed background calls. A sync takes several. */
   diskAnswerCount = 0
   /** Zxid of the last entry that was appended, -1 before the first. */
@@ -103,7 +105,7 @@ export class TxnLog {
     assert(lastZxid - firstZxid >= entryCount - 1, 'the zxids of a batch must increase')
     if (firstZxid <= this.lastZxid) this.warnRepetition(firstZxid)
     this.file ??= this.begin(firstZxid, bytes)
-    this.file.append(bytes.subarray(0, length), isLent)
+    this.file.append(length === bytes.length ? bytes : bytes.subarray(0, length), isLent)
     if (this.syncedBytes === this.appendedBytes) this.syncedZxid = firstZxid - 1
     this.appendedBytes += length
     this.lastZxid = lastZxid
@@ -111,8 +113,8 @@ export class TxnLog {
     this.interval.addEntries(entryCount)
   }
 
-  borrows({ buffer }: Uint8Array): boolean {
-    return this.openFiles().some((file) => file.borrows(buffer))
+  borrows(bytes: Uint8Array): boolean {
+    return this.syncedBytes < this.appendedBytes && this.openFiles().some((file) => file.borrows(bytes.buffer))
   }
 
   /**
@@ -165,19 +167,14 @@ export class TxnLog {
     else this.options.timers.soon(() => this.fileSynced(sync, null))
   }
 
-  private readonly run = (job: DiskJob, done: Done<void>, isWrite = false): void => {
-    const { mayBlock, clock } = this.options
-    const isInline = isWrite && mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS
+  private readonly run = (job: DiskJob, done: Done<void>): void =>
     runLater(job, done, (call, answer) => {
-      if (this.failure !== null) answer(this.failure)
-      else if (isInline) answer(null, call.now())
-      else
-        call.later((error, result) => {
-          this.diskAnswerCount++
-          answer(error, result)
-        })
+      this.assertUsable()
+      call.later((error, result) => {
+        this.diskAnswerCount++
+        answer(error, result)
+      })
     })
-  }
 
   /** Oldest first. */
   private openFiles(): OpenLog[] {
@@ -275,10 +272,21 @@ export class TxnLog {
   }
 
   private begin(firstZxid: number, entries: Uint8Array): OpenLog {
-    const { preallocationBytes: growthBytes, isSyncForced, random, watcher } = this.options
+    const { preallocationBytes: growthBytes, isSyncForced, random, watcher, mayBlock, clock } = this.options
     watcher?.begun(firstZxid, txnTimeMs(new DataView(entries.buffer, entries.byteOffset), ENTRY_PREFIX_SIZE))
-    const create = (): DiskJob<DiskFile> => this.create(firstZxid)
-    return new OpenLog({ firstZxid, create, run: this.run, isSyncForced, growthBytes, draw: random.next() })
+    return new OpenLog({
+      firstZxid,
+      create: () => this.create(firstZxid),
+      run: this.run,
+      mayBlock: () => mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS,
+      answered: () => {
+        this.diskAnswerCount++
+        return this.failure
+      },
+      isSyncForced,
+      growthBytes,
+      draw: random.next(),
+    })
   }
 
   private *create(firstZxid: number): DiskJob<DiskFile> {
@@ -323,7 +331,9 @@ export class TxnLog {
   }
 
   private fileSynced(sync: SyncInFlight, error: Error | null): void {
-    if (this.goesOn(sync, error) && --sync.remaining === 0)
+    if (!this.goesOn(sync, error) || --sync.remaining > 0) return
+    if (sync.files.every((file) => file.isNamed)) this.finishSync(sync)
+    else
       this.run(this.giveNames(sync.files), (failure) => {
         if (this.goesOn(sync, failure)) this.finishSync(sync)
       })
@@ -372,6 +382,7 @@ export class TxnLog {
 
   private noteDuration(startMs: number): void {
     const durationMs = this.options.clock.monotonicMs() - startMs
+    this.lastSyncMs = durationMs
     if (durationMs >= SLOW_MS) this.slowAtMs = startMs + durationMs
     if (!this.options.isSyncForced) return
     this.syncSpeed.noteSync(durationMs)
@@ -394,6 +405,7 @@ export class TxnLog {
   }
 
   private closeRetired(): void {
+    if (this.retired.length === 0) return
     this.retired = this.retired.filter((file) => {
       if (!file.isDurable || this.syncs.some(({ files }) => files.includes(file))) return true
       // The entries are safe, whatever the result.

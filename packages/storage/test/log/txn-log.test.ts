@@ -614,7 +614,7 @@ test('a log that may block stops doing so for a minute after a slow sync', () =>
     fixture.disk.completeSyncs()
     return hasWritten
   }
-  expect([1, 1, 100, 1].map(blocks)).toEqual([false, true, true, false])
+  expect([1, 1, 100, 1].map(blocks)).toEqual([true, true, true, false])
   fixture.clock.advance(60_000)
   expect(blocks(1)).toBe(true)
 })

@@ -67,7 +67,7 @@ export class OwnDiskCheck {
   private check(): void {
     if (this.log.diskAnswerCount !== this.diskAnswerCount) {
       this.behindCount = 0
-      this.leader.diskAnswered(this.syncedZxid)
+      this.leader.diskAnswered(this.syncedZxid, this.log.lastSyncMs)
     }
     this.diskAnswerCount = this.log.diskAnswerCount
     const isBehind = this.leader.lastProposed > this.syncedZxid && this.canOthersGoOn()
