@@ -54,11 +54,11 @@ async function scene(isLeader = false) {
     ...{ trio, node, disk, replica, directory, held, write },
     snapshots: () => disk.list(directory).filter((name) => name.startsWith('snapshot.')),
     /** The matching calls hang until `release`. */
-    hold(calls: RegExp): void {
+    hold: (calls: RegExp): void => {
       pattern = calls
     },
     untilHeld: async () => expect(await trio.world.runUntil(trio.world.nowMs + 70_000, () => held.length > 0)).toBe(true),
-    release(): Promise<void> {
+    release: (): Promise<void> => {
       pattern = null
       for (const call of held.splice(0)) call()
       return trio.pass(200)
@@ -150,7 +150,7 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
       RecordKeeper,
       'update',
       (own) =>
-        function (this: RecordKeeper, ...args: unknown[]) {
+        function (this: object, ...args: unknown[]) {
           return own.apply({ ...this }, args)
         },
     )

@@ -227,3 +227,18 @@ test('a follower answers a sync before the write that was sent after it, althoug
   expect(old.replies.map(({ xid }) => xid)).toEqual([1, 2, 3, 4, 5])
   expect(old.replies[3]?.err).toBe(ErrorCode.NO_NODE)
 })
+
+test('a handshake that a later one has overtaken on the same follower forwards no write', async () => {
+  const ensemble = await Trio.start()
+  const [serverId] = ensemble.followerIds
+  const { sessionId } = await ensemble.openSession(ensemble.leaderId)
+  ensemble.slowDown()
+  ensemble.connect(serverId, sessionId, create(1, '/old'))
+  await ensemble.pass(ARRIVAL_MS)
+  const client = ensemble.connect(serverId, sessionId, create(1, '/new'), exists(2, '/old'))
+  await ensemble.until(() => client.replies.length === 2)
+  expect(client.replies).toEqual([
+    { xid: 1, err: ErrorCode.OK, path: '/new' },
+    { xid: 2, err: ErrorCode.NO_NODE, path: null },
+  ])
+})

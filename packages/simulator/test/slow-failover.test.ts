@@ -77,3 +77,18 @@ test('an epoch that a killed process has not synced is durable before the next o
   node.disk.disk.crash()
   expect(accepted()).toBe('2')
 })
+
+test('a history query can wait until the log has the writes that its member has answered', async () => {
+  const trio = await trioWith(1000, [1])
+  const { old } = await trio.openSession(1, 40_000)
+  old.send(create(1, '/first'))
+  await trio.pass(50)
+  old.send(create(2, '/answered'))
+  await trio.until(() => old.replies.length === 2)
+  const { view, disk } = trio.node(1)
+  const isLogged = () => Buffer.from(disk.disk.readFile('/data/version-2/log.100000001')).includes('/answered')
+  const seen = [isLogged()]
+  void view?.awaitLogs().then(() => seen.push(isLogged()))
+  await trio.until(() => seen.length === 2)
+  expect(seen).toEqual([false, true])
+})

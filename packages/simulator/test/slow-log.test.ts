@@ -230,3 +230,21 @@ test('planted bug: a leader drops followers that are no slower than itself', asy
   plant(Leader, 'diskAnswered', () => () => {})
   expect(await leadersLostToSlowDisks(2000)).not.toEqual([])
 })
+
+test('with forceSync=no, a member that is killed before its first log has a name is not incomplete', async () => {
+  const trio = await Trio.start({ ...DEFAULT_TIMES, forceSync: 'no' })
+  await trio.pass(3000)
+  const follower = trio.node(trio.followerIds[0])
+  const { disk } = follower.disk
+  const later = disk.later.bind(disk)
+  disk.later = (method, args, done) => {
+    if (!String(args[0]).includes('log.')) later(method, args, done)
+  }
+  await trio.openSession(trio.leaderId, SESSION_MS)
+  await trio.pass(3000)
+  follower.killProcess()
+  disk.later = later
+  follower.start()
+  await trio.pass(3000)
+  expect(trio.errors).toEqual([])
+})

@@ -58,6 +58,8 @@ export class HistoryAdmission {
     if (mayNeedTree && view.servingState === 'not serving' && !access.isUnrestricted && !accessControl.isTreeOpen())
       return { status: 503, error: NO_LEADER }
     const answer = async (stopped: AbortSignal): Promise<AsyncIterable<string>> => {
+      // A member may have answered writes that only the others have logged.
+      await view.awaitLogs()
       const { askInThread } = await import('./history-thread.ts')
       const order = { question, dataDir: config.dataDir, dataLogDir: config.dataLogDir, rights: rightsOf(asker, this.context) }
       return askInThread(threads, order, liveReader(question, access, accessControl.database), stopped)

@@ -228,6 +228,8 @@ export class Handshake {
     // Later requests belong to other sessions, unless the connection of an earlier question opens. On a busy server, waiting for them
     // would take a second commit.
     if (asking === undefined) question.olderRequests = requestsSoFar(this.parts.writes)
+    // An earlier connection must not open before this answer closes it: its writes would follow the record of this resumption.
+    else for (const earlier of asking) earlier.olderRequests = this.parts.writes
   }
 
   /** The leader's answer about a session. */

@@ -2,6 +2,7 @@
 // request.
 
 import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
+import { HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { isHung } from '@tskeeper/storage/disk/free-bytes'
 
@@ -339,17 +340,23 @@ export class LiveView implements ServerView, MetricReadings {
     return this.parts.replica.disk.usage.log.size.read()
   }
 
+  private within<T>(limitMs: number, promise: Promise<T>): Promise<T | null> {
+    return new Promise((resolve, reject) => {
+      const timer = this.parts.runtime.timers.after(limitMs, () => resolve(null))
+      promise.finally(() => timer.cancel()).then(resolve, reject)
+    })
+  }
+
+  async awaitLogs(): Promise<void> {
+    await this.within(HUNG_MS, new Promise((resolve) => this.parts.replica.log.whenSynced(resolve)))
+  }
+
   async lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
-    const { runtime, replica } = this.parts
-    const within = <Value>(limitMs: number, promise: Promise<Value>): Promise<Value | null> =>
-      new Promise((resolve, reject) => {
-        const timer = runtime.timers.after(limitMs, () => resolve(null))
-        promise.finally(() => timer.cancel()).then(resolve, reject)
-      })
+    const { replica } = this.parts
     replica.history.read()
-    await within(HISTORY_WAIT_MS, replica.history.searched)
+    await this.within(HISTORY_WAIT_MS, replica.history.searched)
     const queue = replica.disk.snapshotQueue
-    return queue.size >= QUEUED_JOBS_MAX ? null : within(FILES_WAIT_MS, queue.promise(job))
+    return queue.size >= QUEUED_JOBS_MAX ? null : this.within(FILES_WAIT_MS, queue.promise(job))
   }
 
   lastSnapshot(): SnapshotView | null {

@@ -77,6 +77,8 @@ export interface ServingStackParts<Writes extends WritePath> {
    * and the tree.
    */
   readonly receivedZxid?: () => number
+  /** With `forceSync=no`, a start requires the heartbeat's commit, so that must not be ahead of the files. */
+  readonly heartbeatZxidMax?: () => number
   /** The sessions that only this server knows; null if local sessions are disabled. */
   readonly local: LocalSessions | null
   readonly isReadOnly: boolean
@@ -145,7 +147,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
         zxid: Math.max(database.lastZxid, parts.receivedZxid?.() ?? 0),
         timeMs,
         // The start of an epoch would not show whether deleted logs had transactions.
-        committedZxid: database.lastTransactionZxid,
+        committedZxid: Math.min(database.lastTransactionZxid, parts.heartbeatZxidMax?.() ?? Number.POSITIVE_INFINITY),
       })
     const needsLeader = parts.onMoved !== undefined
     const leases = new SessionLeases({

@@ -75,6 +75,8 @@ export class FakeServerView implements ServerView {
     return 67108880
   }
 
+  async awaitLogs(): Promise<void> {}
+
   lookAtFiles<T>(job: DiskJob<T>): Promise<T | null> {
     return Promise.resolve(runNow(job))
   }

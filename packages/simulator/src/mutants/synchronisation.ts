@@ -6,10 +6,12 @@ import { type Mutant, mutant } from './mutant.ts'
 
 interface LearnerRoleFields {
   readonly parts: {
+    readonly metrics: { readonly stateObserver: { adopted(epoch: number, zxid: number): void } | null }
     readonly epochs: { storeNow(name: string, epoch: number): void }
     readonly runtime: { readonly timers: { soon(callback: () => void): void } }
   }
   readonly learner: { logFlushed(): void; snapshotWritten(): void; readonly leaderEpoch: number }
+  readonly historyEnd: number
   releaseUnlessWaiting(): void
 }
 
@@ -64,6 +66,7 @@ export const SYNCHRONISATION: readonly Mutant[] = [
     'flushLog',
     (own) =>
       function (this: LearnerRoleFields): void {
+        this.parts.metrics.stateObserver?.adopted(this.learner.leaderEpoch, this.historyEnd)
         this.parts.epochs.storeNow('currentEpoch', this.learner.leaderEpoch)
         own.call(this)
       },

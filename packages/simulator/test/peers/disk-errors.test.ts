@@ -70,11 +70,11 @@ test('a leader that is a quorum by itself does not adopt an epoch that it could 
 })
 
 test('a leader that cannot remove the file that approves new disks exits without serving', async () => {
-  const peers = new FakePeers(LEADS_ALONE)
+  const peers = new FakePeers({ ...LEADS_ALONE, tickTime: '2000' })
   await peers.until(() => peers.says('LOOKING'))
   peers.node.disk.disk.writeFile('/data/initialize', new Uint8Array(0))
-  peers.node.killProcess()
-  peers.node.start()
+  // The server polls for the file while it stores its epochs.
+  Object.assign(peers.node.disk.pace, { syncMinMs: 1500, syncMaxMs: 1500 })
   peers.node.disk.disk.failNext({ operation: 'remove', code: 'EIO', pathPart: 'initialize' })
   await untilEnded(peers)
   expect(peers.says('LEADING in epoch')).toBe(false)

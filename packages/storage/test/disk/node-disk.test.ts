@@ -131,7 +131,8 @@ test('a file that is closed while it is being synced is closed after the sync', 
   file.close()
   const outcomes = await both
   expect(outcomes).toEqual([null, null])
-  expect(codeOf(() => file.size())).toBe('EBADF')
+  // The second sync's own descriptor may still be opening.
+  await expect.poll(() => codeOf(() => file.size())).toBe('EBADF')
 })
 
 test('an asynchronous write completes even if the file is closed in the meantime', async () => {

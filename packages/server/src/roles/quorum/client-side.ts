@@ -75,6 +75,7 @@ export class ClientSide {
       ...stackPartsOf(parts),
       onMoved: (connection) => this.moved(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
+      heartbeatZxidMax: () => (parts.config.forceSync ? Number.POSITIVE_INFINITY : parts.replica.log.readableZxid),
       isBehindObserverMaster: () => this.kept.servedTerm?.isBehindObserverMaster === true,
       hasKeeperLeader: () => this.kept.servedTerm?.hasKeeper === true,
       local: areLocalSessionsEnabled ? localSessionsOf(parts, areLocalSessionsUpgraded ? 'upgrade' : 'refuse') : null,

@@ -7,7 +7,8 @@ import type { Agreement, TransactionMark } from '@tskeeper/protocol/server'
 import { ByteReader, readHistoryFacts } from '@tskeeper/protocol/server'
 import { readLineageId, writeLineageId } from '@tskeeper/storage/directory/lineage-id'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { ask, type DiskJob, runNow } from '@tskeeper/storage/disk/disk-job'
+import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { LOG_PREFIX, SNAPSHOT_PREFIX, storedFiles } from '@tskeeper/storage/disk/file-names'
 import { LogCursor } from '@tskeeper/storage/log/log-cursor'
 import { selectLogFiles } from '@tskeeper/storage/log/txn-log-reader'
@@ -35,6 +36,8 @@ export interface OwnLineageParts {
   /** See `Replica.heldZxids`. */
   readonly heldZxids: () => readonly number[]
   readonly record?: Pick<RecordKeeper, 'changeHistoryId'>
+  /** See `Replica.learnerReads`. */
+  readonly queue: DiskQueue
 }
 
 export class OwnLineage {
@@ -65,7 +68,7 @@ export class OwnLineage {
 
   /** Runs a lookup without blocking. `take` is called at once if memory has the answer, and never if the link closes first. */
   runFor<T>(link: QuorumLink, job: DiskJob<T>, take: (result: T) => void): void {
-    runLater(job, (error, result) => {
+    this.parts.queue.run(job, (error, result) => {
       if (error !== null) throw error
       if (link.isOpen) take(result as T)
     })

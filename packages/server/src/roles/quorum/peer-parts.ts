@@ -119,6 +119,7 @@ export class PeerParts implements MemberFacts {
       window: replica.window,
       record: replica.disk.record,
       heldZxids: () => replica.heldZxids,
+      queue: replica.learnerReads,
       disk: runtime.disk,
       logDirectory: directories.logDirectory,
       snapshotDirectory: directories.snapshotDirectory,

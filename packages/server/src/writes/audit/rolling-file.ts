@@ -53,6 +53,7 @@ export class RollingFile {
   /** The number of lines lost since the last successful write. */
   private lostLineCount = 0
   private isClosed = false
+  private isClosing = false
 
   constructor(options: RollingFileOptions) {
     this.options = options
@@ -89,7 +90,8 @@ export class RollingFile {
     this.writing = this.takeWaiting()
     const written = (): void => {
       this.writing = null
-      this.scheduleFlush()
+      if (this.isClosing) this.close()
+      else this.scheduleFlush()
     }
     this.queue.run(this.write(this.writing), written, () => this.isClosed)
   }
@@ -167,9 +169,12 @@ export class RollingFile {
     this.lostLineCount = 0
   }
 
-  /** Writes the remaining lines synchronously and closes the file. */
+  /** Writes the remaining lines synchronously and closes the file, but only after an opening or a rotation in progress. */
   close(): void {
     if (this.isClosed) return
+    this.isClosing = true
+    // Their late calls would rename or replace the file that this one writes.
+    if (this.writing !== null && this.file === null) return
     this.isClosed = true
     this.flushTimer?.cancel()
     // The process may exit before the asynchronous write completes, so repeat it at the same position.

@@ -1,6 +1,7 @@
 import { CommittedWindow, fingerprintOf } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import { runNow } from '@tskeeper/storage/disk/disk-job'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { compareLineages } from '../../../../core/src/zab/lineage-marks.ts'
@@ -24,6 +25,7 @@ function historyOf(zxids: readonly number[], disk = new MemoryDisk(), held = zxi
   for (const zxid of zxids) window.append(zxid, transaction(zxid), 0, 32)
   const parts = {
     window,
+    queue: new DiskQueue(),
     disk,
     logDirectory: DIRECTORY,
     snapshotDirectory: DIRECTORY,

@@ -16,6 +16,7 @@ export function makeHandover(
   leader: Leader<QuorumLink>,
   pipeline: ProposingPipeline,
   end: (reason: string) => void,
+  tryWriteEpoch: () => string | null,
 ): LeaderHandover {
   const { timers } = parts.runtime
   const { keepsConnections, areLocalSessionsEnabled } = parts.config.quorum
@@ -26,7 +27,7 @@ export function makeHandover(
       link === null ? !keepsConnections || areLocalSessionsEnabled : parts.limits.of(link).closesConnections === true,
     isOpen: (link) => link.isOpen,
     isDrained: () => pipeline.inProcess === 0,
-    tryWriteEpoch: () => parts.epochs.tryWrite(),
+    tryWriteEpoch,
     startTimer: (delayMs) => {
       timer = timers.after(delayMs, () => handover.timedOut())
     },

@@ -276,9 +276,11 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   persistCurrentEpoch(epoch: number): void {
-    const { epochs, clients } = this.parts
+    const { epochs, clients, replica } = this.parts
     const isDue = this.phase.name === 'gathering' && epoch === epochs.accepted
     if (!this.holds(isDue, 'a leader adopts the epoch that it has accepted, before it serves')) return
+    // An operator may have let a server lead that was waiting for a leader's data. To a restart, an epoch without a snapshot is a loss.
+    if (!store(this.parts, () => replica.hasSnapshot() || replica.snapshots.writeFirst())) return
     const stored = (): void => {
       clients.kept.adopt(this.termOf(epoch))
       this.leader.epochStored()
@@ -301,8 +303,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster: false, hasKeeper }
   }
 
+  private storeMembers(write: () => void): void {
+    this.lifeSigns.whileBlocked(() => store(this.parts, write))
+  }
+
   adoptLastSeen(config: QuorumVerifier): void {
-    store(this.parts, () => this.parts.membership.keepProposed(config))
+    this.storeMembers(() => this.parts.membership.keepProposed(config))
   }
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
@@ -396,7 +402,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   activate(config: QuorumVerifier, designatedLeader: number): void {
-    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, config.version))
+    this.storeMembers(() => this.parts.membership.activate(config, designatedLeader, config.version))
   }
 
   established(zxid: number): void {
@@ -407,11 +413,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       return
     }
     clients.applyUnapplied()
-    store(this.parts, () => {
-      // An operator may have let a server lead that was waiting for a leader's data. A restart refuses logs without a snapshot.
-      if (!replica.hasSnapshot()) replica.snapshots.writeFirst()
-    })
-    // These steps, `adoptId` and `synchronised` can each fail, which ends the role.
+    // That step, `adoptId` and `synchronised` can each fail, which ends the role.
     if (this.phase.name === 'over') return
     if (replica.lastTransactionZxid === 0 && firstRootOf(replica.database) === 'open') logger.info(OPEN_ROOT_ADVICE)
     replica.database.endOverlap(replica.lastTransactionZxid)
@@ -432,6 +434,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
+      () => this.lifeSigns.whileBlocked(() => this.parts.epochs.tryWrite()),
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)
@@ -466,7 +469,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
-    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid))
+    this.storeMembers(() => this.parts.membership.activate(config, designatedLeader, zxid))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.parts.serverId && this.phase.name === 'serving')

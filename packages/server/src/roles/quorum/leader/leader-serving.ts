@@ -47,6 +47,8 @@ export class LeaderServing {
   readonly handover: LeaderHandover
   readonly archives: ArchiveWatch
   private readonly parts: RoleParts
+  /** See `KeptEpochs.tryWrite`. */
+  private readonly tryWriteEpoch: () => string | null
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
   private readonly diskCheck: OwnDiskCheck
@@ -68,7 +70,9 @@ export class LeaderServing {
     zxid: number,
     propose: (batch: WriteBatch) => void,
     resign: (reason: string) => void,
+    tryWriteEpoch: () => string | null,
   ) {
+    this.tryWriteEpoch = tryWriteEpoch
     this.parts = parts
     this.leader = leader
     this.archives = new ArchiveWatch(parts)
@@ -101,7 +105,7 @@ export class LeaderServing {
       onFailure: parts.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = makeHandover(parts, leader, pipeline, resign)
+    this.handover = makeHandover(parts, leader, pipeline, resign, tryWriteEpoch)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,
@@ -349,7 +353,7 @@ export class LeaderServing {
   private postponesReconfig(requester: Requester): boolean {
     const { epochs } = this.parts
     const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
-    if (epoch === null || !this.preparer.mayReconfigure(requester) || epochs.tryWrite() !== null) return false
+    if (epoch === null || !this.preparer.mayReconfigure(requester) || this.tryWriteEpoch() !== null) return false
     this.pipeline.close()
     if (store(this.parts, () => epochs.storeNow('acceptedEpoch', Math.max(epoch, epochs.accepted))))
       this.handover.begin('a reconfig needs an epoch after that of the list of members')
@@ -369,7 +373,7 @@ export class LeaderServing {
         },
         isQuorumSynced: (next) => leader.isQuorumSynced(next),
         isDiskUnwritable: () => {
-          const problem = this.parts.epochs.tryWrite()
+          const problem = this.tryWriteEpoch()
           if (problem !== null) this.parts.logger.warn(`A reconfig is refused: ${problem}`)
           return problem !== null
         },
