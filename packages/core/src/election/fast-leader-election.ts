@@ -539,8 +539,9 @@ export class FastLeaderElection {
     const isSupport = vote.leader === this.serverId && vote.state === PeerState.looking && vote.round >= this.roundNumber
     if (isSupport && from !== this.serverId) this.isYielding = false
     if (this.disk.heard(from, vote, this.electorate.committed)) this.reconsider(nowMs)
-    // A supporter may change its vote to a candidate that this server passes over. The quorum must then be counted without it.
-    const mayWithdraw = vote.state === PeerState.looking && vote.round === this.roundNumber && this.passedOver.has(vote.leader)
+    // A supporter may change its vote to a candidate that this server passes over, also in a later round. The quorum must then be
+    // counted without it.
+    const mayWithdraw = vote.state === PeerState.looking && vote.round >= this.roundNumber && this.passedOver.has(vote.leader)
     // A vote that a new disk may not support yet can still show that the proposal lacks a history.
     const isForbidden = !this.maySupport(this.proposal)
     if (wasFinalizing && !mayWithdraw && !isForbidden && !this.prefers(vote, this.proposal)) {
