@@ -32,7 +32,7 @@ export class NodeDisk implements Disk {
 
   later(method: string, args: readonly unknown[], done: Done): void {
     // A program that has replaced the method must still see its calls.
-    if (Reflect.get(this, method) === Reflect.get(NodeDisk.prototype, method)) runNamed(this.jobs, method, args, done)
+    if (Reflect.get(this, method) === OWN_METHODS[method]?.value) runNamed(this.jobs, method, args, done)
     else done(null, invoke(this, method, args))
   }
 
@@ -143,6 +143,8 @@ export class NodeDisk implements Disk {
     return this.jobs.guards.add(directory, mayChange, pinOf)
   }
 }
+
+const OWN_METHODS = Object.getOwnPropertyDescriptors(NodeDisk.prototype)
 
 class Jobs {
   readonly full = new FullDisk()
