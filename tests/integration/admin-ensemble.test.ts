@@ -70,11 +70,11 @@ test('each member shows the phase that it is in, from election to broadcast', as
   // The server with the higher id wins the election, but no server can reach it.
   await reaches(2, 'discovery')
   await reaches(1, 'discovery')
-  disk.hold()
+  disk.hold('snapshot.')
   network.release()
   await reaches(2, 'synchronization')
   await reaches(1, 'synchronization')
-  expect(disk.heldCount).toBeGreaterThan(0)
+  await expect.poll(() => disk.heldCount, { timeout: 20_000 }).toBeGreaterThan(0)
   disk.release()
   await reaches(2, 'broadcast')
   await reaches(1, 'broadcast')

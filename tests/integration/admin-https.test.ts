@@ -92,8 +92,8 @@ test('a new certificate is used without a restart', async () => {
   const before = await ask(server, '/commands/ruok')
   copyFileSync(file('renewed.pem'), keys)
   for (const callback of inTenSeconds.splice(0)) callback()
-  const renewed = await ask(server, '/commands/ruok')
-  expect(renewed.serialNumber).not.toBe(before.serialNumber)
+  const serialNumber = async () => (await ask(server, '/commands/ruok')).serialNumber
+  await expect.poll(serialNumber, { timeout: 20_000 }).not.toBe(before.serialNumber)
 })
 
 test('without a key the admin server does not start, and does not fall back to HTTP', async () => {

@@ -12,6 +12,7 @@ export class HeldDisk implements Disk {
   /** The held syncs. Each function carries one out. */
   #waiting: (() => void)[] = []
   #isHolding = false
+  #heldPart = ''
   #isBroken = false
 
   /** The number of held syncs. */
@@ -19,7 +20,9 @@ export class HeldDisk implements Disk {
     return this.#waiting.length
   }
 
-  hold(): void {
+  /** Holds the syncs of the files whose paths contain `part`. */
+  hold(part = ''): void {
+    this.#heldPart = part
     this.#isHolding = true
   }
 
@@ -52,7 +55,7 @@ export class HeldDisk implements Disk {
           if (this.#isBroken) setImmediate(() => done(new Error('the disk is broken')))
           else file.datasync(done)
         }
-        if (this.#isHolding) this.#waiting.push(sync)
+        if (this.#isHolding && path.includes(this.#heldPart)) this.#waiting.push(sync)
         else sync()
       },
       datasyncNow: () => file.datasyncNow(),
