@@ -3,5 +3,5 @@
 const fs = require('node:fs')
 
 const { fdatasync } = fs
-fs.fdatasync = (descriptor, done) => setTimeout(fdatasync, 400, descriptor, done)
+fs.fdatasync = (descriptor, done) => setTimeout(() => fdatasync(descriptor, done), 400)
 require('node:module').syncBuiltinESMExports()

@@ -35,7 +35,7 @@ async function scene(isLeader = false) {
   replace(
     disk.constructor,
     'later',
-    holding((_disk, [method, args]) => `${method} ${args}`),
+    holding((_disk, [method, args]) => `${String(method)} ${String(args)}`),
   )
   replace(
     MemoryFile,

@@ -47,7 +47,7 @@ function lead(followers: readonly Release[], observers: readonly Release[] = [],
     sent,
     reasons,
     /** Returns for each learner whether its last sign allows an early failover; null if it got none. */
-    pass(intervalCount: number, heardIds: readonly number[] = []) {
+    pass: (intervalCount: number, heardIds: readonly number[] = []) => {
       for (let i = 0; i < intervalCount; i++) {
         sent.clear()
         for (const link of links) if (heardIds.includes(link.sid)) signs.heard(link)

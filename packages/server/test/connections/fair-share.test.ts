@@ -46,7 +46,10 @@ test('requests beyond the budget wait in the order of arrival, and an empty queu
 test('a task of high priority does not take the budget of queued requests', () => {
   const { clock, scheduler, receive, servedInTurn } = setUp()
   function* endless(): TaskSteps {
-    for (;;) yield void clock.advance(50)
+    for (;;) {
+      clock.advance(50)
+      yield
+    }
   }
   scheduler.run(endless(), Priority.HIGH)
   receive(100)

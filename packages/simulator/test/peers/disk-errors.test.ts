@@ -136,3 +136,15 @@ test('a member reports a failed log sync during shutdown', async () => {
   expect(peers.node.ending).toMatchObject({ code: 'EIO' })
   expect(peers.says('The transaction log could not be closed')).toBe(true)
 })
+
+test('an approved winner without data has a snapshot before it stores its current epoch', async () => {
+  const peers = new FakePeers({ ...LEADS_ALONE, 'db.autocreate': 'false' })
+  const { disk } = peers.node.disk
+  const hasSnapshot = () => disk.exists('/data/version-2/snapshot.0')
+  await peers.until(() => peers.says('LOOKING'))
+  expect(hasSnapshot()).toBe(false)
+  disk.writeFile('/data/initialize', new Uint8Array(0))
+  breakFile(peers, 'currentEpoch')
+  await untilEnded(peers)
+  expect(hasSnapshot()).toBe(true)
+})

@@ -144,7 +144,7 @@ describe.runIf(process.platform !== 'win32')('own files', () => {
   test('a sync that has waited for the descriptor of a failed one fails too', async () => {
     const { log, file } = stage()
     fs.rmSync(log)
-    vi.spyOn(fs, 'fdatasync').mockImplementationOnce((_, done) => void setImmediate(done, new Error('EIO')))
+    vi.spyOn(fs, 'fdatasync').mockImplementationOnce((_, done) => void setImmediate(() => done(new Error('EIO'))))
     syncBuiltinESMExports()
 
     expect((await twoSyncs(file)).map((error) => error?.message)).toEqual([1, 2].map(() => `cannot sync ${log}: EIO`))

@@ -134,3 +134,24 @@ test('a full buffer is written without waiting for the timer', () => {
   file.close()
   expect(disk.size(PATH)).toBe(3_000_000)
 })
+
+test('a stop after any call of a rotation loses no line and no file', () => {
+  for (let callCount = 0; callCount < 14; callCount++) {
+    const bench = new Workbench()
+    bench.append('first line\n', 'second line\n')
+    const calls: (() => void)[] = []
+    bench.disk.scheduleCall = (call) => calls.push(call)
+    bench.file.append('third\n')
+    bench.timers.run()
+    for (let count = 0; count < callCount; count++) calls.shift()?.()
+    bench.file.append('last\n')
+    bench.file.close()
+    while (calls.length > 0) calls.shift()?.()
+
+    expect(['.2', '.1', ''].map((suffix) => bench.text(PATH + suffix))).toEqual([
+      'first line\n',
+      'second line\n',
+      'third\nlast\n',
+    ])
+  }
+})
