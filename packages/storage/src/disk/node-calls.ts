@@ -15,7 +15,8 @@ export function system<T = void>(name: Name, path: string, ...given: readonly un
     now(): T {
       try {
         stalls.enter(path)
-        return invoke(fs, `${name}Sync`, args) as T
+        // Bun gives null for no result, which `orNull` would take for a failure.
+        return (invoke(fs, `${name}Sync`, args) ?? undefined) as T
       } finally {
         stalls.leave()
       }
@@ -23,7 +24,7 @@ export function system<T = void>(name: Name, path: string, ...given: readonly un
     later(done: Done<T>): void {
       const ended: Done<T> = (error, result) => {
         stalls.end(pending)
-        done(error ?? null, result)
+        done(error ?? null, result ?? undefined)
       }
       invoke(fs, name, [...args, ended])
       const pending = stalls.begin(name.endsWith('sync') ? 'sync' : /stat|read|access/.test(name) ? 'read' : 'write', path)
