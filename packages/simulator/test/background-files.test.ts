@@ -164,6 +164,17 @@ describe.each([false, true])('with a planted bug: %s', (isPlanted) => {
     expect([readRecord(disk, `${directory}/diskRecord`)?.floor !== 1, trio.errors]).toEqual([isPlanted, []])
   })
 
+  test('a member serves only when its record has its promise, even if the queue hangs', async () => {
+    plant(RecordKeeper, 'securePromise', () => () => [])
+    const { trio, disk, directory, write, hold, untilHeld } = await scene()
+    hold(/^rename .*snapshot\./)
+    await write(1)
+    await untilHeld()
+    trio.node(trio.leaderId).killProcess()
+    await trio.pass(3000)
+    expect(readRecord(disk, `${directory}/diskRecord`)?.acceptedEpoch).toBe(isPlanted ? 1 : 2)
+  })
+
   test("a check does not take the server's new snapshot for a foreign file", async () => {
     plant(FileCheck, 'expectSnapshot', () => () => {})
     const { trio, replica } = await scene()

@@ -1,7 +1,7 @@
 // A script for a raw connection: a test chooses the requests one by one, and reads the list of their replies.
 
 import { sessionPassword } from '@tskeeper/core'
-import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeCreateRequest } from '@tskeeper/protocol/server'
+import { type ByteWriter, ErrorCode, OPEN_ACL, Op, writeCreateRequest, writeReconfigRequest } from '@tskeeper/protocol/server'
 import { RawConnection } from '../src/workload/raw-connection.ts'
 import type { Machine } from '../src/world/machine.ts'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -83,6 +83,8 @@ export interface Request {
 function writeRecord(out: ByteWriter, { op, path, data = null, isEphemeral }: Request): void {
   if (op === Op.create) writeCreateRequest(out, { path, data, acl: OPEN_ACL, flags: isEphemeral ? 1 : 0 })
   if (op === Op.exists || op === Op.sync) out.writeString(path)
+  if (op === Op.reconfig)
+    writeReconfigRequest(out, { joiningServers: null, leavingServers: path, newMembers: null, curConfigId: -1 })
   if (op === Op.exists) out.writeBoolean(false)
 }
 
@@ -90,3 +92,4 @@ export const create = (xid: number, path: string): Request => ({ xid, op: Op.cre
 export const exists = (xid: number, path: string): Request => ({ xid, op: Op.exists, path })
 export const sync = (xid: number): Request => ({ xid, op: Op.sync, path: '/' })
 export const closeSession = (xid: number): Request => ({ xid, op: Op.closeSession, path: '' })
+export const removeMember = (xid: number, id: number): Request => ({ xid, op: Op.reconfig, path: `${id}` })

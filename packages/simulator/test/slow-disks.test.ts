@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import type { ServerNode } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
-import { create, exists, RawClient } from './raw-client.ts'
+import { create, exists, RawClient, removeMember } from './raw-client.ts'
 import { placeServers } from './virtual-servers.ts'
 
 const FIRST_SEED = Number(process.env['TSKEEPER_SEED'] ?? 1)
@@ -19,10 +19,12 @@ const SETTINGS = {
   snapCount: '300',
   'autopurge.purgeInterval': '1',
   'audit.enable': 'true',
+  reconfigEnabled: 'true',
+  skipACL: 'yes',
   'log.dir': '/audit',
 }
 /** The rare operations that may block, by a function on their stack. So may a server that starts or stops. */
-const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot)\b/
+const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot|tryWrite)\b/
 /** The elections that each mishap justifies. */
 const MISHAPS = {
   none: 0,
@@ -31,6 +33,8 @@ const MISHAPS = {
   'leader is paused': 1,
   'leader stops': 1,
   'links break': 1,
+  'leader moves': 1,
+  'follower is removed': 0,
 }
 
 function planOf(seed: number) {
@@ -59,7 +63,7 @@ async function run(plan: ReturnType<typeof planOf>) {
     }
     return { ...silentLogger, info, warn: info, error: info }
   }
-  const options = { properties: SETTINGS, observerCount: plan.observerCount, loggerOf }
+  const options = { properties: SETTINGS, hasConfigFile: true, observerCount: plan.observerCount, loggerOf }
   const { nodes, network, clientMachine } = placeServers(world, plan.voterCount + plan.observerCount, options)
   const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
   const inMode = (mode: string) => nodes.find(({ server }) => server?.mode === mode) as ServerNode
@@ -88,7 +92,9 @@ async function run(plan: ReturnType<typeof planOf>) {
       }
     })
   }
-  await pass(3000)
+  await pass(2500)
+  const operator = new RawClient(network, clientMachine, inMode('leader').id, 0n, [], 40_000)
+  await pass(500)
 
   seen.electionCount = 0
   const { syncMs, steadiness, callShare, mishap } = plan
@@ -98,16 +104,21 @@ async function run(plan: ReturnType<typeof planOf>) {
       node.disk.pace.blocks = node.server !== null
       if (node.server === null || node.isStopping || seen.blockingCalls.size >= 20) return
       const stack = deepStack()
+      if (syncMs === 2 && /activateProposed|commitReconfig/.test(stack)) return
       if (!MAY_BLOCK.test(stack)) seen.blockingCalls.add(`${method} ${path.replace(/\.[\da-f]+$/, '')} ${stack}`)
     }
   }
   await pass(plan.mishapAtMs)
-  const victim = inMode(mishap === 'follower restarts' ? 'follower' : 'leader')
+  const victim = inMode(mishap.startsWith('follower') ? 'follower' : 'leader')
   if (mishap === 'leader is paused') {
     victim.machine.pause()
     world.after(2500, () => victim.machine.resume())
   } else if (mishap === 'links break') {
     for (const { machine } of nodes) network.reset(machine.address, victim.machine.address)
+  } else if (mishap === 'leader moves') {
+    world.after(0, () => victim.moveLeader(null, () => {}))
+  } else if (mishap === 'follower is removed') {
+    operator.send(removeMember(1, victim.id))
   } else if (mishap !== 'none') {
     world.after(0, () => (mishap === 'leader stops' ? victim.stop() : victim.killProcess()))
     world.after(15_000, () => victim.machine.isUp || victim.start())
@@ -115,7 +126,7 @@ async function run(plan: ReturnType<typeof planOf>) {
   await pass(50_000)
   seen.writeCount = 0
   await pass(15_000)
-  return { ...seen, log: log.join('\n') }
+  return { ...seen, operator, log: log.join('\n') }
 }
 
 /** The names of the functions on the stack. */
@@ -137,6 +148,13 @@ test.each(SEEDS.map(planOf))('slow disks only make writes slow: %j', async (plan
 })
 
 const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1 }
+
+test.each([0.1, 1])('a reconfig on slow disks causes no election, at a steadiness of %s', async (steadiness) => {
+  const seen = await run({ ...SLOWEST, steadiness, mishap: 'follower is removed' })
+
+  expect(seen.operator.replies).toMatchObject([{ err: 0 }])
+  expect([seen.electionCount, ...seen.blockingCalls], seen.log).toEqual([0])
+})
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
   onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))

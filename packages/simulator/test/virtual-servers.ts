@@ -2,7 +2,7 @@
 
 import { type Logger, silentLogger } from '@tskeeper/server'
 import { Machine } from '../src/world/machine.ts'
-import { ServerNode, serverAddress } from '../src/world/server-node.ts'
+import { CLIENT_PORT, ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { VirtualNetwork } from '../src/world/virtual-network.ts'
 import type { World } from '../src/world/world.ts'
 
@@ -12,6 +12,7 @@ export interface VirtualServersOptions {
   /** More lines for single servers, by id. */
   readonly ownProperties?: Readonly<Record<number, Readonly<Record<string, string>>>>
   readonly systemProperties?: ReadonlyMap<string, string>
+  readonly hasConfigFile?: boolean
   readonly loggerOf?: (id: number) => Logger
   /** The number of observers, which have the highest ids. */
   readonly observerCount?: number
@@ -38,11 +39,12 @@ export function placeServers(world: World, count: number, options: VirtualServer
       ...options.properties,
     }),
   )
+  const { hasConfigFile = false } = options
   for (const id of ids) {
     const role = id > count - observerCount ? 'observer' : 'participant'
-    properties.set(`server.${id}`, `${serverAddress(id)}:2888:3888:${role}`)
+    properties.set(`server.${id}`, `${serverAddress(id)}:2888:3888:${role}${hasConfigFile ? `;${CLIENT_PORT}` : ''}`)
   }
-  const common = { systemProperties, hasConfigFile: false, hasId: true }
+  const common = { systemProperties, hasConfigFile, hasId: true }
   const nodes = ids.map((id) => {
     const own = new Map([...properties, ...Object.entries(options.ownProperties?.[id] ?? {})])
     return new ServerNode(world, network, { ...common, properties: own, id, logger: loggerOf(id) })

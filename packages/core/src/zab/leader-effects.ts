@@ -20,7 +20,7 @@ export interface LeaderEffects<Link extends object> {
   /** A quorum has promised to follow. `epochStored` must follow in the same way. */
   persistCurrentEpoch(epoch: number): void
   /**
-   * Stores `config` as the last proposed configuration, durable on return. From now on its members receive election
+   * Stores `config` as the last proposed configuration, durable before the log's next entry. From now on its members receive election
    * notifications.
    */
   adoptLastSeen(config: QuorumVerifier): void

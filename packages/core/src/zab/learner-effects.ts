@@ -103,7 +103,7 @@ export interface ConfigEffects {
    * `activateLastSeen` may activate it later.
    */
   adoptLastSeen(bytes: Uint8Array, start: number, end: number): void
-  /** A reconfiguration is proposed. The configuration in this transaction becomes the last seen one, durable on return. */
+  /** A reconfiguration is proposed. The configuration in this transaction becomes the last seen one, durable before the transaction is. */
   adoptProposed(zxid: number, bytes: Uint8Array, start: number, end: number): void
   /**
    * Runs processReconfig for the reconfiguration `zxid` and its designated leader. Returns true if the role or the leader

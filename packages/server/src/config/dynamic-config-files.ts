@@ -11,8 +11,9 @@
 
 import { isArchive, type Member, membershipLines, type QuorumVerifier } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { readTextAsBytes } from '@tskeeper/storage/disk/text-file'
 import { mayHoldSecret } from './hidden-secrets.ts'
@@ -30,7 +31,7 @@ export interface DynamicConfigFilesOptions {
 /** Used only with `reconfigEnabled`. Other servers never modify their configuration files. */
 export class DynamicConfigFiles {
   private readonly options: DynamicConfigFilesOptions
-  private readonly nextPath: string
+  readonly nextPath: string
   /** The durable text of each file, so that a retry repeats only the write that failed. */
   private readonly written = new Map<string, string>()
 
@@ -40,52 +41,53 @@ export class DynamicConfigFiles {
   }
 
   /** Backs up a main file that lists the members inline, because the first reconfiguration moves them out. Called at startup. */
-  backUpMainFile(): void {
+  *backUpMainFile(): DiskJob {
     const { disk, configPath, logger } = this.options
     // The copy keeps comments and overridden lines, which may hold passwords.
-    writeFileAtomically(disk, `${configPath}.bak`, disk.readFile(configPath), { like: configPath, isSecret: true })
+    yield* replaceFile(disk, `${configPath}.bak`, yield* ask(disk, 'readFile', configPath), { like: configPath, isSecret: true })
     logger.info(`${configPath} will be rewritten when the ensemble has formed; the original is kept as ${configPath}.bak`)
   }
 
   /** Records a proposed configuration that is not active yet. */
-  proposed({ membership }: Pick<QuorumVerifier, 'membership'>): void {
+  *proposed({ membership }: Pick<QuorumVerifier, 'membership'>): DiskJob {
     const lines = [...membershipLines(membership), `version=${membership.version.toString(16)}`]
-    this.write(this.nextPath, fileText(lines))
+    yield* this.write(this.nextPath, fileText(lines))
   }
 
   /** Removes the file of the proposed configuration. */
-  nextDone(): void {
+  *nextDone(): DiskJob {
     const { disk } = this.options
-    if (!disk.exists(this.nextPath)) return
-    disk.remove(this.nextPath)
-    disk.syncDirectory(directoryOf(this.nextPath))
+    if (!(yield* ask(disk, 'exists', this.nextPath))) return
+    yield* ask(disk, 'remove', this.nextPath)
+    yield* ask(disk, 'syncDirectory', directoryOf(this.nextPath))
   }
 
   /** Writes the dynamic file of the newly active configuration, and points the main file to it. */
-  activated({ membership }: Pick<QuorumVerifier, 'membership'>): void {
+  *activated({ membership }: Pick<QuorumVerifier, 'membership'>): DiskJob {
     const { configPath, serverId } = this.options
     const path = `${configPath}.dynamic.${membership.version.toString(16)}`
-    this.write(path, fileText(membershipLines(membership)))
-    this.rewriteMainFile(path, membership.members.get(serverId) ?? null)
+    yield* this.write(path, fileText(membershipLines(membership)))
+    yield* this.rewriteMainFile(path, membership.members.get(serverId) ?? null)
   }
 
   /** Rereads the main file, so that edits since the start are kept, and replaces only the lines that the ensemble manages. */
-  private rewriteMainFile(dynamicPath: string, own: Member | null): void {
+  private *rewriteMainFile(dynamicPath: string, own: Member | null): DiskJob {
     const { disk, configPath } = this.options
-    const written = readWrittenLines(readTextAsBytes(disk.readFile(configPath), configPath), configPath)
+    const written = readWrittenLines(readTextAsBytes(yield* ask(disk, 'readFile', configPath), configPath), configPath)
     const lastOfEach = new Map(written.map((line) => [line.key, line]))
     const kept = [...lastOfEach.values()].filter(({ key }) => !isDecidedByEnsemble(key, own))
     const lines = [...kept.map(rewrittenLine), formatProperty('dynamicConfigFile', dynamicPath)]
     const isSecret = kept.some(mayHoldSecret)
-    this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
+    yield* this.write(configPath, lines.map((line) => `${line}\n`).join(''), isSecret)
   }
 
-  private write(path: string, text: string, isSecret = false): void {
+  private *write(path: string, text: string, isSecret = false): DiskJob {
     const { disk, logger, configPath } = this.options
     const bytes = Buffer.from(text, 'latin1')
-    if (this.written.get(path) === text && disk.exists(path) && bytes.equals(disk.readFile(path))) return
+    if (this.written.get(path) === text && (yield* ask(disk, 'exists', path)) && bytes.equals(yield* ask(disk, 'readFile', path)))
+      return
     this.written.delete(path)
-    writeFileAtomically(disk, path, bytes, { like: configPath, isSecret })
+    yield* replaceFile(disk, path, bytes, { like: configPath, isSecret })
     this.written.set(path, text)
     logger.info(`Wrote ${path}`)
   }

@@ -2,8 +2,9 @@
 
 import { ConfigError, formatMembership, type Membership, parseMembershipText } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
+import { replaceFile } from '@tskeeper/storage/disk/atomic-file'
 import type { Disk } from '@tskeeper/storage/disk/disk'
+import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
 
 export interface MembershipRecord {
   /** The list in the configuration files when the change arrived. Any other list there is an operator's later edit. */
@@ -29,13 +30,13 @@ export function isInForce({ inFiles, committed }: MembershipRecord, listed: Memb
   return isBetween || isSameList(listed, inFiles) || isSameList(listed, committed)
 }
 
-export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): void {
+export function writeRecord(disk: Disk, dataDir: string, { inFiles, committed, proposed }: MembershipRecord): DiskJob {
   const texts = {
     inFiles: formatMembership(inFiles),
     committed: formatMembership(committed),
     proposed: proposed === null ? null : formatMembership(proposed),
   }
-  writeFileAtomically(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
+  return replaceFile(disk, recordPath(dataDir), Buffer.from(JSON.stringify(texts, null, 2)))
 }
 
 /** Throws `ConfigError` for a damaged file: a member that ignored it could count the wrong quorum. */

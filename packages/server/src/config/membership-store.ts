@@ -1,10 +1,17 @@
 // Makes each change of the members durable. Zab needs the lists, but not the configuration files. So if those cannot be written,
-// the lists go to the data directory until a later attempt succeeds. A method throws only if that fails, too.
+// the lists go to the data directory until a later attempt succeeds. The server fails only if that fails, too.
+//
+// A member that serves writes in the background, and holds its log meanwhile. So its disk is always that of a follower that lags: no
+// transaction is logged or acknowledged before the lists that preceded it. Any other member blocks.
 
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
-import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
+import { type Clock, counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
+import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
+import { directoryOf } from '@tskeeper/storage/disk/file-names'
+import { readLater } from '@tskeeper/storage/disk/read-later'
 import { TextError } from '@tskeeper/storage/disk/text-file'
+import { type TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { TimerHandle, Timers } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
 import { portClashOf } from './check-ensemble.ts'
@@ -17,9 +24,18 @@ export interface MembershipStoreParts extends DynamicConfigFilesOptions {
   readonly timers: Pick<Timers, 'after'>
   readonly sideJobs: SideJobs
   readonly dataDir: string
+  readonly clock: Pick<Clock, 'monotonicMs'>
+  /** Null unless the member serves. */
+  readonly servingLog: () => HeldLog | null
+  /** Gets the error of a background write. A blocking one throws. */
+  readonly onFailure: (error: Error) => void
 }
 
+type HeldLog = Pick<TxnLog, 'hold' | 'release'>
+
 const RETRY_MS = 10_000
+/** If a proposal was stored within this time, its commit blocks, so that a script finds the new files when its `reconfig` returns. */
+const QUICK_MS = 100
 
 export class MembershipStore {
   private readonly parts: MembershipStoreParts
@@ -32,21 +48,31 @@ export class MembershipStore {
   private needsBackup = false
   private timer: TimerHandle | null = null
   private isStopped = false
+  /** The first is in progress. */
+  private readonly jobs: DiskJob[] = []
+  private readonly waiters: (() => void)[] = []
+  /** Every election calls `nextDone`, which must then make no file call. */
+  private mayHaveNext: boolean
+  private isDiskQuick = true
 
   constructor(parts: MembershipStoreParts, committed: Membership, next: Membership | null) {
     this.parts = parts
     this.files = new DynamicConfigFiles(parts)
     this.committed = committed
     this.next = next
+    this.mayHaveNext = next !== null || parts.disk.exists(this.files.nextPath)
     this.record = readRecord(parts.disk, parts.dataDir)
-    this.inFiles = this.record === null ? committed : (this.listInFiles() ?? this.record.inFiles)
+    this.inFiles = this.record === null ? committed : (runNow(this.listInFiles()) ?? this.record.inFiles)
   }
 
   /** `isInline` says that the main file lists the members itself. */
   start(isInline: boolean): void {
+    const { disk, configPath, dataDir } = this.parts
+    // A killed process may have left a rename only in the page cache.
+    for (const directory of [directoryOf(configPath), dataDir]) runNow(failureOf(ask(disk, 'syncDirectory', directory)))
     this.needsBackup = isInline
     // A failure is reported later, when the main file has to be rewritten.
-    failureOf(() => this.backUp())
+    runNow(failureOf(this.backUp()))
   }
 
   stop(): void {
@@ -55,86 +81,125 @@ export class MembershipStore {
   }
 
   proposed(config: QuorumVerifier): void {
-    this.next = config.membership
-    this.store(() => {
-      this.files.proposed(config)
-      // A start ignores the proposal while the main file lists the members itself, as it does after a failed first rewrite.
-      if (!isSameList(this.inFiles, this.committed)) this.writeCommitted()
-    })
+    this.mayHaveNext = true
+    this.run(this.store({ next: config.membership }, this.writeProposed(config)))
   }
 
   activated({ membership }: QuorumVerifier): void {
     const clash = portClashOf(membership)
     if (clash !== null) this.parts.logger.warn(`The committed list of members needs a reconfig: ${clash}`)
-    this.committed = membership
-    if (this.next !== null && this.next.version <= membership.version) this.next = null
-    this.store(() => this.writeCommitted())
+    this.run(this.store({ committed: membership }, this.writeCommitted()), this.isDiskQuick)
   }
 
   nextDone(): void {
-    this.next = null
-    this.store(() => this.files.nextDone())
+    if (!this.mayHaveNext) return
+    this.mayHaveNext = false
+    this.run(this.store({ next: null }, this.files.nextDone()), this.isDiskQuick)
   }
 
-  private store(writeChange: () => void): void {
-    const record = { inFiles: this.supersededList(), committed: this.committed, proposed: this.next }
-    const listed = this.record === null ? null : this.listInFiles()
+  /** Calls back, perhaps at once, when all changes are durable. The next vote or role must wait for that. */
+  whenIdle(onIdle: () => void): void {
+    if (this.jobs.length === 0) onIdle()
+    else this.waiters.push(onIdle)
+  }
+
+  private run(job: DiskJob, mayBlock = false): void {
+    const log = mayBlock ? null : this.parts.servingLog()
+    if (this.jobs.length === 0 && log === null) runNow(job)
+    else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
+  }
+
+  private runInBackground(log: HeldLog): void {
+    const { jobs, parts } = this
+    const beganMs = parts.clock.monotonicMs()
+    function* all(): DiskJob {
+      for (; jobs[0] !== undefined; jobs.shift()) yield* jobs[0]
+    }
+    const done = (error: Error | null): void => {
+      if (error !== null) return parts.onFailure(error)
+      this.isDiskQuick = parts.clock.monotonicMs() - beganMs < QUICK_MS
+      log.release()
+      for (const onIdle of this.waiters.splice(0)) this.whenIdle(onIdle)
+    }
+    runLater(all(), done, (call, answer) => {
+      log.hold()
+      call.later((...outcome) => this.isStopped || answer(...outcome))
+    })
+  }
+
+  private *store(change: { committed: Membership } | { next: Membership | null }, writeChange: DiskJob): DiskJob {
+    if ('next' in change) this.next = change.next
+    else {
+      this.committed = change.committed
+      if (this.next !== null && this.next.version <= this.committed.version) this.next = null
+    }
+    const record = { inFiles: yield* this.supersededList(), committed: this.committed, proposed: this.next }
+    const listed = this.record === null ? null : yield* this.listInFiles()
     const isEdited = listed !== null && !isInForce(record, listed)
-    const failure = isEdited ? 'its list was edited' : failureOf(this.record === null ? writeChange : () => this.catchUp())
+    const failure = isEdited ? 'its list was edited' : yield* failureOf(this.record === null ? writeChange : this.catchUp())
     if (failure === null) return
     // The first leader only gives the configured list a version. A record of that would overrule the operator's next list.
     if (this.record === null && [this.committed, this.next].every((list) => counterOf(list?.version ?? 0) === 0)) {
       this.parts.logger.warn(`${this.parts.configPath} cannot be written (${failure}). The server keeps running`)
       return
     }
-    writeRecord(this.parts.disk, this.parts.dataDir, record)
+    yield* writeRecord(this.parts.disk, this.parts.dataDir, record)
     this.record = record
     this.failed(failure)
   }
 
   /** Only a new change supersedes an operator's edit. A change that this member merely learns again does not. */
-  private supersededList(): Membership {
+  private *supersededList(): DiskJob<Membership> {
     const { record, committed, next } = this
     if (record !== null && (next ?? committed).version <= (record.proposed ?? record.committed).version) return record.inFiles
-    const listed = this.listInFiles()
+    const listed = yield* this.listInFiles()
     // After a failed sync, the files may show a committed list and still lose it.
     if (record !== null && listed !== null && isInForce(record, listed)) return record.inFiles
     return listed === null || isSameList(listed, committed) ? this.inFiles : listed
   }
 
-  private backUp(): void {
-    if (this.needsBackup) this.files.backUpMainFile()
+  private *backUp(): DiskJob {
+    if (this.needsBackup) yield* this.files.backUpMainFile()
     this.needsBackup = false
   }
 
-  private writeCommitted(): void {
-    this.backUp()
-    this.files.activated({ membership: this.committed })
+  private *writeProposed(config: QuorumVerifier): DiskJob {
+    yield* this.files.proposed(config)
+    // A start ignores the proposal while the main file lists the members itself, as it does after a failed first rewrite.
+    if (!isSameList(this.inFiles, this.committed)) yield* this.writeCommitted()
+  }
+
+  private *writeCommitted(): DiskJob {
+    yield* this.backUp()
+    yield* this.files.activated({ membership: this.committed })
     this.inFiles = this.committed
   }
 
   /** Writes both lists to the configuration files, and only then removes the record. */
-  private catchUp(): void {
+  private *catchUp(): DiskJob {
     const { disk, dataDir, sideJobs, logger } = this.parts
-    if (this.next === null) this.files.nextDone()
-    else this.files.proposed({ membership: this.next })
-    this.writeCommitted()
-    if (disk.exists(recordPath(dataDir))) disk.remove(recordPath(dataDir))
-    disk.syncDirectory(dataDir)
+    yield* this.next === null ? this.files.nextDone() : this.files.proposed({ membership: this.next })
+    yield* this.writeCommitted()
+    if (yield* ask(disk, 'exists', recordPath(dataDir))) yield* ask(disk, 'remove', recordPath(dataDir))
+    yield* ask(disk, 'syncDirectory', dataDir)
     this.record = null
     sideJobs.succeeded('configuration files', logger)
   }
 
   /** Writes a change that the configuration files lack, now or later. */
   retry(): void {
+    this.run(this.tryCatchUp())
+  }
+
+  private *tryCatchUp(): DiskJob {
     if (this.record === null) return
-    const listed = this.listInFiles()
+    const listed = yield* this.listInFiles()
     // Never overwrite an operator's edit, finished or not.
     if (listed === null || !isInForce(this.record, listed)) {
       this.retryLater()
       return
     }
-    const failure = failureOf(() => this.catchUp())
+    const failure = yield* failureOf(this.catchUp())
     if (failure !== null) this.failed(failure)
   }
 
@@ -151,20 +216,22 @@ export class MembershipStore {
   }
 
   /** Null if the files cannot be read. */
-  private listInFiles(): Membership | null {
-    const { disk, configPath } = this.parts
+  private *listInFiles(): DiskJob<Membership | null> {
+    const { configPath } = this.parts
     try {
-      const fileProperties = parseProperties(disk.readFile(configPath), configPath)
-      return readMembership({
-        disk,
-        workingDirectory: process.cwd(),
-        configPath: null,
-        fileProperties,
-        dynamicConfigFile: fileProperties.get('dynamicConfigFile')?.trim() || null,
-        isMultiAddressEnabled: true,
-        isStandaloneEnabled: false,
-        logger: silentLogger,
-      }).membership
+      return yield* readLater(this.parts.disk, (disk) => {
+        const fileProperties = parseProperties(disk.readFile(configPath), configPath)
+        return readMembership({
+          disk,
+          workingDirectory: process.cwd(),
+          configPath: null,
+          fileProperties,
+          dynamicConfigFile: fileProperties.get('dynamicConfigFile')?.trim() || null,
+          isMultiAddressEnabled: true,
+          isStandaloneEnabled: false,
+          logger: silentLogger,
+        }).membership
+      })
     } catch (error) {
       if (!isFileError(error)) throw error
       return null
@@ -177,9 +244,9 @@ function isFileError(error: unknown): boolean {
 }
 
 /** Returns why `write` failed, or null. A parser's message is left out, because it may quote a password. */
-function failureOf(write: () => void): string | null {
+function* failureOf(write: DiskJob): DiskJob<string | null> {
   try {
-    write()
+    yield* write
     return null
   } catch (error) {
     if (!isFileError(error)) throw error

@@ -7,7 +7,7 @@ import type { DataDirectories } from '@tskeeper/storage/directory/data-directori
 import { LOG_ENDS_MAX, openRecord, overwriteRecord, recordPaths, writeRecordNow } from '@tskeeper/storage/directory/disk-record'
 import { FOREIGN_DIRECTORY } from '@tskeeper/storage/disk/directory-guards'
 import { DiskError } from '@tskeeper/storage/disk/disk'
-import { ask, type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { ask, type DiskJob, orNull } from '@tskeeper/storage/disk/disk-job'
 import { asOneCall, type DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import type { Runtime } from '../runtime/runtime.ts'
 import type { SideJobs } from '../runtime/side-jobs.ts'
@@ -44,6 +44,8 @@ export class RecordKeeper {
   /** The record, apart from the log's progress since the last write. */
   private record: DiskRecord | null
   private syncedZxid = 0
+  /** The accepted epoch in the last write that has a sync, of the copy beside the epoch files. */
+  private securedEpoch: number
   /** False while the disk is incomplete. The record then keeps naming what was lost. */
   private isFollowing = false
 
@@ -51,6 +53,7 @@ export class RecordKeeper {
     this.parts = parts
     this.copies = recordPaths(parts.directories).map((path) => ({ path, due: 'nothing', restUntilMs: Number.NEGATIVE_INFINITY }))
     this.record = record
+    this.securedEpoch = record?.acceptedEpoch ?? 0
   }
 
   /** Null if the disk had no record, and has not been whole since. */
@@ -125,6 +128,16 @@ export class RecordKeeper {
     this.write(false)
   }
 
+  /**
+   * Run it before the member serves in a new epoch, because a crash voids a record that lacks the promise. It has work only if the
+   * write of `epochsChanged` still waits in its queue, for example behind the sync of a snapshot.
+   */
+  *securePromise(): DiskJob {
+    const [copy] = this.copies
+    if (copy === undefined || this.securedEpoch >= (this.record?.acceptedEpoch ?? 0)) return
+    yield* orNull(overwriteRecord(this.parts.runtime.disk, copy.path, () => this.record, true))
+  }
+
   private differsFrom({ acceptedEpoch, currentEpoch }: Epochs): boolean {
     return this.record !== null && (this.record.acceptedEpoch !== acceptedEpoch || this.record.currentEpoch !== currentEpoch)
   }
@@ -185,6 +198,7 @@ export class RecordKeeper {
     copy.isUnsynced = !isSynced
     const latest = (): DiskRecord | null => {
       copy.isSettled = this.record?.isSettled === true
+      if (isSynced && copy === this.copies[0]) this.securedEpoch = this.record?.acceptedEpoch ?? 0
       return this.record
     }
     yield* overwriteRecord(disk, copy.path, latest, isSynced)
@@ -215,6 +229,7 @@ export class RecordKeeper {
   private replace(copy: Copy): void {
     const record = this.current
     if (record !== null) writeRecordNow(this.parts.runtime.disk, copy.path, record)
+    this.securedEpoch = record?.acceptedEpoch ?? 0
     copy.due = 'nothing'
     copy.isSettled = record?.isSettled === true
   }

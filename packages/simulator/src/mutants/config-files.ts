@@ -1,14 +1,13 @@
 // Bugs in the files that hold the lists of members.
 
 import type { Membership, QuorumVerifier } from '@tskeeper/core'
-import { DynamicConfigFiles, MembershipStore } from '@tskeeper/server/internals'
+import { DynamicConfigFiles, MembershipStore, TxnLog } from '@tskeeper/server/internals'
 import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface Store {
   next: Membership | null
   readonly files: DynamicConfigFiles
-  store(write: () => void): void
 }
 
 export const CONFIG_FILES: readonly Mutant[] = [
@@ -16,11 +15,10 @@ export const CONFIG_FILES: readonly Mutant[] = [
     'proposal-beside-old-main',
     'after a failed first rewrite of zoo.cfg, a proposed list goes to a file that a start ignores',
     MembershipStore,
-    'proposed',
+    'writeProposed',
     () =>
-      function (this: Store, config: QuorumVerifier): void {
-        this.next = config.membership
-        this.store(() => this.files.proposed(config))
+      function (this: Store, config: QuorumVerifier): Generator {
+        return this.files.proposed(config)
       },
   ),
   mutant(
@@ -28,7 +26,18 @@ export const CONFIG_FILES: readonly Mutant[] = [
     'a member exits if it cannot write its configuration',
     MembershipStore,
     'store',
-    () => (write: () => void) => write(),
+    () =>
+      function* (this: Store, change: object, write: Generator): Generator {
+        Object.assign(this, change)
+        yield* write
+      },
+  ),
+  mutant(
+    'log-overtakes-lists',
+    'a member logs transactions while it still stores an earlier list',
+    TxnLog,
+    'hold',
+    () => () => {},
   ),
   mutant('config-never-retried', 'a failed write of the configuration is not repeated', MembershipStore, 'retry', () => () => {}),
   mutant(
@@ -37,11 +46,11 @@ export const CONFIG_FILES: readonly Mutant[] = [
     MembershipStore,
     'catchUp',
     (own) =>
-      function (this: Store): void {
+      function* (this: Store): Generator {
         const { next } = this
         this.next = null
         try {
-          own.call(this)
+          yield* own.call(this) as Generator
         } finally {
           this.next = next
         }
@@ -53,9 +62,9 @@ export const CONFIG_FILES: readonly Mutant[] = [
     DynamicConfigFiles,
     'write',
     (own) =>
-      function (this: { readonly options: { readonly disk: MemoryDisk } }, ...call: [path: string]): void {
+      function (this: { readonly options: { readonly disk: MemoryDisk } }, ...call: [path: string]): unknown {
         this.options.disk.writeFile(call[0], new Uint8Array(0))
-        own.apply(this, call)
+        return own.apply(this, call)
       },
   ),
 ]

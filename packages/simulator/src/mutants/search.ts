@@ -130,6 +130,7 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
   'quotas-not-rebuilt': [51, 'churn'],
   'proposal-beside-old-main': [53, 'failing-config'],
   'failed-config-ends': [4, 'failing-config'],
+  'log-overtakes-lists': [272, 'failing-config'],
   'config-never-retried': [272, 'failing-config'],
   'catch-up-drops-proposal': [107, 'failing-config'],
   'config-written-in-place': [1, 'failing-config'],

@@ -3,7 +3,7 @@
 
 import type { Database } from '@tskeeper/core'
 import { Op } from '@tskeeper/protocol/server'
-import { AuditLog, EnsembleMembership, type ObservedReplica, type StateObserver } from '@tskeeper/server/internals'
+import { AuditLog, EnsembleMembership, type ObservedReplica, OpenLog, type StateObserver } from '@tskeeper/server/internals'
 import { Violation } from '../invariants/violation.ts'
 import type { World } from '../world/world.ts'
 import { insteadOf } from './instead-of.ts'
@@ -40,13 +40,28 @@ export function listenToAudits(): () => void {
 }
 
 /**
- * Calls `onTaken` whenever a member has changed its lists of members, and `onDropping` before it withdraws a proposal. Returns a function
- * that undoes this.
+ * Calls `onTaken` whenever a member's changed lists must be durable: when it says so, and when it begins to write its log. Calls
+ * `onDropping` before it withdraws a proposal. Returns a function that undoes this.
  */
 export function listenToMembers(
   onTaken: (server: string, lists: EnsembleMembership) => void,
   onDropping: (server: string) => void,
 ): () => void {
+  const changed = new Map<unknown, EnsembleMembership>()
+  const take = (): void => {
+    const lists = changed.get(run?.world.active)
+    changed.delete(run?.world.active)
+    if (lists !== undefined) report((_, server) => onTaken(server, lists))
+  }
+  const undoLog = insteadOf(
+    OpenLog,
+    'sync',
+    (own) =>
+      function (this: OpenLog, ...args: never[]): void {
+        take()
+        own.apply(this, args)
+      },
+  )
   const undos = ['keepProposed', 'dropProposed', 'change'].map((name) =>
     insteadOf(
       EnsembleMembership,
@@ -55,13 +70,14 @@ export function listenToMembers(
         function (this: EnsembleMembership, ...args: never[]): unknown {
           if (name === 'dropProposed') report((_, server) => onDropping(server))
           const result = own.apply(this, args)
-          report((_, server) => onTaken(server, this))
+          changed.set(run?.world.active, this)
+          this.whenStored(take)
           return result
         },
     ),
   )
   return () => {
-    for (const undo of undos) undo()
+    for (const undo of [undoLog, ...undos]) undo()
   }
 }
 

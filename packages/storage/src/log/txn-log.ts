@@ -82,6 +82,8 @@ export class TxnLog {
   private retired: OpenLog[] = []
   /** The syncs in progress, oldest first. */
   private syncs: SyncInFlight[] = []
+  /** The syncs that wait for `release`; null unless the log is held. */
+  private held: SyncInFlight[] | null = null
   private appendedBytes = 0
   private syncedBytes = 0
   private syncedZxid = -1
@@ -161,7 +163,27 @@ export class TxnLog {
     const { lastZxid, appendedBytes } = this
     const sync = { files, remaining: files.length + 1, lastZxid, appendedBytes, startMs, isOver: false, done }
     this.syncs.push(sync)
-    for (const file of files) file.sync((error) => this.fileSynced(sync, error))
+    if (this.held === null) this.beginSync(sync)
+    else this.held.push(sync)
+  }
+
+  /** Later syncs write nothing until `release`, because another file must be durable first. Each call counts as progress of the disk. */
+  hold(): void {
+    this.held ??= []
+    this.diskAnswerCount++
+  }
+
+  release(): void {
+    const { held } = this
+    this.held = null
+    for (const sync of held ?? []) {
+      sync.startMs = this.options.clock.monotonicMs()
+      if (this.failure === null) this.beginSync(sync)
+    }
+  }
+
+  private beginSync(sync: SyncInFlight): void {
+    for (const file of sync.files) file.sync((error) => this.fileSynced(sync, error))
     // The extra count defers the success if no file had to wait.
     if (sync.remaining > 1) sync.remaining--
     else this.options.timers.soon(() => this.fileSynced(sync, null))
@@ -441,7 +463,7 @@ interface SyncInFlight {
   remaining: number
   readonly lastZxid: number
   readonly appendedBytes: number
-  readonly startMs: number
+  startMs: number
   /** True once the disk has completed this sync. */
   isOver: boolean
   readonly done: (error: Error | null) => void

@@ -2,7 +2,7 @@ import { formatMembership, type MemberRole, processReconfig, type QuorumVerifier
 import type { Clock } from '../../runtime/runtime.ts'
 import type { Replica } from '../../serving/replica.ts'
 
-/** Stores dynamic configurations on disk. Each change is durable when the method returns. */
+/** Stores dynamic configurations on disk. Each change is durable before anything that the member logs or promises later. */
 export interface ConfigurationFiles {
   /** Stores a proposed configuration, which may never be committed. */
   proposed(config: QuorumVerifier): void
@@ -10,6 +10,8 @@ export interface ConfigurationFiles {
   activated(config: QuorumVerifier): void
   /** Deletes the stored proposed configuration. Called when it is no longer newer than the committed one. */
   nextDone(): void
+  /** Omitted if the changes are durable at once. */
+  whenIdle?(onIdle: () => void): void
 }
 
 export interface EnsembleMembershipParts {
@@ -35,7 +37,6 @@ export interface EnsembleMembershipParts {
 
 /**
  * The configurations that a member knows: the one in force and the last proposed one. They determine the member's own role.
- * Changes are durable when a method returns.
  */
 export class EnsembleMembership {
   committed: QuorumVerifier
@@ -48,6 +49,13 @@ export class EnsembleMembership {
     this.lastSeen = lastSeen
     this.role = parts.isArchive === true ? 'observer' : role
     this.parts = parts
+  }
+
+  /** Calls back, perhaps at once, when both configurations are durable. */
+  whenStored(onStored: () => void): void {
+    const { files } = this.parts
+    if (files?.whenIdle === undefined) onStored()
+    else files.whenIdle(onStored)
   }
 
   /** Stores the last proposed configuration. */

@@ -2,9 +2,9 @@ import { assert, type Epochs, remainingEpoch } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
-import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
+import { ATOMIC_SUFFIX, replaceSector } from '@tskeeper/storage/disk/atomic-file'
 import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
-import { runLater } from '@tskeeper/storage/disk/disk-job'
+import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
 import type { RecordKeeper } from '../../serving/record-keeper.ts'
 
 /** The accepted and current epoch of a member. The fields change when the new value is durable. */
@@ -76,10 +76,15 @@ export class KeptEpochs {
       done(error)
       onIdle?.()
     }
-    runLater(replaceSector(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`)), stored, (call, answer) => {
+    runLater(this.write(name, epoch), stored, (call, answer) => {
       onProgress()
       call.later(answer)
     })
+  }
+
+  private *write(name: keyof Epochs, epoch: number): DiskJob {
+    yield* replaceSector(this.disk, `${this.directory}/${name}`, utf8Bytes(`${epoch}`))
+    if (name === 'currentEpoch') yield* this.record.securePromise()
   }
 
   get isStoring(): boolean {
@@ -94,11 +99,19 @@ export class KeptEpochs {
 
   /**
    * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
-   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change.
+   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change. This blocks, so it makes
+   * no sync.
    */
   tryWrite(): string | null {
     try {
-      this.storeNow('acceptedEpoch', this.accepted)
+      const path = `${this.directory}/acceptedEpoch${ATOMIC_SUFFIX}`
+      const file = this.disk.open(path, 'create')
+      try {
+        file.write(new Uint8Array(1), 0, 1, 0)
+      } finally {
+        file.close()
+        this.disk.remove(path)
+      }
       return null
     } catch (error) {
       if (!(error instanceof DiskError)) throw error

@@ -112,7 +112,7 @@ export class PeerParts implements MemberFacts {
     this.linkRuntime = this.makeLinkRuntime()
     this.limits = new MemberLimits(config)
     this.epochs = new KeptEpochs(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid, replica.disk.record)
-    this.membershipStore = membershipStoreOf(start, member.id)
+    this.membershipStore = membershipStoreOf(start, member.id, host)
     this.membership = this.makeMembership(member.role)
     this.followMembers()
     this.lineage = new OwnLineage({
@@ -230,7 +230,7 @@ export class PeerParts implements MemberFacts {
       onPortProblem: (problem) => this.leadingPort.failed(problem),
       reportLeaderMissed: () => election.reportLeaderMissed(),
       onEnding: (stalledUntilMs) => election.beginLooking(stalledUntilMs),
-      onEnded: () => this.epochs.whenIdle(() => host.ended()),
+      onEnded: () => this.epochs.whenIdle(() => this.membership.whenStored(() => host.ended())),
     }
   }
 
@@ -336,10 +336,23 @@ export class PeerParts implements MemberFacts {
 }
 
 /** Returns null, so that no files are written, if reconfiguration is disabled or the configuration did not come from a file. */
-function membershipStoreOf({ config, options, metrics }: PeerStart, serverId: number): MembershipStore | null {
+function membershipStoreOf(
+  { config, options, metrics, replica }: PeerStart,
+  serverId: number,
+  host: PeerHost,
+): MembershipStore | null {
   const { configPath, dataDir, membership } = config
   if (!config.reconfigEnabled || configPath === null || membership === null) return null
-  const parts = { ...options.runtime, logger: options.logger, sideJobs: metrics.sideJobs, configPath, dataDir, serverId }
+  const parts = {
+    ...options.runtime,
+    logger: options.logger,
+    sideJobs: metrics.sideJobs,
+    configPath,
+    dataDir,
+    serverId,
+    servingLog: () => (host.role?.progress === 'broadcast' ? replica.log : null),
+    onFailure: (error: Error) => host.fail(error),
+  }
   const store = new MembershipStore(parts, membership, config.lastSeenMembership)
   store.start(config.dynamicConfigFile === null)
   return store

@@ -303,12 +303,8 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     return { epoch, unloggedEpoch: this.unloggedEpoch ?? epoch, isBehindObserverMaster: false, hasKeeper }
   }
 
-  private storeMembers(write: () => void): void {
-    this.lifeSigns.whileBlocked(() => store(this.parts, write))
-  }
-
   adoptLastSeen(config: QuorumVerifier): void {
-    this.storeMembers(() => this.parts.membership.keepProposed(config))
+    store(this.parts, () => this.parts.membership.keepProposed(config))
   }
 
   sendLeaderInfo(link: QuorumLink, zxid: number): void {
@@ -402,7 +398,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   activate(config: QuorumVerifier, designatedLeader: number): void {
-    this.storeMembers(() => this.parts.membership.activate(config, designatedLeader, config.version))
+    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, config.version))
   }
 
   established(zxid: number): void {
@@ -469,7 +465,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
-    this.storeMembers(() => this.parts.membership.activate(config, designatedLeader, zxid))
+    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.parts.serverId && this.phase.name === 'serving')
