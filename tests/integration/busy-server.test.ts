@@ -85,17 +85,32 @@ test('turns of the event loop stay short, and all readers advance together', asy
 })
 
 test.each([
-  ['plain', plain, 16],
-  ['TLS', secure, 64],
-])('many %s clients get in during one round of the readers, which are still served', async (_kind, dial, repliesPerTurn) => {
+  ['plain', plain],
+  ['TLS', secure],
+])('many %s clients get in during one round of the readers, which are still served', async (_kind, dial) => {
   const before = replies
   const arrived = arrive(dial).then(() => true)
   let shortTurns = 0
-  for (let last = replies; !(await Promise.race([arrived, nextTurn(false)])); last = replies)
-    if (replies - last <= repliesPerTurn) shortTurns++
+  for (let last = replies; !(await Promise.race([arrived, nextTurn(false)])); last = replies) if (replies === last) shortTurns++
   expect(shortTurns).toBeGreaterThan(NEWCOMERS / 2)
   expect((replies - before) / READERS).toBeLessThan(NEWCOMERS / 5)
   expect(replies - before).toBeGreaterThanOrEqual(NEWCOMERS)
+})
+
+test.each([
+  ['plain', plain],
+  ['TLS', secure],
+])('a client behind a backlog of abandoned %s connections gets in within a few rounds', async (_kind, dial) => {
+  const port = dial === plain ? server.port : server.securePort
+  const before = replies
+  for (let count = 0; count < NEWCOMERS; count++)
+    sockets.push(
+      connect({ host: HOST, port })
+        .on('error', () => {})
+        .end(),
+    )
+  await openSession(dial)
+  expect((replies - before) / READERS).toBeLessThan(NEWCOMERS / 10)
 })
 
 test('a client that half-closes while its request is queued gets the reply', async () => {

@@ -5,10 +5,11 @@
 //
 // All connections together have a budget too, because libuv polls up to 48 times in a turn while 1,024 sockets are ready. Once the turn
 // is full, input is only buffered, and the connections are served in the order of their arrival. Their clients get no replies
-// meanwhile, so they stop sending and the poll ends.
+// meanwhile, so they stop sending and the poll ends. The budget also covers connections that continue after a wait, because one event can
+// release thousands of them.
 
 import { Op } from '@tskeeper/protocol/server'
-import { ActionQueue, Priority, type Scheduler } from '../runtime/scheduler.ts'
+import { ActionQueue, Priority, REQUESTS_BUDGET, type Scheduler } from '../runtime/scheduler.ts'
 import { PauseReason, type ReadPause } from './listener/read-pause.ts'
 
 /** For the time budget, every 2^8 bytes of a request count as one additional quick request. */
@@ -27,10 +28,12 @@ export class FairShare {
   private sinceMs = 0
   /** The work since the clock was last read, counted in quick requests. */
   private work = 0
-  /** If true, the current connection must handle no request and call `enqueue`. */
+  /** If true, the current connection must handle no request and call `enqueue` or `resumeLater`. */
   isTurnFull = false
   private readonly queue: ActionQueue
   private queuedCount = 0
+  /** The scheduler is continuing a connection, within its own budget. */
+  private isScheduled = false
   /** The monotonic time from which the current turn is measured; -1 if it is not. */
   private turnSinceMs = -1
   /** The work since the last measured turn, counted in quick requests. */
@@ -53,17 +56,19 @@ export class FairShare {
       this.work = 0
     }
     this.streaming = chunkBytes >= FULL_CHUNK_BYTES ? connection : null
-    this.isTurnFull = chunkBytes > 0 && (this.queuedCount > 0 || !this.hasTime(nowMs))
+    // Requests that have waited need not wait for the queue too: they would lose their turn under the write budget.
+    const mustQueue = chunkBytes > 0 && (this.queuedCount > 0 || this.scheduler.isAdmitting)
+    this.isTurnFull = !this.isScheduled && (mustQueue || !this.hasTime(nowMs))
   }
 
   private hasTime(nowMs: number): boolean {
-    const { turnLength, limits } = this.scheduler
-    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * turnLength
-    // It takes a task to notice the end of a turn. A lone client would pay for one with each request.
+    const { limits, timers } = this.scheduler
+    if (this.turnSinceMs >= 0) return nowMs - this.turnSinceMs < limits.turnMs * REQUESTS_BUDGET
+    // It takes a callback to notice the end of a turn. A lone client would pay for one with each request.
     this.unmeasuredWork += CHUNK_WORK
-    if (this.unmeasuredWork < this.requestsPerClockRead * Math.min(turnLength, 1)) return true
+    if (this.unmeasuredWork < this.requestsPerClockRead) return true
     this.turnSinceMs = nowMs
-    this.queue.add(this.turnEnded)
+    timers.soon(this.turnEnded)
     return true
   }
 
@@ -80,8 +85,17 @@ export class FairShare {
       this.queuedCount--
       pause.isQueued = false
       pause.remove(PauseReason.TURN_FULL)
-      connection.continueInput()
+      this.runScheduled(connection)
     })
+  }
+
+  private runScheduled(connection: { continueInput(): void }): void {
+    this.isScheduled = true
+    try {
+      connection.continueInput()
+    } finally {
+      this.isScheduled = false
+    }
   }
 
   handled(op: number, frameLength: number): void {
@@ -97,13 +111,13 @@ export class FairShare {
   isUsedUp(): boolean {
     if (this.work < this.requestsPerClockRead) return false
     this.work = 0
-    const { clock, limits, turnLength } = this.scheduler
-    return clock.monotonicMs() - this.sinceMs >= limits.turnMs * Math.min(turnLength, 1)
+    const { clock, limits } = this.scheduler
+    return clock.monotonicMs() - this.sinceMs >= limits.turnMs
   }
 
   resumeLater(resume: () => void): void {
     this.streaming = null
-    this.scheduler.defer(resume, Priority.NORMAL)
+    this.scheduler.defer(() => this.runScheduled({ continueInput: resume }), Priority.NORMAL)
   }
 }
 

@@ -165,8 +165,9 @@ export class RequestReader {
     const { pause, input, state } = connection
     // A paused socket would hide that the client has given up its connect request.
     pause.set(PauseReason.CONNECTING, state === ConnectionState.CONNECTING && input.size >= HEARD_BYTES_MAX)
-    if (!pause.holdsRequests || input.size === 0) connection.waitingSinceMs = -1
-    else if (connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
+    // The queue of a full turn continues a wait, but begins none.
+    if (!(pause.holdsRequests || pause.isQueued) || input.size === 0) connection.waitingSinceMs = -1
+    else if (pause.holdsRequests && connection.waitingSinceMs < 0) connection.waitingSinceMs = this.times.nowMs
     // A client must not lose its session while it waits for a slot or receives a long backlog, so its pings are still read.
     pause.apply(connection.socket, connection.hasQueuedOutput && input.size < HEARD_BYTES_MAX)
   }
@@ -338,14 +339,15 @@ export class RequestReader {
     const { queue } = connection
     const { deferredRead } = this
     const { clock, gate, leases, share } = this.parts
+    const nowMs = clock.monotonicMs()
     // If the lease has ended, the replies to these reads are held in the output until it is renewed.
-    if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.holds(connection, clock.monotonicMs())
-    share.begin(connection, this.times.nowMs, 0)
+    if (!connection.isBlocked || queue.readsBeforeWrite > 0) leases.holds(connection, nowMs)
+    share.begin(connection, nowMs, 0)
     while (connection.isOpen && queue.isFrameNext()) {
       const mayHandle = this.mayHandle(connection)
       if (queue.readsBeforeWrite === 0) {
         if (!mayHandle || gate.holdsAll(connection)) return
-        if (share.isUsedUp()) {
+        if (share.isTurnFull || share.isUsedUp()) {
           this.yieldThread(connection)
           return
         }

@@ -3,6 +3,9 @@
 //
 // A turn goes through the priorities from high to low, and through the tasks of one priority in round-robin order. Each priority gets at
 // least one step per turn, even if the budget is used up. So no task starves.
+//
+// The event loop accepts only one connection per port and turn. So while new clients keep arriving, the work below the high priority
+// pauses for as long as it last ran. The turns in that pause are very short, and each side gets half of the thread.
 
 import { type OTHERS_FIRST, SLICE_NODES } from '@tskeeper/core'
 import { type Clock, COUNTER_EXHAUSTED, Ring, type TimerHandle, type Timers } from '@tskeeper/protocol/basics'
@@ -62,16 +65,12 @@ export const DEFAULT_LIMITS: Limits = {
 }
 
 /**
- * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. A turn admits only one new client for
- * each port. Its requests then get about as much time as that client takes, so neither side starves.
+ * The budget for the requests of all connections, as a multiple of `turnMs` and `stepsPerTurn`. A few hundred busy clients fit, so they
+ * do not pay for being queued.
  */
-export const TurnLength = {
-  /** A few hundred busy clients fit, so they do not pay for being queued. */
-  FULL: 4,
-  TLS_HANDSHAKE: 1,
-  ACCEPT: 0.25,
-} as const
-export type TurnLength = (typeof TurnLength)[keyof typeof TurnLength]
+export const REQUESTS_BUDGET = 4
+/** The budget for tasks of high priority in a turn that belongs to new clients. */
+const ADMISSION_BUDGET = 0.25
 
 /** Like `Steps` of the core, but a step may also yield a number of milliseconds to sleep. */
 export type TaskSteps = Generator<typeof OTHERS_FIRST | number | undefined, void, boolean>
@@ -107,9 +106,14 @@ export class Scheduler {
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
-  /** A `TurnLength`. Only the scheduler changes it. */
-  turnLength: number = TurnLength.FULL
-  private readonly timers: Timers
+  /** The last turn had a new client, so more may be waiting. Only the scheduler changes this. */
+  isAdmitting = false
+  readonly timers: Timers
+  private hasNewClient = false
+  /** The monotonic time until which turns with a new client run only tasks of high priority. */
+  private admitsUntilMs = 0
+  /** The length of the next such pause. It begins with the next turn, because the poll before that reads the clients just served. */
+  private pauseMs = 0
   /** The tasks that can take a step, by priority. */
   private readonly ready = Object.values(Priority).map(() => new Ring<ScheduledTask>())
   private isTurnRequested = false
@@ -148,9 +152,10 @@ export class Scheduler {
     return new Promise((resolve) => this.adminQueue.add(resolve))
   }
 
-  /** Call for each new client, because more may be waiting. The length applies until tasks have next run. */
-  shortenTurn(length: TurnLength): void {
-    this.turnLength = Math.min(this.turnLength, length)
+  /** Call when a connection is accepted, or its TLS handshake advances. */
+  noteNewClient(): void {
+    this.hasNewClient = true
+    this.requestTurn()
   }
 
   private enqueue(task: ScheduledTask): void {
@@ -165,20 +170,33 @@ export class Scheduler {
   }
 
   private turn(): void {
-    this.setBudget(Math.min(this.turnLength, 1))
+    const nowMs = this.clock.monotonicMs()
+    if (this.pauseMs > 0) this.admitsUntilMs = nowMs + this.pauseMs
+    this.pauseMs = 0
+    const isForNewClients = this.hasNewClient && nowMs < this.admitsUntilMs
+    this.isAdmitting = this.hasNewClient
+    this.hasNewClient = false
+    this.setBudget(isForNewClients ? ADMISSION_BUDGET : 1)
     // Tasks that become ready during this turn wait for the next one.
     const counts = this.ready.map(({ size }) => size)
     try {
-      for (const [priority, tasks] of this.ready.entries()) {
-        if (priority === Priority.REQUESTS) this.setBudget(this.turnLength)
-        this.runTasks(tasks, counts[priority] as number)
-      }
+      this.runTasks(Priority.HIGH, counts)
+      if (!isForNewClients) this.runLowerPriorities(counts)
     } finally {
       // An exception in one task must not stop the others: several servers in a process share the scheduler.
       this.isTurnRequested = false
-      this.turnLength = TurnLength.FULL
-      if (this.ready.some(({ size }) => size > 0)) this.requestTurn()
+      if (this.isAdmitting || this.ready.some(({ size }) => size > 0)) this.requestTurn()
     }
+  }
+
+  private runLowerPriorities(counts: readonly number[]): void {
+    const beganMs = this.clock.monotonicMs()
+    this.runTasks(Priority.NORMAL, counts)
+    this.runTasks(Priority.LOW, counts)
+    this.setBudget(REQUESTS_BUDGET)
+    this.runTasks(Priority.REQUESTS, counts)
+    // The limit keeps a pause of the process from counting as work.
+    this.pauseMs = Math.min(this.clock.monotonicMs() - beganMs, 2 * REQUESTS_BUDGET * this.limits.turnMs)
   }
 
   private setBudget(length: number): void {
@@ -186,8 +204,9 @@ export class Scheduler {
     this.stepsLeft = this.limits.stepsPerTurn * length
   }
 
-  private runTasks(tasks: Ring<ScheduledTask>, count: number): void {
-    for (let left = count; left > 0; left--) {
+  private runTasks(priority: Priority, counts: readonly number[]): void {
+    const tasks = this.ready[priority] as Ring<ScheduledTask>
+    for (let left = counts[priority] as number; left > 0; left--) {
       const task = tasks.shift() as ScheduledTask
       if (!task.isActive) continue
       this.runSlice(task)

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import { FairShare } from '../../src/connections/fair-share.ts'
 import { ReadPause } from '../../src/connections/listener/read-pause.ts'
-import { Priority, Scheduler, type TaskSteps, TurnLength } from '../../src/runtime/scheduler.ts'
+import { Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 /** Each request comes from another connection, and takes 1 ms. */
 function setUp() {
@@ -11,14 +11,14 @@ function setUp() {
   const share = new FairShare(scheduler)
   const served: number[] = []
   let nextId = 0
-  const receive = (count: number): void => {
+  const receive = (count: number, chunkBytes = 20): void => {
     for (let left = count; left > 0; left--) {
       const id = nextId++
       const continueInput = (): void => {
         served.push(id)
         clock.advance(1)
       }
-      share.begin({}, clock.monotonicMs(), 20)
+      share.begin({}, clock.monotonicMs(), chunkBytes)
       if (share.isTurnFull) share.enqueue({ continueInput }, new ReadPause())
       else continueInput()
     }
@@ -56,12 +56,21 @@ test('a task of high priority does not take the budget of queued requests', () =
   expect([servedInTurn(), servedInTurn()]).toEqual([12, 12])
 })
 
-test.each([
-  ['ACCEPT', 1],
-  ['TLS_HANDSHAKE', 3],
-] as const)('%s shortens one turn', (reason, count) => {
-  const { scheduler, receive, servedInTurn } = setUp()
-  receive(100)
-  scheduler.shortenTurn(TurnLength[reason])
-  expect([servedInTurn(), servedInTurn()]).toEqual([count, 12])
+test('connections that continue after a wait obey the budget', () => {
+  const { served, receive, servedInTurn } = setUp()
+  receive(100, 0)
+  expect(served.length).toBeLessThan(30)
+  while (servedInTurn() > 0);
+  expect(served).toHaveLength(100)
+})
+
+test('a flood of new clients gets half of the time, and queued requests go on as soon as it ends', () => {
+  const { clock, scheduler, receive, servedInTurn } = setUp()
+  receive(200)
+  const counts = Array.from({ length: 7 }, () => {
+    scheduler.noteNewClient()
+    clock.advance(4)
+    return servedInTurn()
+  })
+  expect([...counts, servedInTurn()]).toEqual([12, 0, 0, 0, 12, 0, 0, 12])
 })

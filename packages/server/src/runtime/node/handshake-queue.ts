@@ -6,11 +6,14 @@
 //
 // A client joins the queue with its first bytes, and the queue never waits for a response. So slow or silent clients do not delay
 // others.
+//
+// Accepting goes before handshakes, so that clients wait here and not in the kernel. The kernel's queue hides which clients have left,
+// and yields the oldest, which is about to give up.
 
 import type { Socket } from 'node:net'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
-import { Priority, type Task, TurnLength } from '../scheduler.ts'
+import { Priority, type Task } from '../scheduler.ts'
 import type { TcpHandle } from './accepted-connection.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { hasTestedHandles } from './stream-binding.ts'
@@ -22,17 +25,25 @@ import { hasTestedHandles } from './stream-binding.ts'
 const HELD_BYTES_MAX = 16 * 1024
 const ENDS_PER_TURN_MAX = 4
 const RESUMED_PER_TURN = 2
+/** While connections keep arriving, one handshake starts for this many of them. */
+const ACCEPTS_PER_START = 8
+/** A longer queue starts its newest handshakes first, and the oldest only once in `OLDEST_EVERY`, so that none starves. */
+const IN_ORDER_MAX = 32
+const OLDEST_EVERY = 4
 
 type ReadSwitch = Pick<TcpHandle, 'readStart' | 'readStop'>
 
 export class HandshakeQueue {
   /** The functions that start the waiting handshakes, in the order of arrival. */
-  private readonly waiting: Set<() => void> = new Set()
+  private readonly waiting: (() => void)[] = []
   /** Handshakes in progress. The sockets in `running` are being read, and those in `suspended` are not. */
   private readonly running: Set<Socket> = new Set()
   private readonly suspended: Set<Socket> = new Set()
   /** The number of handshakes that have ended in this turn. */
   private endCount = 0
+  private startCount = 0
+  private acceptCount = 0
+  private isAccepting = false
   private task: Task | null = null
   private readonly mayUseHandles: boolean
 
@@ -40,24 +51,30 @@ export class HandshakeQueue {
     this.mayUseHandles = mayUseHandles
   }
 
+  /** Call for each connection that the port accepts. */
+  accepted(): void {
+    nodeScheduler.noteNewClient()
+    this.isAccepting = ++this.acceptCount % ACCEPTS_PER_START !== 0
+  }
+
   /**
    * Calls `begin` when the handshake may start, with the socket paused and its input unread. Closes a socket that is silent for
    * `timeoutMs`.
    */
   add(socket: Socket, timeoutMs: number, begin: (input: Buffer) => void): void {
-    nodeScheduler.shortenTurn(TurnLength.TLS_HANDSHAKE)
     const chunks: Buffer[] = []
     const timer = setTimeout(() => socket.destroy(new Error(`the client has sent nothing for ${timeoutMs} ms`)), timeoutMs)
     const hold = (chunk: Buffer): void => {
       clearTimeout(timer)
       chunks.push(chunk)
       if (socket.bytesRead > HELD_BYTES_MAX) socket.pause()
-      this.waiting.add(start)
+      if (chunks.length === 1) this.waiting.push(start)
       this.schedule()
     }
     const leave = (): void => {
       clearTimeout(timer)
-      this.waiting.delete(start)
+      const index = this.waiting.indexOf(start)
+      if (index >= 0) this.waiting.splice(index, 1)
       socket.off('data', hold).off('close', leave)
     }
     const start = (): void => {
@@ -100,6 +117,11 @@ export class HandshakeQueue {
     return typeof handle?.readStart === 'function' && typeof handle.readStop === 'function' ? (handle as ReadSwitch) : null
   }
 
+  private startNext(): void {
+    const isOldest = this.waiting.length <= IN_ORDER_MAX || ++this.startCount % OLDEST_EVERY === 0
+    this.waiting.at(isOldest ? 0 : -1)?.()
+  }
+
   private schedule(): void {
     if (!this.task?.isActive) this.task = nodeScheduler.run(this.admitAll(), Priority.HIGH)
   }
@@ -110,16 +132,16 @@ export class HandshakeQueue {
    */
   private *admitAll(): Steps {
     for (;;) {
-      nodeScheduler.shortenTurn(TurnLength.TLS_HANDSHAKE)
+      nodeScheduler.noteNewClient()
       this.endCount = 0
-      const [start] = this.waiting
-      if (this.suspended.size === 0) start?.()
+      if (this.suspended.size === 0 && !this.isAccepting) this.startNext()
+      this.isAccepting = false
       let count = 0
       for (const socket of this.suspended) {
         if (count++ === RESUMED_PER_TURN) break
         this.resume(socket)
       }
-      if (this.waiting.size + this.suspended.size === 0) return
+      if (this.waiting.length + this.suspended.size === 0) return
       yield OTHERS_FIRST
     }
   }

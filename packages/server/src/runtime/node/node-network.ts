@@ -15,7 +15,7 @@ import {
   type NetworkConnection,
   peerAddress,
 } from '../network.ts'
-import { ActionQueue, Priority, TurnLength } from '../scheduler.ts'
+import { ActionQueue, Priority } from '../scheduler.ts'
 import { AcceptedConnection, type TcpHandle, takeConnections } from './accepted-connection.ts'
 import { nodeLookUp } from './node-names.ts'
 import { nodeScheduler } from './node-timers.ts'
@@ -49,7 +49,7 @@ export class NodeNetwork implements Network {
       if (binding !== null)
         for (const server of group.servers)
           takeConnections(server, (handle) => {
-            nodeScheduler.shortenTurn(TurnLength.ACCEPT)
+            nodeScheduler.noteNewClient()
             if (isRefused(ceiling, handle.fd)) handle.close(() => {})
             else accept(listener.open(handle, binding, keepAlive))
           })
@@ -86,7 +86,7 @@ function isRefused(ceiling: DescriptorCeiling | undefined, descriptor: number): 
 
 /** Wraps a paused socket that has just been accepted. */
 export function connectionOver(socket: Socket): NetworkConnection {
-  nodeScheduler.shortenTurn(TurnLength.ACCEPT)
+  nodeScheduler.noteNewClient()
   const connection: NodeConnection = new NodeConnection(
     receiveEvents(socket, (bytes, view, length) => connection.handler.onData(bytes, view, length)),
   )

@@ -79,6 +79,7 @@ export class TlsAcceptor {
 
   /** Takes an accepted socket, which must be paused. */
   take(socket: Socket): void {
+    this.queue.accepted()
     // A half-close during the handshake counts as a disconnect. Half-open connections are allowed again after the handshake.
     socket.allowHalfOpen = false
     if (this.parts.acceptPlain === null) void this.encrypt(socket)

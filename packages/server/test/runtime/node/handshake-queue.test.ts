@@ -23,6 +23,23 @@ test('one handshake starts per turn with its input intact, and silent or disconn
   for (const socket of sockets) socket.destroy()
 })
 
+test('accepts go before handshakes, and a long queue prefers its newest clients without starving the oldest', async () => {
+  const queue = new HandshakeQueue()
+  const begun: number[] = []
+  const sockets = Array.from({ length: 100 }, (_, index) => {
+    const socket = new PassThrough() as unknown as Socket
+    queue.add(socket, 60_000, () => begun.push(index))
+    socket.write('hello')
+    return socket
+  })
+  for (let turn = 0; turn < 36; turn++) {
+    queue.accepted()
+    await nextTurn()
+  }
+  expect(begun).toEqual([99, 98, 97, 0])
+  for (const socket of sockets) socket.destroy()
+})
+
 test('when many handshakes end in one turn, the other sockets are suspended, and resume a few per turn or when their handshake ends', async () => {
   const queue = new HandshakeQueue(true)
   const read = new Set<number>()
