@@ -120,6 +120,22 @@ test('only-unowned: a member that keeps rejoining its leader does not prolong a 
   expect(isExpired(ensemble, sessionId)).toBe(true)
 })
 
+test('queued reconnects do not prolong the session of another client', async () => {
+  const ensemble = await Trio.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
+  const [from, to] = ensemble.followerIds
+  const dead = await ensemble.openSession(from, TIMEOUT_MS)
+  const live = await ensemble.openSession(from, TIMEOUT_MS)
+  ensemble.slowDown(7000)
+  for (let count = 0; count < 180; count++) ensemble.connect(to, 0n)
+  await ensemble.pass(200)
+  const waiting = ensemble.connect(to, live.sessionId)
+  await ensemble.pass(6500)
+  expect([waiting.sessionId, waiting.isClosed]).toEqual([null, false])
+  ensemble.slowDown(1)
+  ensemble.node(ensemble.leaderId).crash()
+  expect(await timeLeft(ensemble, dead.sessionId)).toBeLessThan((2 * TIMEOUT_MS) / 3)
+})
+
 test('the time in the connect queue of another member is not carried as silence', async () => {
   const ensemble = await Trio.start({ ...SETTINGS, maxClientCnxns: '0', syncLimit: '100' })
   const [from, to] = ensemble.followerIds

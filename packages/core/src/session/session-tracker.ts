@@ -32,9 +32,6 @@ export interface SessionsDue<Attachment extends object = object> {
   readonly sessions: readonly Session<Attachment>[]
 }
 
-/** Each member asks for a confirmation at least once a second, so all get one in this time. */
-const WAIT_NOTICE_MS = 3000
-
 const NONE: readonly never[] = []
 
 export class SessionTracker<Attachment extends object = object> {
@@ -46,11 +43,12 @@ export class SessionTracker<Attachment extends object = object> {
    * long after its last report (the rule `extra-third`).
    */
   unheardUntilMs: (owner: SessionOwner | null) => number = () => Number.NEGATIVE_INFINITY
+  /** Called for each `touchWaiting` of a live session. */
+  onWaiting: (id: bigint) => void = () => {}
   private readonly byId = new SessionMap<Attachment>()
   private readonly buckets = new Map<number, ExpiryBucket<Attachment>>()
   /** The buckets up to this tick have come due. No new bucket is created at or before it. */
   private doneTick = 0
-  private waitsUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(tickMs: number) {
     assert(tickMs > 0, 'the tick time must be positive')
@@ -107,12 +105,9 @@ export class SessionTracker<Attachment extends object = object> {
    */
   touchWaiting(id: bigint, nowMs: number): void {
     const session = this.byId.get(id)
-    if (session !== null && this.touch(session, nowMs)) this.waitsUntilMs = nowMs + WAIT_NOTICE_MS
-  }
-
-  /** While this is true, a leader must not vouch for proofs of silence: no record tells a session's last member that its client waits. */
-  hasWaits(nowMs: number): boolean {
-    return nowMs < this.waitsUntilMs
+    if (session === null || !this.touch(session, nowMs)) return
+    session.waitedMs = nowMs
+    this.onWaiting(id)
   }
 
   /** Resumes a session on a new connection, with that connection's timeout. Returns false if the session is closing. */
@@ -135,11 +130,11 @@ export class SessionTracker<Attachment extends object = object> {
   carry([id, silentMs]: Silence, member: SessionOwner, nowMs: number): void {
     const session = this.byId.get(id)
     if (session === null || (session.owner !== null && session.owner !== member)) return
-    if (this.hasWaits(nowMs)) return
+    const fromMs = Math.max(nowMs - silentMs, session.waitedMs ?? Number.NEGATIVE_INFINITY)
     const extraMs = session.isExpiryExtended ? 0 : session.timeoutMs / 3
-    if (nowMs - silentMs + session.timeoutMs >= this.expiryMs(session) + extraMs) return
+    if (fromMs + session.timeoutMs >= this.expiryMs(session) + extraMs) return
     session.owner = member
-    this.touch(session, nowMs - silentMs)
+    this.touch(session, fromMs)
   }
 
   /** Checks whether `owner` may send requests for the session (the rule `owner-only`). A session without an owner gets this one. */

@@ -3,6 +3,8 @@ export interface Revalidation {
   readonly isValid: boolean
   /** The zxid at which the leader has logged this resumption; 0 if the leader does not say. */
   readonly resumptionZxid: number
+  /** In a confirmation of leases: the sessions whose connect requests have waited on some member since the last one. */
+  readonly waitingIds?: readonly bigint[]
 }
 
 /**

@@ -527,7 +527,10 @@ export class Learner {
     const data = readerOf(bytes, start, end)
     const sessionId = data.readLong()
     const isValid = data.readBoolean()
-    this.effects.revalidated(sessionId, { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 })
+    const answer = { isValid, resumptionZxid: data.remaining() >= 8 ? data.readNumber() : 0 }
+    const waitingIds: bigint[] = []
+    while (data.remaining() >= 8) waitingIds.push(data.readLong())
+    this.effects.revalidated(sessionId, waitingIds.length > 0 ? { ...answer, waitingIds } : answer)
   }
 
   /** Receives a proposal. Returns false if it was refused; then the role may be over. */

@@ -119,6 +119,7 @@ class Workbench {
       clock,
       metrics,
       mayBeLocalElsewhere: () => false,
+      readableBytesOf: () => 1024,
       onSync: () => {},
       onResumed: () => {},
       confirm: () => {},

@@ -120,6 +120,7 @@ export class LeaderServing {
       tracker: stack.tracker,
       clock: runtime.clock,
       metrics,
+      readableBytesOf: (link) => parts.limits.of(link).bytes,
       onSync: (link) => this.requestSync(link),
       // A learner with leases may answer a PING before its clients are attached to this leader, but asks for leases only afterwards.
       confirm: (link, confirmed) => {
@@ -190,9 +191,8 @@ export class LeaderServing {
   /** Calls `confirmed` when a quorum has confirmed that this server still leads. `link` is the learner that asks, null for this server. */
   private confirm(link: QuorumLink | null, confirmed: (isVouchedFor: boolean) => void): void {
     const round = this.leader.requestRound(link)
-    const answer = (): void => confirmed(this.isVouching && !this.stack.tracker.hasWaits(this.parts.runtime.clock.monotonicMs()))
-    if (round === 0) answer()
-    else this.renewals.add(round, answer)
+    if (round === 0) confirmed(this.isVouching)
+    else this.renewals.add(round, () => confirmed(this.isVouching))
   }
 
   beginRoundSoon(): void {
@@ -276,6 +276,10 @@ export class LeaderServing {
     this.parts.clients.attach({ term, sender: this.makeSender(), grantor, authority: null })
     stack.sessions.expiresFromMs = expiresFromMs
     stack.tracker.unheardUntilMs = (owner) => this.unheardUntilMs(owner)
+    stack.tracker.onWaiting = (id) => {
+      stack.silent.heard(id, this.parts.runtime.clock.monotonicMs())
+      this.requests.announceWait(id)
+    }
     stack.sessions.start()
     this.reaper.start()
     this.diskCheck.start()

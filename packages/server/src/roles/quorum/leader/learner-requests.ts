@@ -24,6 +24,9 @@ import { QuorumLink } from '../link/quorum-link.ts'
 const TOUCH_SIZE = 12
 /** Size of an entry for a silent session: long id, long milliseconds. */
 const SILENCE_SIZE = 16
+/** Size of a confirmation without its waiting sessions, and of each of those. */
+const CONFIRMATION_SIZE = 17
+const WAIT_SIZE = 8
 const NO_IDENTITIES: readonly Identity[] = []
 
 export interface LearnerRequestsParts {
@@ -31,6 +34,8 @@ export interface LearnerRequestsParts {
   readonly tracker: SessionTracker<ClientConnection>
   readonly clock: Clock
   readonly metrics: ServerMetrics
+  /** The most bytes of data that the learner reads in one packet. */
+  readonly readableBytesOf: (link: QuorumLink) => number
   readonly onSync: (link: QuorumLink) => void
   /** Called for each report of active sessions, also for an empty one. */
   readonly onReport?: (link: QuorumLink) => void
@@ -53,6 +58,8 @@ export class LearnerRequests {
   /** Caches the last decoded identities, because consecutive requests often have the same ones. */
   private lastIdentityBytes: Uint8Array = new Uint8Array(0)
   private lastIdentities: readonly Identity[] = NO_IDENTITIES
+  /** For each learner that asks for leases: the waiting sessions that it has not been told of. */
+  private readonly untoldWaits = new Map<QuorumLink, Set<bigint>>()
 
   constructor(parts: LearnerRequestsParts) {
     this.parts = parts
@@ -149,7 +156,7 @@ export class LearnerRequests {
     const answer = (revalidation: Revalidation): void => answerValidity(link, zxid, sessionId, revalidation)
     if (sessionId === LEASE_QUESTION) {
       if (this.reader.remaining() > 0) this.carried(link)
-      this.parts.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0 }))
+      this.parts.confirm(link, (isValid) => answer({ isValid, resumptionZxid: 0, waitingIds: this.takeWaits(link) }))
       return
     }
     metrics.quorum.revalidationsForLearners++
@@ -165,6 +172,20 @@ export class LearnerRequests {
       // leader could still discard it.
       else pipeline.whenApplied(() => answer(NOT_VALID))
     })
+  }
+
+  /** No transaction tells a session's last member that its client waits elsewhere, so it would count that time as silence. */
+  announceWait(sessionId: bigint): void {
+    for (const [link, ids] of this.untoldWaits) if (link.isOpen) ids.add(sessionId)
+  }
+
+  private takeWaits(link: QuorumLink): bigint[] {
+    const { untoldWaits } = this
+    const ids = [...(untoldWaits.get(link) ?? [])]
+    const countMax = Math.floor((this.parts.readableBytesOf(link) - CONFIRMATION_SIZE) / WAIT_SIZE)
+    untoldWaits.set(link, new Set(ids.splice(countMax)))
+    for (const other of untoldWaits.keys()) if (!other.isOpen) untoldWaits.delete(other)
+    return ids
   }
 
   private carried(link: QuorumLink): void {

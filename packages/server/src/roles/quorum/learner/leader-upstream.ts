@@ -218,7 +218,11 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     const link = this.openLink()
     if (link === null || this.learner.serving === null) return
     this.reportSessions()
-    this.expectAnswer(LEASE_QUESTION, ({ isValid }) => confirmed(isValid))
+    this.expectAnswer(LEASE_QUESTION, ({ isValid, waitingIds = [] }) => {
+      const nowMs = this.parts.runtime.clock.monotonicMs()
+      for (const id of waitingIds) this.learner.serving?.stack.silent.heard(id, nowMs)
+      confirmed(isValid)
+    })
     writeRevalidation(link.out, LEASE_QUESTION, 0, silences)
     link.flushLater()
   }

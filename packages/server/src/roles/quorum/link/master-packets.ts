@@ -86,14 +86,16 @@ export function writeSyncAnswer(out: ByteWriter): void {
 
 export const NOT_VALID: Revalidation = { isValid: false, resumptionZxid: 0 }
 
-/** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the zxid of the resumption. */
+/** Answers a REVALIDATE packet, echoing its zxid. Apache's learners and earlier releases ignore the fields that they do not know. */
 export function answerValidity(link: QuorumLink, zxid: number, sessionId: bigint, answer: Revalidation): void {
   if (!link.isOpen) return
   const { out } = link
   const start = beginDataPacket(out, QuorumPacketType.revalidate, zxid)
   out.writeLong(sessionId)
   out.writeBoolean(answer.isValid)
-  if (answer.resumptionZxid > 0) out.writeNumber(answer.resumptionZxid)
+  const { resumptionZxid, waitingIds = [] } = answer
+  if (resumptionZxid > 0 || waitingIds.length > 0) out.writeNumber(resumptionZxid)
+  for (const id of waitingIds) out.writeLong(id)
   endDataPacket(out, start)
   link.flushLater()
 }
