@@ -164,6 +164,18 @@ describe.each<[string, Settings]>([
     expect(client.replies).toEqual([{ xid: 1, err: 0, path: '/mine' }])
   })
 
+  test('while many clients leave, an abandoned attempt does not take the session although the window has room', async () => {
+    const { client, stall, knock, pass } = await start(mode, own)
+    await stall(TIMEOUT_MS / 2)
+    for (let count = 0; count < 10; count++) knock(true, 0n)
+    await pass(100)
+    knock(true)
+    await pass(TIMEOUT_MS / 2)
+    client.send(create(1, '/mine'))
+    await pass(100)
+    expect(client.replies).toEqual([{ xid: 1, err: 0, path: '/mine' }])
+  })
+
   test('a queued attempt counts for at most eight timeouts, and a stranger adds nothing', async () => {
     const { stall, crowd, resume, knock, pass, isExpired } = await start(mode, { ...own, maxClientCnxns: '0' })
     await stall(20 * TIMEOUT_MS)

@@ -101,7 +101,7 @@ export class ClientService implements ConnectionService {
   }
 
   inputEnded(connection: ClientConnection): void {
-    this.parts.sessions.connects.drop(connection)
+    this.parts.sessions.connects.inputEnded(connection)
     this.reader.endInput(connection)
   }
 

@@ -4,7 +4,7 @@
 import type { Steps } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { ConnectionList } from '../connections/listener/connection-list.ts'
-import { Priority, type Scheduler, type Task } from '../runtime/scheduler.ts'
+import { Priority, type Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
 import type { WritePath } from '../writes/write-path.ts'
 import { SessionWindow } from './session-window.ts'
 
@@ -14,6 +14,25 @@ import { SessionWindow } from './session-window.ts'
  */
 const OLDEST_EVERY = 4
 const STARTS_PER_STEP = 16
+/**
+ * A client may have left while it waited to be accepted, but the end of its input is read only after its request. So once this many
+ * clients have left, each within `LEAVING_GAP_MS` of the last, new requests are held for `HOLD_MS`.
+ */
+const LEAVING_COUNT_MIN = 8
+const LEAVING_GAP_MS = 1000
+const HOLD_MS = 5
+/** A script that has closed only its sending side looks like a client that has left. This many still get their new sessions. */
+const HALF_CLOSED_MAX = 16
+
+export interface ConnectQueueParts {
+  readonly writes: Pick<WritePath, 'whenApplied'>
+  /** How many transactions of sessions a leader can have in process. */
+  readonly sessionsPerCommit: number
+  /** The number of servers that share the leader. */
+  readonly memberCount: () => number
+  /** See `CommitStage`. */
+  readonly connectCount: () => number
+}
 
 export interface ConnectAttempt {
   readonly connection: ClientConnection
@@ -25,7 +44,8 @@ export interface ConnectAttempt {
 }
 
 interface Entry extends ConnectAttempt {
-  list: Lane | null
+  readonly lane: Lane
+  list: ConnectionList<Entry> | null
   previousInList: Entry | null
   nextInList: Entry | null
 }
@@ -40,18 +60,43 @@ class Lane extends ConnectionList<Entry> {
 
 export class ConnectQueue {
   private readonly scheduler: Scheduler
+  private readonly parts: ConnectQueueParts
   private readonly window: SessionWindow
   /** The lanes take turns, so that neither kind of client can keep the other out. */
   private readonly returning = new Lane()
   private readonly newcomers = new Lane()
   private lane = this.newcomers
+  private readonly held = new ConnectionList<Entry>()
+  /** These start only when no other request waits. */
+  private readonly halfClosed = new ConnectionList<Entry>()
   private readonly byConnection = new Map<ClientConnection, Entry>()
   private readonly bySession = new Map<bigint, Entry>()
   private task: Task | null = null
+  private holdTask: Task | null = null
+  private leavingCount = 0
+  private leavingUntilMs = 0
+  /** This member's fraction of the ensemble's recent connect requests; 0 while an equal share of the leader is enough. */
+  private fraction = 0
+  /** The counts from which the next fraction is measured. */
+  private sample: { readonly own: number; readonly all: number } | null = null
 
-  constructor(scheduler: Scheduler, writes: Pick<WritePath, 'whenApplied'>, inProcessMax: () => number) {
+  constructor(scheduler: Scheduler, parts: ConnectQueueParts) {
     this.scheduler = scheduler
-    this.window = new SessionWindow(writes, inProcessMax, () => this.wake())
+    this.parts = parts
+    this.window = new SessionWindow(
+      parts.writes,
+      () => this.windowSize,
+      () => this.wake(),
+    )
+  }
+
+  private get equalShare(): number {
+    return this.parts.sessionsPerCommit / this.parts.memberCount()
+  }
+
+  /** A member also gets the room that the others do not use. All see the same log, so their fractions add up to about 1. */
+  private get windowSize(): number {
+    return Math.max(this.equalShare, this.parts.sessionsPerCommit * this.fraction)
   }
 
   get size(): number {
@@ -65,21 +110,57 @@ export class ConnectQueue {
   /** Returns true if the attempt has started at once. `isReturning` says that its session is known to exist. */
   add(attempt: ConnectAttempt, isReturning: boolean): boolean {
     const { connection, sessionId } = attempt
-    if (this.size === 0 && this.window.room > 0) {
+    const isHeld = this.leavingCount >= LEAVING_COUNT_MIN && this.scheduler.clock.monotonicMs() < this.leavingUntilMs
+    if (this.size === 0 && this.window.count < this.equalShare) {
+      this.fraction = 0
+      this.sample = null
+    }
+    if (this.size === 0 && this.window.room > 0 && !isHeld) {
       this.start(attempt)
       return true
     }
     // If the older attempt started later, it would take the session from this one.
     const older = this.bySession.get(sessionId)
     if (older !== undefined) this.drop(older.connection)
-    const entry: Entry = { ...attempt, list: null, previousInList: null, nextInList: null }
     const lane = isReturning ? this.returning : this.newcomers
-    lane.add(entry)
+    const entry: Entry = { ...attempt, lane, list: null, previousInList: null, nextInList: null }
+    if (isHeld) this.hold(entry)
+    else lane.add(entry)
     this.byConnection.set(connection, entry)
     if (sessionId !== 0n) this.bySession.set(sessionId, entry)
     connection.state = ConnectionState.CONNECTING
-    if (connection.hasClientLeft) this.drop(connection)
+    if (connection.hasClientLeft) this.inputEnded(connection)
+    this.sample ??= { own: this.window.doneCount, all: this.parts.connectCount() }
+    this.wake()
     return false
+  }
+
+  private hold(entry: Entry): void {
+    this.held.add(entry)
+    if (!this.holdTask?.isActive) this.holdTask = this.scheduler.run(this.releaseHeld(), Priority.HIGH)
+  }
+
+  private *releaseHeld(): TaskSteps {
+    while (this.held.size > 0) {
+      const entries = [...this.held]
+      yield HOLD_MS
+      for (const entry of entries) if (this.held.delete(entry)) entry.lane.add(entry)
+      this.wake()
+    }
+  }
+
+  /** The client has closed its connection, or only its sending side. */
+  inputEnded(connection: ClientConnection): void {
+    if (connection.state !== ConnectionState.CONNECTING) return
+    const nowMs = this.scheduler.clock.monotonicMs()
+    this.leavingCount = nowMs < this.leavingUntilMs ? this.leavingCount + 1 : 1
+    this.leavingUntilMs = nowMs + LEAVING_GAP_MS
+    const entry = this.byConnection.get(connection)
+    // A late resumption would take the session from its client's next connection.
+    if (entry?.sessionId !== 0n) return this.drop(connection)
+    entry.list?.delete(entry)
+    this.halfClosed.add(entry)
+    if (this.halfClosed.size > HALF_CLOSED_MAX) this.drop((this.halfClosed.oldest() as Entry).connection)
   }
 
   /** Closes the connection if it waits here. */
@@ -107,12 +188,28 @@ export class ConnectQueue {
     if (attempt.connection.state === ConnectionState.CONNECTING) this.window.add()
   }
 
+  private get mayStart(): boolean {
+    const hasNext = this.returning.size + this.newcomers.size > 0 || (this.halfClosed.size > 0 && this.held.size === 0)
+    return hasNext && this.window.room > 0
+  }
+
   private wake(): void {
-    if (this.size > 0 && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), Priority.HIGH)
+    if (this.mayStart && !this.task?.isActive) this.task = this.scheduler.run(this.startWaiting(), Priority.HIGH)
+  }
+
+  /** Measures over a whole window, because a member's requests reach the log in runs. */
+  private measure(): void {
+    const { sample } = this
+    const [own, all] = [this.window.doneCount, this.parts.connectCount()]
+    if (sample === null || own - sample.own < this.windowSize) return
+    // Not every leader logs resumptions.
+    this.fraction = Math.min((own - sample.own) / (all - sample.all), 1)
+    this.sample = { own, all }
   }
 
   private *startWaiting(): Steps {
-    for (let count = 1; this.size > 0 && this.window.room > 0; count++) {
+    this.measure()
+    for (let count = 1; this.mayStart; count++) {
       const entry = this.next()
       const { connection } = entry
       this.remove(entry)
@@ -128,6 +225,6 @@ export class ConnectQueue {
   private next(): Entry {
     const other = this.lane === this.returning ? this.newcomers : this.returning
     if (other.size > 0) this.lane = other
-    return this.lane.next() as Entry
+    return this.lane.next() ?? (this.halfClosed.oldest() as Entry)
   }
 }

@@ -8,7 +8,7 @@ import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import { Scheduler } from '../runtime/scheduler.ts'
 import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import type { WritePath } from '../writes/write-path.ts'
-import { type ConnectAttempt, ConnectQueue } from './connect-queue.ts'
+import { type ConnectAttempt, ConnectQueue, type ConnectQueueParts } from './connect-queue.ts'
 import { SessionExpiry } from './session-expiry.ts'
 import type { SessionJournal } from './session-journal.ts'
 import { SessionWaits, type SessionWaitsParts } from './session-waits.ts'
@@ -24,7 +24,7 @@ export interface SessionAuthority {
   reportWaiting(attempts: readonly ConnectAttempt[]): void
 }
 
-export interface SessionServiceParts extends SessionWaitsParts {
+export interface SessionServiceParts extends SessionWaitsParts, ConnectQueueParts {
   /** Null unless this server is a member of an ensemble. */
   readonly silent: SilentSessions | null
   readonly logger: Logger
@@ -34,10 +34,6 @@ export interface SessionServiceParts extends SessionWaitsParts {
   readonly journal: SessionJournal | null
   /** True for a member of an ensemble, which has no leader until `attach`. */
   readonly needsLeader: boolean
-  /** How many transactions of sessions a leader can have in process. */
-  readonly sessionsPerCommit: number
-  /** The number of servers that share the leader. */
-  readonly memberCount: () => number
 }
 
 export class SessionService {
@@ -53,8 +49,8 @@ export class SessionService {
   constructor(parts: SessionServiceParts) {
     this.parts = parts
     this.isLeaderless = parts.needsLeader
-    const { writes, sessionsPerCommit, memberCount } = parts
-    this.connects = new ConnectQueue(Scheduler.of(parts), writes, () => sessionsPerCommit / memberCount())
+    const { writes, sessionsPerCommit } = parts
+    this.connects = new ConnectQueue(Scheduler.of(parts), parts)
     // Expiries must keep up with the new sessions of all members, whose clients may all have left.
     this.expiries = new SessionWindow(
       writes,

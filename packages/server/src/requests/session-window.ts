@@ -9,11 +9,17 @@ export class SessionWindow {
   private readonly size: () => number
   private readonly onRoom: () => void
   private inProcess = { count: 0 }
+  /** How many have left the window so far. */
+  doneCount = 0
 
   constructor(writes: Pick<WritePath, 'whenApplied'>, size: () => number, onRoom: () => void) {
     this.writes = writes
     this.size = size
     this.onRoom = onRoom
+  }
+
+  get count(): number {
+    return this.inProcess.count
   }
 
   get room(): number {
@@ -26,6 +32,7 @@ export class SessionWindow {
     inProcess.count++
     this.writes.whenApplied(() => {
       inProcess.count--
+      this.doneCount++
       this.onRoom()
     })
   }

@@ -178,6 +178,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       needsLeader,
       sessionsPerCommit: this.commits.loadMax / SESSION_LOAD,
       memberCount: parts.memberCount,
+      connectCount: () => this.commits.connectCount,
       warnings: parts.warnings,
       idsInUse: { has: (id) => this.tracker.has(id) || database.sessions.has(id) || parts.local?.tracker.has(id) === true },
       local: parts.local,

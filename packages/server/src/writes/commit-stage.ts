@@ -70,6 +70,8 @@ export class CommitStage {
   isBusy = false
   /** False while transactions are applied that may never be committed. */
   isAuditing = true
+  /** How many sessions have been opened or resumed so far, on any member. */
+  connectCount = 0
   private readonly parts: CommitStageParts
   private readonly replies: WriteReplies
   private task: Task | null = null
@@ -177,6 +179,7 @@ export class CommitStage {
     this.parts.metrics.flow.unapplied.left(database.appliedZxid)
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
     if (database.tree.compaction.isDue) this.parts.onCleanupDue()
+    if (database.type === Op.createSession) this.connectCount++
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)

@@ -2,12 +2,12 @@
 // restarted: they ask for new sessions, and their old ones expire together. A small `loadMax` lets hundreds stand for tens of thousands.
 
 import { asError, hexText } from '@tskeeper/protocol/basics'
-import { Op, writeSetDataRequest } from '@tskeeper/protocol/server'
+import { ErrorCode, Op, writeSetDataRequest } from '@tskeeper/protocol/server'
 import { silentLogger } from '@tskeeper/server'
 import { Violation } from '../invariants/violation.ts'
 import { stopListening } from '../probe/observer.ts'
 import { scenarioWith } from '../scenario/generator.ts'
-import { NO_SESSION, RawConnection, type SessionKey } from '../workload/raw-connection.ts'
+import { NO_SESSION, RawConnection, type RawReply, type SessionKey } from '../workload/raw-connection.ts'
 import { Machine } from '../world/machine.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'
 import { World } from '../world/world.ts'
@@ -81,15 +81,19 @@ async function run(world: World): Promise<void> {
   if (!(await world.runUntil(60_000, areAllIn)))
     throw new Violation('overload ends', 'the clients never get their first sessions')
 
+  const writerConnection = writer.connection
   setSyncs(slowMs)
   const restarted = clients.filter(() => random.next() < 0.4)
   const dead = restarted.map(({ session }) => hexText(session.sessionId))
   for (const client of restarted) client.session = NO_SESSION
   for (const { connection } of clients) connection?.lose()
   for (const endMs = world.nowMs + 2 * TIMEOUT_MS; world.nowMs < endMs; ) {
-    write(writer.connection)
-    if (!(await world.runUntil(world.nowMs + SYNCS_PER_WRITE_MAX * slowMs, () => writer.connection?.pendingCount === 0)))
-      fail('writes go on', `a write takes more than ${SYNCS_PER_WRITE_MAX} syncs of ${slowMs} ms`)
+    let isWritten = false
+    write(writerConnection, ({ code }) => {
+      isWritten = code === ErrorCode.OK
+    })
+    if (!(await world.runUntil(world.nowMs + SYNCS_PER_WRITE_MAX * slowMs, () => isWritten)))
+      fail('writes go on', `a write fails, or takes more than ${SYNCS_PER_WRITE_MAX} syncs of ${slowMs} ms`)
   }
   if (slowMs * 4 < PATIENCE_MS && clients.filter(({ connection }) => connection?.isOpen).length < TIMEOUT_MS / slowMs)
     fail('clients return', 'fewer clients are back than one for every second sync')
@@ -100,6 +104,6 @@ async function run(world: World): Promise<void> {
     throw new Violation('overload ends', 'a timeout after the disks have recovered, clients are out or abandoned sessions live')
 }
 
-function write(connection: RawConnection | null): void {
-  void connection?.ask(Op.setData, (out) => writeSetDataRequest(out, { path: '/', data: null, version: -1 }))
+function write(connection: RawConnection | null, onReply?: (reply: RawReply) => void): void {
+  void connection?.ask(Op.setData, (out) => writeSetDataRequest(out, { path: '/', data: null, version: -1 }), onReply)
 }

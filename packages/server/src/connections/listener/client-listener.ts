@@ -291,11 +291,11 @@ export class ClientListener {
       }
       if (connection.session === null) metrics.connections.sessionlessExpired++
       const isOwed = connection.state === ConnectionState.CONNECTING || connection.queue.writeCount > 0
-      const why = isOwed ? 'the server has not answered its request' : 'the client has been silent'
+      const why = isOwed ? ', because the server has not answered its request' : ''
       warnings.closed(
         'info',
         connection,
-        `Closing ${connection.name}: ${why} for ${Math.round(nowMs - connection.lastHeardMs)} ms`,
+        `Closing ${connection.name}: the client has been silent for ${Math.round(nowMs - connection.lastHeardMs)} ms${why}`,
       )
       metrics.stateObserver?.closing(connection.socket.remotePort, 'silent')
       connection.destroy()
