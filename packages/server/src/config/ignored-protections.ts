@@ -97,7 +97,7 @@ export function warnOfIdleProtections(settings: Settings, config: ServerConfig, 
   ]
   const asked = configEntries.filter(({ key }) => {
     const text = settings.given(key) ?? ''
-    return protects(key, text) || (key.endsWith('keyStore.location') && text !== '')
+    return text !== '' && (protects(key, text) || key.endsWith('keyStore.location'))
   })
   for (const [keys, isIdle, reason] of cases) {
     const names = isIdle ? asked.map(({ key }) => key).filter((key) => anyOf(keys).test(key)) : []
@@ -154,6 +154,7 @@ function protects(key: string, text: string): boolean {
 }
 
 function meansTrue(text: string): boolean {
+  if (text === '') return false
   const word = /\w+/.exec(text.toLowerCase())?.[0] ?? ''
   return /^(y|yes|on|1|enabled?|required?|need)$/.test(word) || (word.length < 6 && editDistance(word, 'true') <= 1)
 }

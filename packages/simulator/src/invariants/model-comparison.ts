@@ -120,13 +120,15 @@ export function checkBackup(history: TreeModel, database: Database, zxid: number
     compare('backups are exact', () => `the backup of ${hexText(zxid)} has ${path} as`, nodeOf(database, path), model.at(path))
 }
 
+const statBytes = new ByteWriter()
+
 export function nodeOf({ tree, acls }: Database, path: string): ModelNode | null {
   const node = tree.findPath(path)
   if (node === 0) return null
-  const stat = new ByteWriter()
-  tree.nodes.writeStat(node, stat)
+  statBytes.reset()
+  tree.nodes.writeStat(node, statBytes)
   const acl = aclText(acls.list(tree.nodes.getInt(node, NodeField.ACL_ID)))
-  return { data: text(tree.data(node)), acl, stat: readStat(new ByteReader(stat.written())) }
+  return { data: text(tree.data(node)), acl, stat: readStat(new ByteReader(statBytes.written())) }
 }
 
 export function compare(invariant: string, what: () => string, shown: unknown, due: unknown): void {

@@ -88,12 +88,13 @@ export class ReplayWatch {
     const check = (what: string, shown: unknown, due: unknown): void =>
       compare(invariant, () => `at ${hexText(zxid)} ${subject} has ${what} as`, shown, due)
     const due = { ephemerals: [] as string[], containers: [] as string[], ttlNodes: [] as string[] }
+    const hasQuotas = czxidsOfChildren(database, '/zookeeper/quota').length > 0
     for (const path of model.paths()) {
       const node = model.at(path, zxid)
       const shown = nodeOf(database, path)
       const isLagging = mayPzxidLag && node !== null && shown !== null && shown.stat.pzxid < node.stat.pzxid
       check(path, isLagging ? { ...shown, stat: { ...shown.stat, pzxid: node.stat.pzxid } } : shown, node)
-      const usage = tree.findPath(`/zookeeper/quota${path}/zookeeper_stats`)
+      const usage = hasQuotas ? tree.findPath(`/zookeeper/quota${path}/zookeeper_stats`) : 0
       if (usage !== 0 && !tree.quotas.isCounting)
         check(`the usage of ${path}`, text(tree.data(usage)), usageOf(model, path, zxid))
       if (node === null) continue
