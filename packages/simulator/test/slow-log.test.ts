@@ -100,9 +100,11 @@ function forgetWrites(kind: 'entries' | 'zeros'): void {
     OpenLog,
     'write',
     (own) =>
-      function (this: OpenLog, bytes: Uint8Array, position: number, done: (error: null) => void) {
-        if (!this.isNamed || bytes.some(Boolean) !== (kind === 'entries')) return void own.call(this, bytes, position, done)
-        own.call(this, bytes.slice(), position, () => {})
+      function (this: OpenLog, bytes: Uint8Array, length: number, position: number, done: (error: null) => void) {
+        const copy = bytes.slice(0, length)
+        if (!this.isNamed || copy.some(Boolean) !== (kind === 'entries'))
+          return void own.call(this, bytes, length, position, done)
+        own.call(this, copy, length, position, () => {})
         done(null)
       },
   )

@@ -17,6 +17,8 @@ import type { Runtime, TimerHandle } from '../runtime/runtime.ts'
 /** A pass reads about 2.6 MB a second. */
 const SLICE_BYTES = 64 * 1024
 const SLICE_PAUSE_MS = 25
+/** A trip through the thread pool costs more than checking a slice, so one read of a long log serves several. */
+const READ_BYTES_MAX = 8 * SLICE_BYTES
 /** The pause between two passes is a tenth of the server's uptime, within these limits. */
 const PASS_PAUSE_MS_MIN = 5000
 const PASS_PAUSE_MS_MAX = 600_000
@@ -228,8 +230,9 @@ export class FileCheck {
     try {
       for (; cursor.zxid < endZxid && this.isNeeded(file); await this.pause(SLICE_PAUSE_MS)) {
         const from = cursor.nextOffset
+        const readBytes = Math.min(SLICE_BYTES + from, READ_BYTES_MAX)
         while (cursor.zxid < endZxid && cursor.nextOffset - from < SLICE_BYTES) {
-          if (!cursor.isLoaded) await this.run(file, cursor.load(SLICE_BYTES))
+          if (!cursor.isLoaded) await this.run(file, cursor.load(readBytes))
           if (!cursor.next()) return `its entries end too early, at byte ${cursor.offset}`
         }
       }

@@ -1,6 +1,6 @@
 // Decides when to sync the transaction log, in every role.
 
-import { assert } from '@tskeeper/protocol/basics'
+import { assert, Ring } from '@tskeeper/protocol/basics'
 import type { TxnLog } from '@tskeeper/storage/log/txn-log'
 import type { LogMetrics } from '../telemetry/metrics/server-metrics.ts'
 
@@ -25,7 +25,7 @@ export class LogSyncs {
   /** The number of appended transactions that no sync covers yet. */
   private waitingCount = 0
   /** The syncs in progress, oldest first. */
-  private readonly underWay: { readonly zxid: number; readonly count: number }[] = []
+  private readonly underWay = new Ring<{ readonly zxid: number; readonly count: number }>()
   private readonly ended = (error: Error | null): void => this.end(error)
 
   constructor(parts: LogSyncsParts) {
@@ -33,7 +33,7 @@ export class LogSyncs {
   }
 
   get isBusy(): boolean {
-    return this.underWay.length > 0
+    return this.underWay.size > 0
   }
 
   appended(lastZxid: number, count: number): void {
@@ -51,8 +51,8 @@ export class LogSyncs {
   /** True if a sync should begin now, assuming that `extraCount` more transactions are appended first. */
   isDue(extraCount = 0): boolean {
     const count = this.waitingCount + extraCount
-    const before = this.underWay[0]
-    if (before === undefined) return count > 0
+    const before = this.underWay.peek()
+    if (before === null) return count > 0
     return count >= before.count && this.parts.log.maySync
   }
 
@@ -87,7 +87,7 @@ export class LogSyncs {
       return
     }
     const sync = this.underWay.shift()
-    assert(sync !== undefined, 'the log must report each sync only once')
+    assert(sync !== null, 'the log must report each sync only once')
     this.reach(sync.zxid)
     this.parts.onSynced(sync.zxid)
   }

@@ -116,7 +116,9 @@ export class Stalls {
   }
 
   end(pending: PendingOperation): void {
-    this.pending.splice(this.pending.indexOf(pending), 1)
+    // The usual case avoids `splice`, which allocates an array.
+    if (this.pending.at(-1) === pending) this.pending.pop()
+    else this.pending.splice(this.pending.indexOf(pending), 1)
   }
 
   /** Records the start of a blocking operation. */

@@ -9,7 +9,7 @@
 // So zeros are written ahead of the entries in small chunks. On ext4 with an SSD, appending and syncing 4 KiB took 0.20 ms into a
 // hole and 0.14 ms into zeros (64 KiB: 0.28 and 0.21 ms). Chunks of 4 MiB caused pauses of 5 to 10 ms.
 
-import { asError, assert, NO_BYTES } from '@tskeeper/protocol/basics'
+import { asError, assert, NO_BYTES, Ring } from '@tskeeper/protocol/basics'
 import { ByteWriter, FILE_FORMAT_VERSION, LOG_DBID, LOG_MAGIC, writeFileHeader } from '@tskeeper/protocol/server'
 import type { DiskFile, Done } from '../disk/disk.ts'
 import { ask, type DiskJob, orNull, runNow } from '../disk/disk-job.ts'
@@ -49,7 +49,7 @@ export interface OpenLogParts {
 }
 
 interface Padding {
-  readonly bytes: Uint8Array
+  readonly length: number
   readonly position: number
 }
 
@@ -75,8 +75,8 @@ export class OpenLog {
   /** The entries that no sync covers yet. */
   private gathering = new PendingWrite()
   /** The first is in progress. It stays if it fails, so that no later one begins. */
-  private readonly writes: { readonly write: PendingWrite; readonly done: Done<void> }[] = []
-  private readonly spares: PendingWrite[] = []
+  private readonly writes = new Ring<{ readonly write: PendingWrite; readonly done: Done<void> }>()
+  private readonly spares = new Ring<PendingWrite>()
   /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
@@ -115,20 +115,21 @@ export class OpenLog {
   }
 
   borrows(buffer: ArrayBufferLike): boolean {
-    return this.gathering.bytes.buffer === buffer || this.writes.some(({ write }) => write.bytes.buffer === buffer)
+    for (let index = 0; index < this.writes.size; index++) if (this.writes.at(index).write.borrows(buffer)) return true
+    return this.gathering.borrows(buffer)
   }
 
   /** Makes the appended entries durable. `done` gets each failure, or one success. */
   sync(done: Done<void>): void {
     this.writes.push({ write: this.gathering, done })
-    this.gathering = this.spares.pop() ?? new PendingWrite()
-    if (this.writes.length === 1) this.writeNext()
+    this.gathering = this.spares.shift() ?? new PendingWrite()
+    if (this.writes.size === 1) this.writeNext()
   }
 
   /** With callbacks instead of a job, because this runs for every batch. */
   private writeNext(): void {
-    if (this.writes[0] === undefined) return
-    const { write, done } = this.writes[0]
+    if (this.writes.size === 0) return
+    const { write, done } = this.writes.at(0)
     if (this.file === null) return this.parts.run(this.create(), (error) => (error === null ? this.writeNext() : done(error)))
     let remaining = 2
     const ended: Done<void> = (error) => {
@@ -141,24 +142,24 @@ export class OpenLog {
       this.writeNext()
       ended(null)
     }
-    this.write(write.bytes, this.writtenTo, (error) => {
+    this.write(write.bytes, write.length, this.writtenTo, (error) => {
       if (error !== null) return done(error)
       const padding = this.written(write)
       // Side by side, so that the padding adds no delay on a slow disk.
       this.syncWritten(ended)
       if (padding === null) padded(null)
-      else this.write(padding.bytes, padding.position, padded)
+      else this.write(ZEROS, padding.length, padding.position, padded)
     })
   }
 
   /** Like `sync`, but blocking. */
   syncNow(): void {
-    assert(this.writes.length === 0, 'a blocking write of a log must not overtake an asynchronous one')
+    assert(this.writes.size === 0, 'a blocking write of a log must not overtake an asynchronous one')
     if (this.file === null) runNow(this.create())
     const { opened, gathering } = this
-    if (gathering.bytes.length > 0) opened.write(gathering.bytes, 0, gathering.bytes.length, this.writtenTo)
+    if (gathering.length > 0) opened.write(gathering.bytes, 0, gathering.length, this.writtenTo)
     const padding = this.written(gathering)
-    if (padding !== null) opened.write(padding.bytes, 0, padding.bytes.length, padding.position)
+    if (padding !== null) opened.write(ZEROS, 0, padding.length, padding.position)
     if (this.parts.isSyncForced) opened.datasyncNow()
     this.syncedTo = this.writtenTo
   }
@@ -167,13 +168,12 @@ export class OpenLog {
     this.file = yield* this.parts.create()
   }
 
-  private write(bytes: Uint8Array, position: number, done: Done<void>): void {
+  private write(bytes: Uint8Array, length: number, position: number, done: Done<void>): void {
     const { opened, parts } = this
-    if (bytes.length === 0) return done(null)
+    if (length === 0) return done(null)
     try {
-      if (!parts.mayBlock())
-        return opened.writeLater(bytes, 0, bytes.length, position, (error) => done(parts.answered() ?? error))
-      opened.write(bytes, 0, bytes.length, position)
+      if (!parts.mayBlock()) return opened.writeLater(bytes, 0, length, position, (error) => done(parts.answered() ?? error))
+      opened.write(bytes, 0, length, position)
     } catch (error) {
       return done(asError(error))
     }
@@ -182,16 +182,15 @@ export class OpenLog {
 
   /** Returns the zeros that must follow. */
   private written(write: PendingWrite): Padding | null {
-    const { bytes } = write
-    if (bytes.length === 0) return null
-    this.writtenTo += bytes.length
+    const { bytes, length } = write
+    if (length === 0) return null
+    this.writtenTo += length
     // The last slot always has the latest write.
     const slot = Math.min(this.sampleEnds.length, SAMPLES_MAX - 1)
     this.sampleEnds[slot] = this.writtenTo
-    for (let at = 0; at < SAMPLE_BYTES; at++)
-      this.samples[slot * SAMPLE_BYTES + at] = bytes[bytes.length - SAMPLE_BYTES + at] ?? 0
+    for (let at = 0; at < SAMPLE_BYTES; at++) this.samples[slot * SAMPLE_BYTES + at] = bytes[length - SAMPLE_BYTES + at] ?? 0
     write.clear()
-    return this.pad(bytes.length)
+    return this.pad(length)
   }
 
   private syncWritten(done: Done<void>): void {
@@ -220,12 +219,12 @@ export class OpenLog {
     if (size <= from) return null
     if (this.grownTo < size) {
       this.grownTo = size
-      return { bytes: ZEROS.subarray(0, 1), position: size - 1 }
+      return { length: 1, position: size - 1 }
     }
     if (zeroedTo - writtenTo >= ZEROS_AHEAD_MIN_BYTES || length > ZERO_CHUNK_BYTES / 2) return null
     const cut = zeroedTo === 0 ? Math.floor(this.parts.draw * (ZERO_CHUNK_BYTES - 2 * ZEROS_AHEAD_MIN_BYTES)) : 0
     this.zeroedTo = Math.min(from + ZERO_CHUNK_BYTES - cut, size)
-    return { bytes: ZEROS.subarray(0, this.zeroedTo - from), position: from }
+    return { length: this.zeroedTo - from, position: from }
   }
 
   /**
@@ -249,23 +248,30 @@ export class OpenLog {
   }
 }
 
-/** The bytes of one write. A single lent batch is written from its owner's buffer. */
+/** One write, of `bytes[0, length)`. A single lent batch is written from its owner's buffer. */
 class PendingWrite {
   bytes: Uint8Array = NO_BYTES
+  length = 0
   private copy = new ByteWriter()
+
+  borrows(buffer: ArrayBufferLike): boolean {
+    return this.length > 0 && this.copy.position === 0 && this.bytes.buffer === buffer
+  }
 
   add(bytes: Uint8Array, isLent: boolean): void {
     const { copy } = this
-    if (isLent && this.bytes.length === 0) this.bytes = bytes
+    if (isLent && this.length === 0) this.bytes = bytes
     else {
       if (copy.position === 0) copy.writeBytes(this.bytes)
       copy.writeBytes(bytes)
-      this.bytes = copy.written()
+      this.bytes = copy.bytes
     }
+    this.length += bytes.length
   }
 
   clear(): void {
     this.bytes = NO_BYTES
+    this.length = 0
     if (this.copy.bytes.length > KEPT_BYTES_MAX) this.copy = new ByteWriter()
     else this.copy.reset()
   }

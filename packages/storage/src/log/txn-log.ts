@@ -200,7 +200,8 @@ export class TxnLog {
 
   /** Oldest first. */
   private openFiles(): OpenLog[] {
-    return this.file === null ? this.retired : [...this.retired, this.file]
+    if (this.file === null) return this.retired
+    return this.retired.length === 0 ? [this.file] : [...this.retired, this.file]
   }
 
   /**
