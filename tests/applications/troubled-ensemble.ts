@@ -9,6 +9,7 @@ import { runProgram } from '../compat/external-program.ts'
 import { ProcessEnsemble, SUPER_IDENTITY } from '../support/process-ensemble.ts'
 import { RawReplyError, type RawStat } from '../support/raw-client.ts'
 import { freePort, type ServerTarget } from '../support/server-process.ts'
+import { assertVerified } from '../support/verify.ts'
 
 const KILL_COUNT = 3
 const TSKEEPER = fileURLToPath(new URL('../../bin/tskeeper', import.meta.url))
@@ -44,6 +45,7 @@ export async function migrateAndKillLeaders(ensemble: ProcessEnsemble, progress:
   await progress()
   const first = await ensemble.whenServing()
   for (const id of [...ensemble.ids.filter((other) => other !== first), first]) {
+    await assertVerified(ensemble.serverDirectory(id))
     await ensemble.stop(id)
     await ensemble.launch(id, 'ours')
     await ensemble.whenServing()

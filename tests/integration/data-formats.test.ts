@@ -77,6 +77,12 @@ async function startOn(format: string, more: Readonly<Record<string, string>> = 
 }
 
 for (const format of FORMATS) {
+  test.each(['alone', 'member-1', 'member-2', 'member-3'])(`verify finds equal digests in %s of ${format}`, async (name) => {
+    const environment = new FakeEnvironment()
+    const code = await runCommand(['verify', join(GOLDEN, format, name)], environment)
+    expect([code, environment.stdout]).toEqual([0, expect.stringContaining('all equal')])
+  })
+
   test(`a standalone server opens a directory of ${format} and accepts writes`, async () => {
     await using server = await startOn(format)
     const client = await server.connect()

@@ -148,6 +148,11 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
       async () => (await import('./backup/restore-command.ts')).runRestore,
     ],
     [
+      'verify directory | backup [--logs directory] [--config zoo.cfg] [--json]',
+      "check a data directory of Apache's server or ours, or a backup, without changing it",
+      async () => (await import('./backup/verify-command.ts')).runVerify,
+    ],
+    [
       'cleanup -n count [config] [--json]',
       'remove snapshots and logs that are no longer needed',
       async () => (await import('./files/cleanup.ts')).runCleanup,

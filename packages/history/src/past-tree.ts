@@ -322,7 +322,8 @@ function withoutSnapshot(source: HistorySource, wanted: number): OutOfReachError
   )
 }
 
-function newDatabase(isDigestEnabled: boolean): Database {
+/** An empty database for the files of a server whose settings are unknown. */
+export function newDatabase(isDigestEnabled: boolean): Database {
   return new Database({
     hashSeed: 0,
     isDigestEnabled,

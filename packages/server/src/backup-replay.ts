@@ -1,11 +1,11 @@
 // Replays logs onto a snapshot for `restore`, and refuses logs that do not continue it.
 
 import { basename } from 'node:path'
-import { Database, DatabaseRestorer } from '@tskeeper/core'
+import { type Database, DatabaseRestorer } from '@tskeeper/core'
 import { HistoryError } from '@tskeeper/history/history-source'
 import type { Moment, ResolvedMoment } from '@tskeeper/history/moment'
 import { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
-import { PastTree } from '@tskeeper/history/past-tree'
+import { newDatabase, PastTree } from '@tskeeper/history/past-tree'
 import { ReadOnlyDisk } from '@tskeeper/history/read-only-disk'
 import { lastReplaced } from '@tskeeper/history/replaced-history'
 import { epochOf, hexText, isSuccessor, messageOf, silentLogger } from '@tskeeper/protocol/basics'
@@ -57,10 +57,10 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
       record: record && { ...record, floor: 0 },
       target: {
         createForSnapshot() {
-          const restored = newDatabase()
+          const restored = newDatabase(true)
           return { database: restored, target: new DatabaseRestorer(restored) }
         },
-        createFresh: newDatabase,
+        createFresh: () => newDatabase(true),
         replay: apply,
       },
       isAutocreateAllowed: false,
@@ -88,7 +88,7 @@ export async function replay(disk: Disk, directory: string, logDirectory: string
  * digests show whether it does.
  */
 async function bridge(disk: Disk, snapshot: StoredFile, log: StoredFile, directory: string): Promise<Replayed> {
-  const database = newDatabase()
+  const database = newDatabase(true)
   const { digest } = await loadSnapshot(disk, snapshot, new DatabaseRestorer(database))
   if (digest !== null && digest.zxid >= log.zxid - 1) {
     const options = { disk, directory, afterZxid: log.zxid - 1, ...READING }
@@ -112,12 +112,7 @@ export async function continueFile(
 ): Promise<Replayed> {
   const newest = listStoredFiles(disk, logDirectory, LOG_PREFIX).at(-1)
   if (newest === undefined) throw new HistoryError(`${logDirectory} has no transaction logs`)
-  // A server's own snapshot is fuzzy, and needs the transactions from the zxid in its name on.
-  const namedZxid = parseFileZxid(basename(file.path), SNAPSHOT_PREFIX)
-  const zxid = namedZxid < 0 ? file.zxid : Math.min(namedZxid, file.zxid)
-  const names = (['gz', 'snappy'] as const).map((format) => snapshotName(zxid, format))
-  const name =
-    names.find((each) => isPlausibleSnapshot(disk, { path: file.path, name: each, zxid })) ?? snapshotName(zxid, 'plain')
+  const { name, zxid } = asStoredFile(disk, file)
   const replayed = await replay(new FileAsDirectory(disk, file.path, name), file.path, logDirectory, moment)
   const { database, replayedCount } = replayed
   const problem = `the logs in ${logDirectory} do not continue it`
@@ -130,6 +125,17 @@ export async function continueFile(
   if (lastZxid < database.lastTransactionZxid)
     throw new HistoryError(`${problem}: they end at ${hexText(lastZxid)}, before its ${hexText(zxid)}. Leave out --logs`)
   return replayed
+}
+
+/** The name that a data directory would have for a snapshot whose last transaction is `file.zxid`. */
+export function asStoredFile(disk: Disk, file: { readonly path: string; readonly zxid: number }): StoredFile {
+  // A server's own snapshot is fuzzy, and needs the transactions from the zxid in its name on.
+  const namedZxid = parseFileZxid(basename(file.path), SNAPSHOT_PREFIX)
+  const zxid = namedZxid < 0 ? file.zxid : Math.min(namedZxid, file.zxid)
+  const names = (['gz', 'snappy'] as const).map((format) => snapshotName(zxid, format))
+  const name =
+    names.find((each) => isPlausibleSnapshot(disk, { path: file.path, name: each, zxid })) ?? snapshotName(zxid, 'plain')
+  return { path: file.path, name, zxid }
 }
 
 /** Shows the file at `path` as a directory that contains only that file, under `name`. */
@@ -169,17 +175,6 @@ class FileAsDirectory extends ReadOnlyDisk {
 }
 
 const READING = { logger: silentLogger, entryLengthMax: LENGTH_MAX, isStartTrusted: false } as const
-
-function newDatabase(): Database {
-  return new Database({
-    hashSeed: 0,
-    isDigestEnabled: true,
-    areExtendedTypesEnabled: true,
-    hasOldTtlNodes: false,
-    areUnknownOwnersSessions: true,
-    crc32: nodeRuntime().crc32,
-  })
-}
 
 function apply(database: Database, bytes: Uint8Array, start: number, end: number): void {
   database.apply(bytes, new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength), start, end)

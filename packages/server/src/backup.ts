@@ -112,11 +112,7 @@ export async function openBackup(
     return save(await continueFile(disk, { path, zxid: file.zxid }, logs, moment), workDirectory)
   }
   const directory = versionDirectory(disk, path)
-  const noted = notedDirectories(disk, directory)
-  // A copy of the directory stands for its own moment, so it must not follow the logs of the original.
-  const isOriginal = noted !== null && isSameDirectory(noted.snapshots, directory)
-  const ownLogs = isOriginal ? noted.logs : directory
-  const logDirectory = logPath === null ? ownLogs : versionDirectory(disk, logPath)
+  const logDirectory = logPath === null ? ownLogDirectory(disk, directory) : versionDirectory(disk, logPath)
   if (listStoredFiles(disk, directory, SNAPSHOT_PREFIX).length === 0) {
     const hasLogs = listStoredFiles(disk, directory, LOG_PREFIX).length > 0
     throw new UnusableSnapshotError(
@@ -127,6 +123,12 @@ export async function openBackup(
   }
   const isWithoutLogs = listStoredFiles(disk, logDirectory, LOG_PREFIX).length === 0
   return { ...(await save(await replay(disk, directory, logDirectory, moment), workDirectory)), isWithoutLogs }
+}
+
+/** A copy of a directory stands for its own moment, so it must not follow the logs of the original. */
+export function ownLogDirectory(disk: Disk, directory: string): string {
+  const noted = notedDirectories(disk, directory)
+  return noted !== null && isSameDirectory(noted.snapshots, directory) ? noted.logs : directory
 }
 
 async function save({ database, replayedCount, ...doubts }: Replayed, directory: string): Promise<Backup> {
@@ -252,7 +254,7 @@ function pathOf({ bytes, sliceStart, sliceLength }: ByteReader): string {
   return utf8Read(bytes, sliceStart, sliceStart + sliceLength) || '/'
 }
 
-function isDirectory(disk: Disk, path: string): boolean {
+export function isDirectory(disk: Disk, path: string): boolean {
   try {
     disk.list(path)
     return true

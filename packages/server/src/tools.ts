@@ -22,6 +22,7 @@ import type { Logger } from '@tskeeper/protocol/basics'
 import type { Disk } from '@tskeeper/storage/disk/disk'
 import type { ServerConfig } from './config/server-config.ts'
 import type { OwnPortOptions, OwnPortSources } from './security/tls/own-port.ts'
+import type { Verification, VerifyOptions } from './verify.ts'
 
 export { retainedHistory } from '@tskeeper/history/retention'
 export { silentLogger } from '@tskeeper/protocol/basics'
@@ -89,6 +90,13 @@ export async function loadStoreAsPem(
 /** Why members with this configuration would refuse the name in this member's certificate, or null. Rejects if a store is unusable. */
 export async function whyOwnNameIsRefused(config: ServerConfig, disk: Disk): Promise<string | null> {
   return (await import('./security/tls/own-name.ts')).whyOwnNameIsRefused(config, disk)
+}
+
+export type { Verification }
+
+/** Imports `verify.ts` on demand and calls it. */
+export async function verify(options: VerifyOptions): Promise<Verification> {
+  return (await import('./verify.ts')).verify(options)
 }
 
 /** Imports `start-warnings.ts` on demand and calls it. */

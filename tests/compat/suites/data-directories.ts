@@ -2,6 +2,7 @@
  * Moves data directories between the servers. The server under test writes one. Then Apache's server and ours each open a copy of
  * it. Their trees must be equal in all nodes: data, every field of the Stat, ACLs, owners of ephemeral nodes, and sessions.
  */
+
 import { cpSync, mkdirSync, mkdtempSync, readdirSync } from 'node:fs'
 import { machine } from 'node:os'
 import { join } from 'node:path'
@@ -17,6 +18,7 @@ import {
   type ServerTarget,
 } from '../../support/server-process.ts'
 import { type DumpedNode, dumpTree } from '../../support/tree.ts'
+import { assertVerified } from '../../support/verify.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { CheckError, canonicalJson, check, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
@@ -178,6 +180,7 @@ async function openInBoth(
   config: ServerConfig,
   planted: PlantedTree | null,
 ): Promise<OpenedDirectory> {
+  await assertVerified(directory)
   const opened: OpenedDirectory[] = []
   const mismatches: number[] = []
   for (const reader of READERS) {

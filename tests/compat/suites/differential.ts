@@ -3,11 +3,13 @@
  * answers to the four-letter words, and the trees when each server opens the other's data directory. If there is a difference,
  * the suite reduces the steps to the necessary ones and prints them.
  */
+
 import { cpSync, mkdtempSync } from 'node:fs'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { SeededRandom } from '@tskeeper/protocol/basics'
 import { fourLetterWord, type ServerConfig, type ServerProcess, type ServerTarget } from '../../support/server-process.ts'
+import { assertVerified } from '../../support/verify.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { CheckError, runCase, type Suite, type SuiteContext } from '../suite.ts'
 import { JAVA, ZOOKEEPER_JAR } from './cli-session.ts'
@@ -147,6 +149,7 @@ async function findDifference(
     if (state !== null) return { kind: 'state', name: state.name, step: null, text: `the final states differ\n${state.text}` }
     if (!swapsDirectories) return null
     for (const played of [apache, ours]) await played.server.stop()
+    await assertVerified(apache.server.directory)
     const swapped = await swapDirectories(context, schedule.config, apache.server.directory, ours.server.directory)
     return swapped === null ? null : { kind: 'directory', step: null, ...swapped }
   } finally {

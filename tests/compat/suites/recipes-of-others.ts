@@ -4,6 +4,7 @@
  * Debian has only kazoo. Maven fetches Curator, and Go fetches go-zookeeper. The suite leaves out libraries that are not
  * available.
  */
+
 import { spawnSync } from 'node:child_process'
 import { dirname, join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
@@ -22,6 +23,7 @@ import {
   Semaphore,
 } from '@tskeeper/recipes'
 import { SHORT_LIVED_JAVA_FLAGS } from '../../support/java-flags.ts'
+import { assertVerified } from '../../support/verify.ts'
 import { fetchCurator } from '../apache-release.ts'
 import { startCompatServer } from '../compat-server.ts'
 import { Partner } from '../partner.ts'
@@ -138,6 +140,7 @@ async function runRecipesOfOthers(context: SuiteContext): Promise<void> {
       await using partner = new Partner(go, [address])
       await playPairs(context, zk, partner, 'go-zookeeper', [{ ours: 'lock', theirs: 'lock', excludes: true }])
     }
+    await runCase(context, 'verify has no finding in the history of these recipes', () => assertVerified(server.directory))
   } finally {
     await server.stop()
   }

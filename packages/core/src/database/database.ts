@@ -91,6 +91,8 @@ export class Database implements DatabaseState {
   lastTransactionZxid = 0
   /** The number of transactions whose digest differed from the tree's digest after they were applied. */
   digestMismatchCount = 0
+  /** The last transaction whose digest was compared with the tree's. */
+  comparedZxid = 0
   /** The tree's digest differed from that of the last compared transaction. */
   isDigestDifferent = false
   /** Called with the zxid of each digest mismatch. After one mismatch, later transactions usually mismatch, too. */
@@ -477,7 +479,9 @@ export class Database implements DatabaseState {
     if (zxid >= this.comparableFrom && end - reader.position >= TXN_DIGEST_SIZE) {
       const at = end - TXN_DIGEST_SIZE
       const isSame = reader.view.getInt32(at + 4) === digest.high && reader.view.getUint32(at + 8) === digest.low
-      this.isDigestDifferent = reader.view.getInt32(at) === DIGEST_VERSION && !isSame
+      const isKnown = reader.view.getInt32(at) === DIGEST_VERSION
+      if (isKnown) this.comparedZxid = zxid
+      this.isDigestDifferent = isKnown && !isSame
       if (this.isDigestDifferent) this.digestMismatched(zxid)
     }
     if (zxid === this.comparableFrom) this.checkSnapshotDigest()

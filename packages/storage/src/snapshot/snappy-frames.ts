@@ -69,13 +69,20 @@ export class SnappyFrameDecoder {
   private start = 0
   private end = 0
   private isHeaderRead = false
+  private pushedBytes = 0
 
   constructor(sink: ByteSink) {
     this.sink = sink
   }
 
+  /** The offset in the file of the block that comes next, or has failed. */
+  get offset(): number {
+    return this.pushedBytes - (this.end - this.start)
+  }
+
   /** Takes the next bytes of the file. Throws `SnappyError`. */
   push(bytes: Uint8Array): void {
+    this.pushedBytes += bytes.length
     this.append(bytes)
     if (!this.isHeaderRead && !this.readHeader()) return
     while (this.end - this.start >= 4) {

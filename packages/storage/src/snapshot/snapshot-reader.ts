@@ -56,13 +56,18 @@ function readPlain(file: DiskFile, parser: SnapshotParser): void {
 function readSnappy(file: DiskFile, parser: SnapshotParser): void {
   const decoder = new SnappyFrameDecoder(parser)
   const chunk = new Uint8Array(CHUNK_BYTES)
-  for (let position = 0; ; ) {
-    const read = file.read(chunk, 0, chunk.length, position)
-    if (read === 0) break
-    position += read
-    decoder.push(chunk.subarray(0, read))
+  try {
+    for (let position = 0; ; ) {
+      const read = file.read(chunk, 0, chunk.length, position)
+      if (read === 0) break
+      position += read
+      decoder.push(chunk.subarray(0, read))
+    }
+    decoder.finish()
+  } catch (error) {
+    if (error instanceof SnappyError) error.message += ` at byte ${decoder.offset}`
+    throw error
   }
-  decoder.finish()
 }
 
 /** Asynchronous, because Node can decompress gzip incrementally only in a stream. */
@@ -93,7 +98,7 @@ async function readGzip(file: DiskFile, parser: SnapshotParser): Promise<void> {
         fail(error)
       }
     })
-    gunzip.on('error', fail)
+    gunzip.on('error', (error) => fail(Object.assign(error, { message: `${error.message} after byte ${gunzip.bytesWritten}` })))
     gunzip.on('end', resolve)
     feed()
   })

@@ -1,0 +1,143 @@
+// `tskeeper verify`: shows on an operator's own files that this server computes the same tree, and would start with them.
+
+import { resolve } from 'node:path'
+import { messageOf, shownText } from '@tskeeper/protocol/basics'
+import { parseLaunchArguments } from '@tskeeper/server/config'
+import { type Verification, verify } from '@tskeeper/server/tools'
+import { CommandError } from '../command/command-error.ts'
+import { readCommandLine } from '../command/command-line.ts'
+import type { Environment } from '../command/environment.ts'
+import { withoutSecrets } from '../command/secrets.ts'
+import { timeText } from '../text/moment-text.ts'
+
+const EXIT_FINDING = 1
+const EXIT_NOT_CHECKED = 2
+const LABEL_WIDTH = 10
+/** The most lines with one label. */
+const LINES_MAX = 10
+
+const SYNTAX = {
+  command: 'tskeeper verify',
+  operands: 'DIRECTORY|BACKUP',
+  description:
+    "Replays a data directory of Apache's server or tskeeper from its oldest snapshot, compares the tree with the digests in the logs, " +
+    'and says whether a server would start with it. It writes nothing and opens no connection, so the server may be running.\n' +
+    'The exit code is 0 without a finding, 1 with one, and 2 if the files could not be checked.',
+  options: {
+    logs: { value: 'DIRECTORY', help: 'the dataLogDir or its copy, if it differs from the data directory' },
+    config: {
+      value: 'FILE',
+      help: 'the zoo.cfg for the trial start, to which the -D flags in JVMFLAGS and SERVER_JVMFLAGS are added (default: the settings that the data need)',
+    },
+    json: { help: 'print the result as JSON' },
+  },
+} as const
+
+export async function runVerify(args: readonly string[], environment: Environment): Promise<number> {
+  try {
+    const given = readCommandLine(SYNTAX, args, environment)
+    if (given === null) return 0
+    const { workingDirectory, variables } = environment
+    const { logs, config, json } = given.values
+    const [path, ...more] = given.positionals
+    if (!path || more.length > 0) throw new CommandError('Name one data directory or backup: tskeeper verify ./copy-of-zk1')
+    const result = await verify({
+      path: resolve(workingDirectory, path),
+      logPath: logs === undefined ? null : resolve(workingDirectory, logs),
+      configPath: config === undefined ? null : resolve(workingDirectory, config),
+      workingDirectory,
+      properties: parseLaunchArguments([], variables).properties,
+      progress: (text) => environment.progress?.(text),
+    })
+    const verdict = verdictOf(result)
+    environment.out(json ? `${JSON.stringify({ verdict, ...result }, null, 2)}\n` : reportText(result))
+    return verdict === 'finding' ? EXIT_FINDING : 0
+  } catch (error) {
+    // The usual exit code of a failure would claim a finding.
+    environment.error(`${withoutSecrets(messageOf(error))}\n`)
+    return EXIT_NOT_CHECKED
+  }
+}
+
+function verdictOf({ mismatches, corrupt, settings, start, digests }: Verification): string {
+  const isDifferent = mismatches.some(({ verdict }) => verdict === 'different')
+  const losesNodes = settings.some(({ isSet, isLossWithout }) => isSet === false && isLossWithout)
+  if (isDifferent || losesNodes || corrupt.length > 0 || start.problem !== null) return 'finding'
+  if (mismatches.length > 0) return 'inconclusive'
+  return digests.equal > 0 ? 'equal' : 'not compared'
+}
+
+function reportText(result: Verification): string {
+  const { loaded, replayed, mismatches, settings, start } = result
+  const mismatchTexts = (wanted: string): string[] =>
+    mismatches
+      .filter(({ verdict }) => verdict === wanted)
+      .map(
+        ({ zxid, operation, paths, reason }) =>
+          `the digests differ first at ${[`${zxid},`, operation, ...paths].join(' ')}; ${reason}`,
+      )
+  const condition = settings.some(({ isSet }) => isSet === null) ? ' with those settings' : ''
+  const rows = {
+    loaded: [
+      loaded === null ? 'no snapshot' : `${loaded.snapshot}: ${grouped(loaded.nodeCount)} nodes, ${megabytes(loaded.bytes)}`,
+    ],
+    replayed: [
+      replayed.count === 0
+        ? 'no transactions. If the logs are elsewhere, name them with --logs'
+        : `${grouped(replayed.count)} transactions, ${periodText(replayed)}`,
+    ],
+    digests: [digestText(result)],
+    different: mismatchTexts('different'),
+    mismatch: mismatchTexts('inconclusive').map((text) => `inconclusive: ${text}`),
+    corrupt: result.corrupt.map((text) => text.replace(/^corrupt /, '')),
+    skipped: result.skipped,
+    restorable: restorableTexts(result),
+    needs: settings.map(({ key, value, reason, isSet }) => {
+      const state = isSet ? ', which your configuration covers' : ', which your configuration lacks'
+      return `${key}=${value}${isSet === null ? '' : state}: ${reason}`
+    }),
+    start: [
+      start.problem === null
+        ? `this directory would start${condition}, and needs about ${megabytes(start.memoryBytes ?? 0)}`
+        : `this directory would not start with its data: ${start.problem}`,
+    ],
+    'would log': start.warnings,
+  }
+  return Object.entries(rows)
+    .flatMap(([label, lines]) => {
+      const rest = lines.length > LINES_MAX ? [`and ${lines.length - LINES_MAX} more, which --json lists`] : []
+      return [...lines.slice(0, LINES_MAX), ...rest].map((line) => `${label.padEnd(LABEL_WIDTH)} ${shownText(line)}\n`)
+    })
+    .join('')
+}
+
+function digestText({ digests: { equal, different, fuzzy, failed, absent } }: Verification): string {
+  const outcome = different > 0 ? `, ${grouped(different)} different` : ', all equal'
+  return [
+    `${grouped(equal + different)} compared${equal + different > 0 ? outcome : ''}`,
+    fuzzy > 0 && `${grouped(fuzzy)} in a snapshot's fuzzy range`,
+    failed > 0 && `${grouped(failed)} failed, and so without a digest`,
+    absent > 0 && `${grouped(absent)} without a digest, as in the logs of 3.4 and 3.5`,
+  ]
+    .filter(Boolean)
+    .join('; ')
+}
+
+function restorableTexts({ restorable, loaded, skipped }: Verification): string[] {
+  if (loaded === null) return ['nothing, because a restore needs a snapshot']
+  if (restorable[0] === undefined) return ['only the state of a snapshot']
+  if (restorable.length === 1 && skipped.length === 0) return [`any moment since ${timeText(restorable[0].fromMs)}`]
+  return restorable.map((period) => `any moment ${periodText(period)}`)
+}
+
+function periodText({ fromMs, untilMs }: { readonly fromMs: number | null; readonly untilMs: number | null }): string {
+  return `from ${timeText(fromMs ?? 0)} to ${timeText(untilMs ?? 0)}`
+}
+
+function grouped(count: number): string {
+  return count.toLocaleString('en-US')
+}
+
+function megabytes(bytes: number): string {
+  return bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${grouped(Math.round(bytes / 1e6))} MB`
+}

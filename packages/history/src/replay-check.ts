@@ -1,0 +1,378 @@
+// Replays a whole history from its oldest snapshot, and compares the tree with the digest that was logged with each transaction.
+//
+// Apache's servers log some wrong digests, so a mismatch only raises a question, which the nodes of the next snapshot answer. After
+// that, and after a gap or a corrupt file, the replay continues from a snapshot. A server may write and purge the files meanwhile.
+
+import { byteAreaOf, type Database, DatabaseRestorer, type SnapshotTarget } from '@tskeeper/core'
+import { epochStart, hexText, isEpochStart, silentLogger } from '@tskeeper/protocol/basics'
+import {
+  ByteReader,
+  DecodeError,
+  Op,
+  opName,
+  parentPath,
+  readTransaction,
+  type TxnBody,
+  txnTimeMs,
+} from '@tskeeper/protocol/server'
+import { errorCodeOf } from '@tskeeper/storage/disk/disk'
+import { listStoredFiles, SNAPSHOT_PREFIX, type StoredFile } from '@tskeeper/storage/disk/file-names'
+import { CorruptLogError, LogGapError } from '@tskeeper/storage/log/corrupt-log-error'
+import { EpochGaps } from '@tskeeper/storage/log/epoch-gaps'
+import { ANY_ENTRY_LENGTH, LogCursor } from '@tskeeper/storage/log/log-cursor'
+import { type OnLogEntry, readTxnLogs } from '@tskeeper/storage/log/txn-log-reader'
+import { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
+import { formatOfName, isPlausibleSnapshot } from '@tskeeper/storage/snapshot/snapshot-format'
+import { IGNORING_TARGET, type SnapshotSummary } from '@tskeeper/storage/snapshot/snapshot-parser'
+import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
+import { type HistoryPart, historyParts } from './history-parts.ts'
+import type { HistorySource } from './history-source.ts'
+import { newDatabase } from './past-tree.ts'
+import { compareTrees, surveyTree, type TreeSurvey } from './tree-survey.ts'
+
+const PROGRESS_INTERVAL = 50_000
+const SHOWN_PATHS_MAX = 5
+/** The most differing nodes that are looked for in the logs. */
+const TRACED_PATHS_MAX = 10_000
+const STOP = new Error('the replay has reached a digest mismatch')
+
+/** The first of a series of transactions whose digests differ. */
+export interface Mismatch {
+  readonly zxid: string
+  readonly operation: string
+  readonly paths: readonly string[]
+  verdict: 'different' | 'inconclusive'
+  reason: string
+}
+
+interface Period {
+  readonly fromMs: number
+  untilMs: number
+}
+
+export class ReplayReport {
+  /** The snapshot with which the replay began. */
+  loaded: { readonly snapshot: string; readonly nodeCount: number; readonly bytes: number } | null = null
+  replayed: { count: number; fromMs: number | null; untilMs: number | null } = { count: 0, fromMs: null, untilMs: null }
+  /** Each replayed transaction counts once. A `failed` request has no digest either. */
+  digests = { equal: 0, different: 0, fuzzy: 0, failed: 0, absent: 0 }
+  mismatches: Mismatch[] = []
+  corrupt: string[] = []
+  skipped: string[] = []
+  /** The periods in which the tree of every moment can be built. */
+  restorable: Period[] = []
+  /** The largest request, as far as its transaction shows it. */
+  longestWriteBytes = 0
+  hasTtlWrites = false
+  lastTree: TreeSurvey | null = null
+}
+
+export interface ReplayHooks {
+  progress(text: string): void
+  /** Frees the memory of dropped trees. */
+  collect(): void
+}
+
+export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Promise<ReplayReport> {
+  const report = new ReplayReport()
+  let period: Period | null = null
+  for (const part of historyParts(source)) {
+    period = await new PartCheck(part, report, hooks).run(period)
+    if (part.lastZxid >= part.resumedZxid) continue
+    period = null
+    report.skipped.push(gapText(part.lastZxid, part.resumedZxid))
+  }
+  return report
+}
+
+interface Tree {
+  readonly database: Database
+  /** Null for the empty tree with which Apache's 3.4 begins. */
+  readonly file: StoredFile | null
+  /** The last transaction that the fuzzy snapshot may hold. */
+  heldZxid: number
+  /** The last transaction with an equal digest, or 0. */
+  agreedZxid: number
+}
+
+class PartCheck {
+  private readonly part: HistoryPart
+  private readonly report: ReplayReport
+  private readonly hooks: ReplayHooks
+  private readonly readPaths = new Set<string>()
+  private tree: Tree | null = null
+  private countedZxid = 0
+  private entryTimeMs = 0
+  private period: Period | null = null
+  private area = byteAreaOf(new Uint8Array(0))
+
+  constructor(part: HistoryPart, report: ReplayReport, hooks: ReplayHooks) {
+    this.part = part
+    this.report = report
+    this.hooks = hooks
+  }
+
+  /** Takes and returns the restorable period that is still open. */
+  async run(period: Period | null): Promise<Period | null> {
+    this.period = period
+    const { snapshots, logs } = this.part
+    this.tree = await this.load(snapshots)
+    if (this.tree === null && [1, epochStart(1) + 1].includes(logs[0]?.zxid ?? 0)) {
+      this.tree = { database: newDatabase(true), file: null, heldZxid: 0, agreedZxid: 0 }
+      this.tree.database.createReservedNodes()
+    }
+    while (this.tree !== null) this.tree = await this.follow(this.tree)
+    for (const file of snapshots) await this.readSnapshot(file, IGNORING_TARGET)
+    for (const { path } of logs) if (!this.readPaths.has(path)) this.checkLog(path, false)
+    return this.period
+  }
+
+  /** Replays as far as the digests agree. Returns the tree with which to go on. */
+  private async follow(tree: Tree): Promise<Tree | null> {
+    const { database } = tree
+    let cause = 'the logs lack them'
+    try {
+      const mismatch = this.replay(tree, this.part.lastZxid, true)
+      const next = mismatch && ((await this.restartBefore(tree)) ?? (await this.judge(tree, mismatch)))
+      if (next !== null) return next
+      if (mismatch !== null) this.replay(tree, this.part.lastZxid)
+      // A running server has written its newer snapshots after the logs were listed.
+      if (!this.part.snapshots.some(({ zxid }) => zxid > database.lastZxid && !isEpochStart(zxid))) return this.finish(tree)
+    } catch (error) {
+      cause = this.causeOf(error)
+    }
+    this.period = null
+    const next = await this.load(this.snapshotsFrom(database.lastZxid))
+    if (next?.file?.zxid !== database.lastZxid) this.report.skipped.push(gapText(database.lastZxid, next?.file?.zxid, cause))
+    return next ?? this.finish(tree)
+  }
+
+  private finish({ database, heldZxid, file }: Tree): null {
+    if (database.lastZxid < heldZxid)
+      this.report.skipped.push(
+        `the transactions up to ${hexText(heldZxid)}, of which the fuzzy ${file?.name} may hold only a part: the logs lack them`,
+      )
+    this.report.lastTree = surveyTree(database)
+    return null
+  }
+
+  /** A snapshot just before the mismatch may have another tree: a leader's, or one that a start has changed. */
+  private async restartBefore({ database, agreedZxid }: Tree): Promise<Tree | null> {
+    const next = await this.load(
+      this.snapshotsFrom(agreedZxid)
+        .filter(({ zxid }) => zxid < database.lastZxid)
+        .slice(-1),
+    )
+    if (next !== null) this.report.skipped.push(`the step to ${next.file?.name}, where the server may have replaced its tree`)
+    return next
+  }
+
+  /** Compares the nodes with those of the next snapshot, and returns its tree. */
+  private async judge(tree: Tree, mismatch: Mismatch): Promise<Tree | null> {
+    const { database, agreedZxid } = tree
+    const firstZxid = database.lastZxid
+    this.report.mismatches.push(mismatch)
+    this.count(tree, 'different')
+    const next = await this.load(this.snapshotsFrom(firstZxid))
+    if (next?.file == null) return null
+    const { name, path: snapshotPath } = next.file
+    // If the logs do not lead there, the replay needs this snapshot again.
+    this.readPaths.delete(snapshotPath)
+    this.replay(tree, next.heldZxid)
+    if (database.lastZxid !== next.heldZxid) return null
+    // Apache's snapshot can hold a part of one more transaction than it says.
+    this.replay(tree, next.heldZxid + 1)
+    this.read(next.database.lastZxid, database.lastZxid, (bytes, start, end) => this.apply(next, bytes, start, end))
+    this.readPaths.add(snapshotPath)
+
+    const shown: string[] = []
+    const unexplained = new Set<string>()
+    let count = 0
+    compareTrees(database, next.database, (path, changedZxid) => {
+      if (count++ < SHOWN_PATHS_MAX) shown.push(path)
+      if (agreedZxid > 0 && changedZxid < firstZxid && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
+    })
+    // The trees were equal before. So if no transaction has touched a differing node since, none was applied wrongly to it.
+    if (unexplained.size > 0)
+      this.read(agreedZxid, database.lastZxid, (bytes, start, end) => {
+        for (const path of pathsIn(bytes, start, end)) for (const each of [path, parentPath(path)]) unexplained.delete(each)
+      })
+    const [untouched] = unexplained
+    if (count === 0) mismatch.reason = `all nodes equal those in ${name}`
+    else if (untouched !== undefined)
+      mismatch.reason = `in ${name}, ${untouched} has changed without a transaction, as after a restore or a lost log`
+    else {
+      mismatch.verdict = 'different'
+      mismatch.reason = `${name} differs in ${count} of the nodes: ${shown.join(', ')}${count > shown.length ? ', ...' : ''}`
+    }
+    return next
+  }
+
+  // --- logs ------------------------------------------------------------------------------------
+
+  /** With `stops`, it ends after the first mismatch, which it does not count. */
+  private replay(tree: Tree, untilZxid: number, stops = false): Mismatch | null {
+    const { database } = tree
+    let mismatch: Mismatch | null = null
+    try {
+      this.read(database.lastZxid, untilZxid, (bytes, start, end, zxid) => {
+        this.apply(tree, bytes, start, end)
+        const isCompared = database.comparedZxid === zxid
+        if (isCompared && !database.isDigestDifferent) {
+          tree.agreedZxid = zxid
+          tree.heldZxid = Math.min(tree.heldZxid, zxid)
+          this.count(tree, 'equal')
+        } else if (zxid <= tree.heldZxid) this.count(tree, 'fuzzy')
+        else if (!isCompared) this.count(tree, database.type === Op.error ? 'failed' : 'absent')
+        else if (!stops) this.count(tree, 'different')
+        else {
+          const paths = pathsIn(bytes, start, end).slice(0, SHOWN_PATHS_MAX)
+          const reason = 'the logs reach no later snapshot to compare the nodes with'
+          mismatch = { zxid: hexText(zxid), operation: opName(database.type), paths, verdict: 'inconclusive', reason }
+          throw STOP
+        }
+      })
+    } catch (error) {
+      if (error !== STOP) throw error
+    }
+    return mismatch
+  }
+
+  private read(afterZxid: number, untilZxid: number, onEntry: OnLogEntry): void {
+    const { disk, logDirectory: directory, snapshotDirectory } = this.part
+    const epochGaps = new EpochGaps(disk, snapshotDirectory)
+    const onFile = (path: string): void => void this.readPaths.add(path)
+    const common = { disk, directory, epochGaps, onFile, logger: silentLogger, entryLengthMax: ANY_ENTRY_LENGTH }
+    readTxnLogs({ ...common, afterZxid, untilZxid, isStartTrusted: false }, onEntry)
+  }
+
+  private apply({ database }: Tree, bytes: Uint8Array, start: number, end: number): void {
+    const { report } = this
+    if (bytes !== this.area.bytes) this.area = byteAreaOf(bytes)
+    database.apply(bytes, this.area.view, start, end)
+    this.entryTimeMs = txnTimeMs(this.area.view, start)
+    if (database.type === Op.createTTL) report.hasTtlWrites = true
+    if (database.type !== Op.closeSession && end - start > report.longestWriteBytes) report.longestWriteBytes = end - start
+  }
+
+  /** Counts the transaction that was applied last. */
+  private count({ database: { lastZxid }, heldZxid }: Tree, kind: keyof ReplayReport['digests']): void {
+    if (lastZxid <= this.countedZxid) return
+    const { replayed, digests, restorable } = this.report
+    const { entryTimeMs: timeMs } = this
+    this.countedZxid = lastZxid
+    digests[kind]++
+    replayed.fromMs ??= timeMs
+    replayed.untilMs = timeMs
+    if (this.period !== null) this.period.untilMs = timeMs
+    else if (lastZxid >= heldZxid) {
+      this.period = { fromMs: timeMs, untilMs: timeMs }
+      restorable.push(this.period)
+    }
+    if (++replayed.count % PROGRESS_INTERVAL > 0) return
+    const { logs } = this.part
+    const number = logs.findLastIndex(({ zxid }) => zxid <= lastZxid) + 1
+    this.hooks.progress(`Replaying log ${number} of ${logs.length}: ${replayed.count} transactions`)
+  }
+
+  /** Says why a replay has ended early. Rethrows an error that says nothing about the files' content. */
+  private causeOf(error: unknown): string {
+    if (errorCodeOf(error) === 'ENOENT') return 'their log was purged meanwhile'
+    if (!(error instanceof CorruptLogError)) throw error
+    if (error.cause instanceof DecodeError) this.noteCorrupt(error.problem)
+    else if (error instanceof LogGapError || this.checkLog(error.file, true)) return 'the logs lack them'
+    return 'their log is corrupt'
+  }
+
+  /**
+   * Reads one log, and returns false if it is corrupt. A write in progress does not look so twice. A crash leaves a torn entry before
+   * the padding, but a file that ends within a missing entry was cut.
+   */
+  private checkLog(path: string, isEntryMissing: boolean): boolean {
+    const { disk, logs } = this.part
+    let cursor: LogCursor | undefined
+    this.readPaths.add(path)
+    try {
+      if (path === logs.at(-1)?.path && disk.size(path) === 0) return true
+      cursor = new LogCursor(disk, path, ANY_ENTRY_LENGTH)
+      while (cursor.next()) {
+        // Each step checks a checksum.
+      }
+      cursor.judge()
+      const { ending, fileSize } = cursor
+      if (isEntryMissing && ending?.kind === 'torn' && ending.stoppedAt >= fileSize) throw cursor.corrupt(ending.reason)
+    } catch (error) {
+      if (errorCodeOf(error) === 'ENOENT') return true
+      if (!(error instanceof CorruptLogError)) throw error
+      this.noteCorrupt(error.problem)
+      return false
+    } finally {
+      cursor?.close()
+    }
+    return true
+  }
+
+  private noteCorrupt(problem: string): void {
+    if (!this.report.corrupt.includes(problem)) this.report.corrupt.push(problem)
+  }
+
+  // --- snapshots -------------------------------------------------------------------------------
+
+  /** Those that were not tried yet. They are listed again, because a purge may have taken all earlier ones. */
+  private snapshotsFrom(firstZxid: number): StoredFile[] {
+    const { disk, snapshotDirectory, lastZxid } = this.part
+    const fromZxid = Math.max(firstZxid, this.tree?.file?.zxid ?? 0)
+    return listStoredFiles(disk, snapshotDirectory, SNAPSHOT_PREFIX).filter(
+      ({ zxid, path }) => zxid >= fromZxid && zxid <= lastZxid && !this.readPaths.has(path),
+    )
+  }
+
+  /** The tree of the first usable one. */
+  private async load(files: readonly StoredFile[]): Promise<Tree | null> {
+    for (const file of files) {
+      this.hooks.collect()
+      const database = newDatabase(true)
+      const summary = await this.readSnapshot(file, new DatabaseRestorer(database))
+      if (summary === null) continue
+      // A learner's copy of its leader's fuzzy snapshot holds more than its sections say.
+      const ends = [file.zxid, summary.digest?.zxid ?? 0, summary.lastProcessedZxid ?? 0, surveyTree(database).newestZxid]
+      this.report.loaded ??= { snapshot: file.name, nodeCount: summary.nodeCount, bytes: summary.bytes }
+      return { database, file, heldZxid: Math.max(0, ...ends.filter((zxid) => !isEpochStart(zxid))), agreedZxid: 0 }
+    }
+    return null
+  }
+
+  private async readSnapshot(file: StoredFile, target: SnapshotTarget): Promise<(SnapshotSummary & { bytes: number }) | null> {
+    const { disk } = this.part
+    if (this.readPaths.has(file.path)) return null
+    this.readPaths.add(file.path)
+    this.hooks.progress(`Reading ${file.name}`)
+    let bytes = 0
+    let isSealed = false
+    try {
+      bytes = disk.size(file.path)
+      isSealed = formatOfName(file.name) === 'plain' && isPlausibleSnapshot(disk, file)
+      return { ...(await loadSnapshot(disk, file, target)), bytes }
+    } catch (error) {
+      if (errorCodeOf(error) === 'ENOENT') return null
+      if (!(error instanceof CorruptSnapshotError)) throw error
+      // Apache's server writes a snapshot under its final name.
+      if (isSealed || !error.isCutShort) this.noteCorrupt(error.message)
+      else this.report.skipped.push(`${file.path}, which ends early at byte ${bytes}, as after a crash or while it is written`)
+      return null
+    }
+  }
+}
+
+function gapText(afterZxid: number, untilZxid: number | undefined, cause = 'the logs lack them'): string {
+  return `the transactions after ${hexText(afterZxid)}${untilZxid === undefined ? '' : ` up to ${hexText(untilZxid)}`}: ${cause}`
+}
+
+function pathsIn(bytes: Uint8Array, start: number, end: number): string[] {
+  const pathsOf = (body: TxnBody): (string | null)[] => {
+    if (body.type === Op.multi) return body.parts.flatMap(pathsOf)
+    if (body.type === Op.closeSession) return [...(body.txn?.paths ?? [])]
+    return 'path' in body.txn ? [body.txn.path] : []
+  }
+  return pathsOf(readTransaction(new ByteReader(bytes.subarray(start, end))).body).filter((path) => path !== null)
+}

@@ -1,0 +1,227 @@
+// Verifies a data directory or a backup: replays its history, names the settings that it needs, and tries a start. All changes of
+// that start stay in memory.
+
+import { basename, dirname } from 'node:path'
+import { isMembershipKey } from '@tskeeper/core'
+import { HistoryError, type HistorySource, openHistory, versionDirectory } from '@tskeeper/history/history-source'
+import { checkReplay, ReplayReport } from '@tskeeper/history/replay-check'
+import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
+import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
+import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { lossText } from '@tskeeper/storage/directory/disk-inspection'
+import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
+import { OwnFiles } from '@tskeeper/storage/directory/own-files'
+import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
+import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
+import { OverlayDisk } from '@tskeeper/storage/disk/overlay-disk'
+import { StartupError } from '@tskeeper/storage/disk/startup-error'
+import { isDirectory, openBackup, ownLogDirectory, UnusableSnapshotError } from './backup.ts'
+import { asStoredFile } from './backup-replay.ts'
+import { configFromProperties } from './config/load-config.ts'
+import { parseProperties } from './config/properties-file.ts'
+import type { ServerConfig } from './config/server-config.ts'
+import { KeptEpochs } from './roles/quorum/kept-epochs.ts'
+import { isSameDirectory } from './runtime/node/machine.ts'
+import { nodeRuntime } from './runtime/node/node-runtime.ts'
+import { loadReplica } from './serving/replica-start.ts'
+import { ServerMetrics } from './telemetry/metrics/server-metrics.ts'
+
+const MIB = 2 ** 20
+/** A transaction is at most about this much longer than its request. */
+const TRANSACTION_EXTRA_BYTES = 1024
+/** The rule of docs/operating/sizing.md. */
+const BASE_BYTES = 75e6
+const NODE_BYTES = 150
+/** Less growth is not worth a garbage collection. */
+const GARBAGE_BYTES = 32 * MIB
+/** Where a backup and its logs seem to be, also in messages. */
+const BACKUP_DIRECTORY = '/(backup)'
+const START_ATTEMPTS_MAX = 5
+
+export interface VerifyOptions {
+  /** All paths are absolute. */
+  readonly path: string
+  readonly logPath: string | null
+  readonly configPath: string | null
+  readonly workingDirectory: string
+  /** The `-D` flags. */
+  readonly properties: ReadonlyMap<string, string>
+  readonly progress: (text: string) => void
+}
+
+export interface NeededSetting {
+  readonly key: string
+  readonly value: string
+  readonly reason: string
+  /** Null without a configuration. */
+  readonly isSet: boolean | null
+  readonly isLossWithout: boolean
+}
+
+export interface TrialStart {
+  /** Null if the server would start with all its data. */
+  readonly problem: string | null
+  readonly memoryBytes: number | null
+  readonly warnings: readonly string[]
+}
+
+export interface Verification extends Omit<ReplayReport, 'longestWriteBytes' | 'hasTtlWrites' | 'lastTree'> {
+  readonly settings: readonly NeededSetting[]
+  readonly start: TrialStart
+}
+
+/** Throws if it cannot read the files or the configuration. */
+export async function verify(options: VerifyOptions): Promise<Verification> {
+  const { disk, memory } = nodeRuntime()
+  const { path, configPath, progress } = options
+  const heldBytes = process.memoryUsage.rss()
+  const collect = (): void => {
+    if (process.memoryUsage.rss() > heldBytes + GARBAGE_BYTES) memory?.collect?.()
+  }
+  const lines = configPath === null ? new Map<string, string>() : parseProperties(disk.readFile(configPath), configPath)
+  let source: HistorySource
+  try {
+    source = await openSource(disk, options, lines)
+  } catch (error) {
+    if (!(error instanceof UnusableSnapshotError)) throw error
+    const start = { problem: 'it has no usable snapshot', memoryBytes: null, warnings: [] }
+    return { ...summaryOf(new ReplayReport(), [], start), corrupt: [`${path}: ${error.message}`] }
+  }
+  const { config } = stage(source, options, lines)
+  const report = await checkReplay(source, { progress, collect })
+  const settings = neededSettings(report, configPath === null ? null : config)
+  const assumed = new Map([
+    ...lines,
+    ...settings.flatMap(({ key, value, isSet }) => (isSet === null ? [[key, value] as const] : [])),
+  ])
+  progress('Trying a start')
+  // A running server changes the files, so only a problem that recurs counts.
+  for (let attempt = 1, last: string | null = null; ; attempt++) {
+    collect()
+    const start = await tryStart(stage(source, options, assumed))
+    if (start.problem === null || start.problem === last) return summaryOf(report, settings, start)
+    if (attempt === START_ATTEMPTS_MAX) throw new HistoryError(`${path} changes too fast for a trial start: verify a copy`)
+    last = start.problem
+  }
+}
+
+function summaryOf(report: ReplayReport, settings: readonly NeededSetting[], start: TrialStart): Verification {
+  const { loaded, replayed, digests, mismatches, corrupt, skipped, restorable } = report
+  return { loaded, replayed, digests, mismatches, corrupt, skipped, restorable, settings, start }
+}
+
+async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap<string, string>): Promise<HistorySource> {
+  const { path, logPath, workingDirectory } = options
+  if (!disk.exists(path)) throw new HistoryError(`There is nothing at ${path}`)
+  if (!isDirectory(disk, path)) {
+    const snapshot = asStoredFile(disk, { path, zxid: (await openBackup(path, null, '')).zxid })
+    const logFiles = logPath === null ? [] : listStoredFiles(disk, versionDirectory(disk, logPath), LOG_PREFIX)
+    const overlay = new OverlayDisk(disk)
+    for (const file of [snapshot, ...logFiles]) overlay.link(file.path, `${BACKUP_DIRECTORY}/${VERSION_DIRECTORY}/${file.name}`)
+    return openHistory(overlay, BACKUP_DIRECTORY, null)
+  }
+  const [data = '', logs = ''] = ['dataDir', 'dataLogDir'].map((key) => lines.get(key)?.trim())
+  const directory = versionDirectory(disk, path)
+  const isApart = logs !== '' && logs !== data
+  const isOriginal = isSameDirectory(directory, versionDirectory(disk, resolvePath(workingDirectory, data)))
+  const ownLogs = isApart && isOriginal ? resolvePath(workingDirectory, logs) : ownLogDirectory(disk, directory)
+  const source = openHistory(disk, path, logPath ?? ownLogs)
+  if (isApart && !isOriginal && logPath === null && listStoredFiles(disk, ownLogs, LOG_PREFIX).length === 0)
+    throw new HistoryError(`${path} has no transaction logs: name the copy of dataLogDir=${logs} with --logs`)
+  return source
+}
+
+interface Stage {
+  readonly disk: OverlayDisk
+  readonly config: ServerConfig
+}
+
+/** Arranges the files as a server's directories, and points the configuration to them. */
+function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap<string, string>): Stage {
+  const { configPath, workingDirectory } = options
+  const disk = new OverlayDisk(source.disk)
+  const [dataDir = '', dataLogDir = ''] = [source.snapshotDirectory, source.logDirectory].map((directory) => {
+    if (basename(directory) === VERSION_DIRECTORY) return dirname(directory)
+    for (const name of filesIn(source.disk, directory))
+      disk.link(`${directory}/${name}`, `${directory}/${VERSION_DIRECTORY}/${name}`)
+    return directory
+  })
+  const lines = new Map([...given, ['dataDir', dataDir], ['dataLogDir', dataLogDir]])
+  const dynamicFile = lines.get('dynamicConfigFile')?.trim()
+  const hasId = disk.exists(`${dataDir}/myid`)
+  if (configPath === null || !hasId || (dynamicFile && !disk.exists(resolvePath(workingDirectory, dynamicFile)))) {
+    // A copy often lacks `myid` or the list of members. The verdict depends only on whether the server is a member.
+    const keys = [...lines.keys()].filter((key) => isMembershipKey(key) || key === 'dynamicConfigFile')
+    for (const key of [...keys, 'standaloneEnabled', 'peerType']) lines.delete(key)
+    if (!lines.has('secureClientPort')) lines.set('clientPort', '2181')
+    if (keys.length > 0 || (configPath === null && disk.exists(`${source.snapshotDirectory}/${CURRENT_EPOCH_FILE}`))) {
+      if (!hasId) disk.writeFile(`${dataDir}/myid`, utf8Bytes('1'))
+      lines.set(
+        `server.${Buffer.from(disk.readFile(`${dataDir}/myid`))
+          .toString()
+          .trim()}`,
+        'localhost:2888:3888',
+      )
+      lines.set('standaloneEnabled', 'false').set('initLimit', '10').set('syncLimit', '5')
+    }
+  }
+  try {
+    return { disk, config: configFromProperties(lines, { ...options, disk, logger: silentLogger }) }
+  } catch (error) {
+    throw new HistoryError(
+      `Cannot use ${configPath ?? 'the settings'}: ${messageOf(error instanceof Error ? error.cause : error)}`,
+    )
+  }
+}
+
+async function tryStart({ disk, config }: Stage): Promise<TrialStart> {
+  const warnings: string[] = []
+  const warn = (line: string): void => void warnings.push(line)
+  const directories = locateDirectories(config.dataDir, config.dataLogDir)
+  try {
+    const { replica } = await loadReplica({
+      config,
+      runtime: { ...nodeRuntime(), disk },
+      logger: { ...silentLogger, warn, error: warn },
+      metrics: new ServerMetrics(),
+      ownFiles: new OwnFiles(disk, directories),
+      threads: null,
+      journal: null,
+      onFailure: ({ message }) => warn(message),
+    })
+    const {
+      database,
+      disk: { loss, record },
+    } = replica
+    replica.dropOrphanedEphemerals()
+    if (config.isDistributed) void new KeptEpochs(disk, directories.snapshotDirectory, database.lastZxid, record)
+    replica.stop()
+    const problem = loss && `the member would have to get its data from a leader, because ${lossText(loss)}. Cause: ${loss.cause}`
+    return { problem, memoryBytes: BASE_BYTES + database.tree.dataBytes + NODE_BYTES * database.tree.nodeCount, warnings }
+  } catch (error) {
+    if (!(error instanceof StartupError) && errorCodeOf(error) !== 'ENOENT') throw error
+    return { problem: messageOf(error), memoryBytes: null, warnings }
+  }
+}
+
+function neededSettings(report: ReplayReport, config: ServerConfig | null): NeededSetting[] {
+  const { ttlCount = 0, oldTtlCount = 0, longestDataBytes = 0 } = report.lastTree ?? {}
+  const settings: NeededSetting[] = []
+  const need = (key: string, value: string, isSet: boolean | null, reason: string, lostCount = 0): void => {
+    const loss = lostCount > 0 ? `. Without it, a start deletes ${lostCount} of them` : ''
+    settings.push({ key, value, reason: reason + loss, isSet, isLossWithout: lostCount > 0 })
+  }
+  if (report.hasTtlWrites || ttlCount + oldTtlCount > 0)
+    need('extendedTypesEnabled', 'true', config?.isExtendedTypesEnabled ?? null, 'clients use TTL nodes', ttlCount + oldTtlCount)
+  if (oldTtlCount > 0)
+    need('emulate353TTLNodes', 'true', config?.emulate353TtlNodes ?? null, "some TTL nodes are from Apache's 3.5.3", oldTtlCount)
+  const bytes = Math.max(longestDataBytes, report.longestWriteBytes - TRANSACTION_EXTRA_BYTES)
+  if (bytes > Math.min(FRAME_LENGTH_MAX_DEFAULT, config?.juteMaxBuffer ?? bytes + 1)) {
+    const value = Math.ceil((bytes + TRANSACTION_EXTRA_BYTES) / MIB) * MIB
+    need('jute.maxbuffer', `${value}`, config && config.juteMaxBuffer > bytes, `a write had ${bytes} bytes or more`)
+  }
+  // A server that logs digests has written a snapshot, too.
+  if (report.loaded === null && report.digests.absent > 0 && report.digests.equal + report.digests.different === 0)
+    need('snapshot.trust.empty', 'true', config?.snapshotTrustEmpty ?? null, "there is no snapshot, as Apache's 3.4 allows")
+  return settings
+}
