@@ -49,6 +49,7 @@ function planOf(seed: number) {
     callShare: random.pick([0.001, 0.1]),
     mishap: random.pick(Object.keys(MISHAPS)) as keyof typeof MISHAPS,
     mishapAtMs: random.below(15_000),
+    isLeaderFast: random.isLikely(0.25),
   }
 }
 
@@ -99,12 +100,14 @@ async function run(plan: ReturnType<typeof planOf>) {
   seen.electionCount = 0
   const { syncMs, steadiness, callShare, mishap } = plan
   for (const node of nodes) {
-    Object.assign(node.disk.pace, { syncMinMs: syncMs * steadiness, syncMaxMs: syncMs, callMaxMs: syncMs * callShare })
+    const isFast = syncMs === 2 || (plan.isLeaderFast && node === inMode('leader'))
+    if (syncMs === 2 || !isFast)
+      Object.assign(node.disk.pace, { syncMinMs: syncMs * steadiness, syncMaxMs: syncMs, callMaxMs: syncMs * callShare })
     node.disk.onBlocking = (method, path) => {
       node.disk.pace.blocks = node.server !== null
       if (node.server === null || node.isStopping || seen.blockingCalls.size >= 20) return
       const stack = deepStack()
-      if (syncMs === 2 && /activateProposed|commitReconfig/.test(stack)) return
+      if (isFast && /activateProposed|commitReconfig/.test(stack)) return
       if (!MAY_BLOCK.test(stack)) seen.blockingCalls.add(`${method} ${path.replace(/\.[\da-f]+$/, '')} ${stack}`)
     }
   }
@@ -147,14 +150,17 @@ test.each(SEEDS.map(planOf))('slow disks only make writes slow: %j', async (plan
   if (plan.mishap === 'none') expect(longestReadMs, log).toBe(0)
 })
 
-const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1 }
+const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1, isLeaderFast: false }
 
-test.each([0.1, 1])('a reconfig on slow disks causes no election, at a steadiness of %s', async (steadiness) => {
-  const seen = await run({ ...SLOWEST, steadiness, mishap: 'follower is removed' })
+test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }])(
+  'a reconfig on slow disks causes no election: %j',
+  async (disks) => {
+    const seen = await run({ ...SLOWEST, ...disks, mishap: 'follower is removed' })
 
-  expect(seen.operator.replies).toMatchObject([{ err: 0 }])
-  expect([seen.electionCount, ...seen.blockingCalls], seen.log).toEqual([0])
-})
+    expect(seen.operator.replies).toMatchObject([{ err: 0 }])
+    expect([seen.electionCount, ...seen.blockingCalls], seen.log).toEqual([0])
+  },
+)
 
 test('planted bug: a winner is silent while it stores its epochs', async () => {
   onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))

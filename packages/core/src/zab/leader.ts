@@ -1,4 +1,4 @@
-import { assert, bareHexText, EPOCH_MAX, epochOf, epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
+import { assert, bareHexText, counterOf, EPOCH_MAX, epochOf, epochStart, hexText, isEpochStart } from '@tskeeper/protocol/basics'
 import {
   type ByteReader,
   DecodeError,
@@ -76,11 +76,14 @@ export class Leader<Link extends object> {
   /** The confirmation round of the last heartbeat or `askAll`, which observers answer too. */
   private commonRound = 0
   private anonymousSid = 0
+  /** The committed configuration at the last heartbeat, and the heartbeats for which members may still be storing it. */
+  private storing: { readonly config: QuorumVerifier; beats: number }
 
   constructor(options: LeaderOptions, effects: LeaderEffects<Link>) {
     this.options = options
     this.effects = effects
     this.configs = { committed: options.committed, lastSeen: options.lastSeen }
+    this.storing = { config: options.committed, beats: 0 }
     this.learners = new LearnerLinks(options, effects)
     this.voters = new ReachableVoters(options.sid, this.configs, this.learners)
     this.quorum = this.newQuorum()
@@ -145,6 +148,11 @@ export class Leader<Link extends object> {
     if (fenced.length > 0)
       return `${missing}, since the disk of ${serverNames(fenced)} was replaced, and gets its data only from a serving quorum`
     return this.quorum.hasAllQuorums() ? this.disks.explain(missing) : missing
+  }
+
+  /** Members hold their logs while they store a new configuration, so their acknowledgements are late even if their disks work. */
+  get isConfigFresh(): boolean {
+    return this.storing.beats > 0
   }
 
   /** The shell must call `heartbeat` at this interval, in milliseconds. */
@@ -394,6 +402,12 @@ export class Leader<Link extends object> {
   /** Half a tick has passed. */
   heartbeat(): void {
     if (this.state === 'over') return
+    if (this.storing.config === this.committed) this.storing.beats--
+    else
+      this.storing = {
+        config: this.committed,
+        beats: counterOf(this.committed.version) > 0 ? this.options.syncLimitTicks * 2 : 0,
+      }
     // A new round distinguishes the answers to this heartbeat from older ones: see `isReporting`.
     this.commonRound = this.broadcast?.nextRound() ?? 0
     for (const [link, learner] of this.learners) this.beatLearner(link, learner)
@@ -829,6 +843,7 @@ export class Leader<Link extends object> {
   // Heartbeats and timeouts.
 
   private beatLearner(link: Link, learner: LearnerState): void {
+    if (this.isConfigFresh) learner.excuseAfter(0, 0)
     learner.beat(this.commonRound)
     if (learner.phase === 'fenced' && learner.silentBeats === FENCE_REPORT_BEATS)
       this.effects.report(
@@ -848,7 +863,9 @@ export class Leader<Link extends object> {
   private beatPhase(): void {
     this.phaseBeats++
     const uncounted = this.state === 'promises' ? this.disks.lostPromises(this.quorum.verifiers, this.quorum.acks) : []
-    if (uncounted.length > 0) {
+    // A slow disk may be about to make the lost promise needless.
+    const isPromiseDue = this.phaseBeats <= this.options.syncLimitTicks && this.sidsIn('epochAck').length > 0
+    if (uncounted.length > 0 && !isPromiseDue) {
       this.resign(`the promise of ${serverNames(uncounted)} for epoch ${this.proposedEpoch} did not arrive: a later one begins`)
       return
     }

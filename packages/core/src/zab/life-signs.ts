@@ -150,10 +150,15 @@ export class LifeSigns<Link extends object> {
   }
 
   private noteProgress(): void {
-    const { lastCommitted, lastProposed, committed, lastSeen } = this.leader
+    const { lastCommitted, lastProposed, committed, lastSeen, isConfigFresh } = this.leader
     // A pending reconfiguration does not count as a stall. It needs acknowledgements from the new members too, so a new leader
     // would not help.
-    if (lastCommitted !== this.committedZxid || lastCommitted === lastProposed || lastSeen.version > committed.version)
+    if (
+      lastCommitted !== this.committedZxid ||
+      lastCommitted === lastProposed ||
+      lastSeen.version > committed.version ||
+      isConfigFresh
+    )
       this.progressIn = this.interval
     this.committedZxid = lastCommitted
   }

@@ -25,7 +25,7 @@ export interface MembershipStoreParts extends DynamicConfigFilesOptions {
   readonly sideJobs: SideJobs
   readonly dataDir: string
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** Null unless the member serves. */
+  /** Null until the member has adopted its leader's epoch. */
   readonly servingLog: () => HeldLog | null
   /** Gets the error of a background write. A blocking one throws. */
   readonly onFailure: (error: Error) => void
@@ -105,8 +105,11 @@ export class MembershipStore {
 
   private run(job: DiskJob, mayBlock = false): void {
     const log = mayBlock ? null : this.parts.servingLog()
-    if (this.jobs.length === 0 && log === null) runNow(job)
-    else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
+    if (this.jobs.length === 0 && log === null) {
+      const beganMs = this.parts.clock.monotonicMs()
+      runNow(job)
+      this.isDiskQuick &&= this.parts.clock.monotonicMs() - beganMs < QUICK_MS
+    } else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
   }
 
   private runInBackground(log: HeldLog): void {

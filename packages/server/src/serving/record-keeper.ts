@@ -212,6 +212,7 @@ export class RecordKeeper {
     const { sideJobs, logger } = this.parts
     copy.isUnsynced = true
     copy.hasFailed = true
+    this.securedEpoch = 0
     // That is reported with its remedy.
     if (failure.code === FOREIGN_DIRECTORY) return
     sideJobs.failed(

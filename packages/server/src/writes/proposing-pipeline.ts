@@ -256,8 +256,7 @@ export class ProposingPipeline implements WritePath {
     this.proposedZxid = batch.lastZxid
     times.proposed(batch)
     replication.propose(batch)
-    // The leader must log its proposal even if the role has just ended. The exception is a reconfiguration whose file could not be
-    // written: no learner has received that proposal.
+    // The leader must log its proposal even if the role has just ended, unless the server has failed.
     if (this.hasFailed || !this.append(batch)) return
     const isSynced = replication.isAlone && this.isLone(batch) && mayBlock && this.syncs.syncIfQuick()
     if (!isSynced) this.sync()

@@ -99,15 +99,16 @@ export class KeptEpochs {
 
   /**
    * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
-   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change. This blocks, so it makes
-   * no sync.
+   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change. This blocks, so it syncs
+   * only on a fast disk.
    */
-  tryWrite(): string | null {
+  tryWrite(isSynced: boolean): string | null {
     try {
       const path = `${this.directory}/acceptedEpoch${ATOMIC_SUFFIX}`
       const file = this.disk.open(path, 'create')
       try {
         file.write(new Uint8Array(1), 0, 1, 0)
+        if (isSynced) file.datasyncNow()
       } finally {
         file.close()
         this.disk.remove(path)

@@ -350,7 +350,7 @@ function membershipStoreOf(
     configPath,
     dataDir,
     serverId,
-    servingLog: () => (host.role?.progress === 'broadcast' ? replica.log : null),
+    servingLog: () => (host.role?.hasAdoptedEpoch ? replica.log : null),
     onFailure: (error: Error) => host.fail(error),
   }
   const store = new MembershipStore(parts, membership, config.lastSeenMembership)

@@ -75,6 +75,8 @@ export interface Role {
   /** Why the role does not serve, for operators; null when it serves or has no explanation. */
   readonly obstacle: string | null
   readonly progress: Exclude<EnsemblePhase, 'election'>
+  /** From then on, the role promises and stores history only through its log. */
+  readonly hasAdoptedEpoch: boolean
   /** How a learner is synchronised; null for a leader. */
   readonly syncKind: SyncKind | null
   /** The id of the server that feeds this observer; null for other roles. */

@@ -12,6 +12,7 @@ import {
   type LeaderEffects,
   type LeaderTerm,
   type LearnerLineage,
+  LIFE_SIGN_INTERVAL_MS,
   type LifeSigns,
   type OwnLineageView,
   type QuorumVerifier,
@@ -109,6 +110,10 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const { phase } = this.leader
     if (phase === 'leading') return 'broadcast'
     return phase === 'newLeader' ? 'synchronization' : 'discovery'
+  }
+
+  get hasAdoptedEpoch(): boolean {
+    return this.parts.epochs.current === this.leader.epoch
   }
 
   get isAnswered(): boolean {
@@ -430,7 +435,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
-      () => this.lifeSigns.whileBlocked(() => this.parts.epochs.tryWrite()),
+      () => this.lifeSigns.whileBlocked(() => this.parts.epochs.tryWrite(replica.log.lastSyncMs < LIFE_SIGN_INTERVAL_MS)),
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)
@@ -465,7 +470,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
-    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid))
+    this.lifeSigns.whileBlocked(() => store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid)))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.parts.serverId && this.phase.name === 'serving')

@@ -162,6 +162,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     return stage === 'discovery' || stage === 'operation' ? 'discovery' : 'synchronization'
   }
 
+  get hasAdoptedEpoch(): boolean {
+    return this.learner.stage === 'adopted' || this.learner.stage === 'broadcast'
+  }
+
   leaderMissed(serverId: number, epoch: number | null): void {
     if (!this.hasJoined || epoch === null || epoch === this.learner.leaderEpoch) this.liveness.reported(serverId)
   }
