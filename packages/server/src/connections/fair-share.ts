@@ -57,7 +57,7 @@ export class FairShare {
     }
     this.streaming = chunkBytes >= FULL_CHUNK_BYTES ? connection : null
     // Requests that have waited need not wait for the queue too: they would lose their turn under the write budget.
-    const mustQueue = chunkBytes > 0 && (this.queuedCount > 0 || this.scheduler.isAdmitting)
+    const mustQueue = chunkBytes > 0 && (this.queuedCount > 0 || this.scheduler.admissionTurns > 0)
     this.isTurnFull = !this.isScheduled && (mustQueue || !this.hasTime(nowMs))
   }
 

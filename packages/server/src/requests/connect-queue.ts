@@ -1,7 +1,7 @@
 // Limits the connect requests in process. The others wait here, where one can still be dropped when its client leaves. In the
 // leader's queue it could not: once that is longer than the clients' patience, every attempt fails and causes another.
 
-import type { Steps } from '@tskeeper/core'
+import { OTHERS_FIRST, type Steps } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../connections/listener/client-connection.ts'
 import { ConnectionList } from '../connections/listener/connection-list.ts'
 import { Priority, type Scheduler, type Task, type TaskSteps } from '../runtime/scheduler.ts'
@@ -21,6 +21,12 @@ const STARTS_PER_STEP = 16
 const LEAVING_COUNT_MIN = 8
 const LEAVING_GAP_MS = 1000
 const HOLD_MS = 5
+/**
+ * New clients in this many turns in a row indicate a backlog in the kernel. Requests are then held until it ends, or for `BATCH_MS`:
+ * a commit for each would slow down the turns that accept the others.
+ */
+const BACKLOG_TURNS_MIN = 32
+const BATCH_MS = 50
 /** A script that has closed only its sending side looks like a client that has left. This many still get their new sessions. */
 const HALF_CLOSED_MAX = 16
 
@@ -72,7 +78,7 @@ export class ConnectQueue {
   private readonly byConnection = new Map<ClientConnection, Entry>()
   private readonly bySession = new Map<bigint, Entry>()
   private task: Task | null = null
-  private holdTask: Task | null = null
+  private isHolding = false
   private leavingCount = 0
   private leavingUntilMs = 0
   /** This member's fraction of the ensemble's recent connect requests; 0 while an equal share of the leader is enough. */
@@ -99,6 +105,14 @@ export class ConnectQueue {
     return Math.max(this.equalShare, this.parts.sessionsPerCommit * this.fraction)
   }
 
+  private get areClientsLeaving(): boolean {
+    return this.leavingCount >= LEAVING_COUNT_MIN && this.scheduler.clock.monotonicMs() < this.leavingUntilMs
+  }
+
+  private get hasBacklog(): boolean {
+    return this.scheduler.admissionTurns >= BACKLOG_TURNS_MIN
+  }
+
   get size(): number {
     return this.byConnection.size
   }
@@ -110,7 +124,7 @@ export class ConnectQueue {
   /** Returns true if the attempt has started at once. `isReturning` says that its session is known to exist. */
   add(attempt: ConnectAttempt, isReturning: boolean): boolean {
     const { connection, sessionId } = attempt
-    const isHeld = this.leavingCount >= LEAVING_COUNT_MIN && this.scheduler.clock.monotonicMs() < this.leavingUntilMs
+    const isHeld = this.areClientsLeaving || this.hasBacklog
     if (this.size === 0 && this.window.count < this.equalShare) {
       this.fraction = 0
       this.sample = null
@@ -137,14 +151,19 @@ export class ConnectQueue {
 
   private hold(entry: Entry): void {
     this.held.add(entry)
-    if (!this.holdTask?.isActive) this.holdTask = this.scheduler.run(this.releaseHeld(), Priority.HIGH)
+    if (!this.isHolding) this.scheduler.run(this.releaseHeld(), Priority.HIGH)
+    this.isHolding = true
   }
 
   private *releaseHeld(): TaskSteps {
-    while (this.held.size > 0) {
+    const { clock } = this.scheduler
+    while (this.isHolding) {
+      const endMs = clock.monotonicMs() + BATCH_MS
+      while (this.hasBacklog && clock.monotonicMs() < endMs) yield OTHERS_FIRST
       const entries = [...this.held]
-      yield HOLD_MS
+      yield this.areClientsLeaving ? HOLD_MS : OTHERS_FIRST
       for (const entry of entries) if (this.held.delete(entry)) entry.lane.add(entry)
+      this.isHolding = this.held.size > 0 || this.hasBacklog
       this.wake()
     }
   }
@@ -189,7 +208,7 @@ export class ConnectQueue {
   }
 
   private get mayStart(): boolean {
-    const hasNext = this.returning.size + this.newcomers.size > 0 || (this.halfClosed.size > 0 && this.held.size === 0)
+    const hasNext = this.returning.size + this.newcomers.size > 0 || (this.halfClosed.size > 0 && !this.isHolding)
     return hasNext && this.window.room > 0
   }
 

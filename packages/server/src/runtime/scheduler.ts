@@ -106,8 +106,8 @@ export class Scheduler {
   readonly clock: Clock
   /** Work for operators. It counts as one task, so that many admin requests cannot slow down a snapshot. */
   readonly adminQueue: ActionQueue = new ActionQueue(this, Priority.LOW)
-  /** The last turn had a new client, so more may be waiting. Only the scheduler changes this. */
-  isAdmitting = false
+  /** How many turns in a row have had a new client. Unless it is 0, more may be waiting. Only the scheduler changes it. */
+  admissionTurns = 0
   readonly timers: Timers
   private hasNewClient = false
   /** The monotonic time until which turns with a new client run only tasks of high priority. */
@@ -174,7 +174,7 @@ export class Scheduler {
     if (this.pauseMs > 0) this.admitsUntilMs = nowMs + this.pauseMs
     this.pauseMs = 0
     const isForNewClients = this.hasNewClient && nowMs < this.admitsUntilMs
-    this.isAdmitting = this.hasNewClient
+    this.admissionTurns = this.hasNewClient ? this.admissionTurns + 1 : 0
     this.hasNewClient = false
     this.setBudget(isForNewClients ? ADMISSION_BUDGET : 1)
     // Tasks that become ready during this turn wait for the next one.
@@ -185,7 +185,7 @@ export class Scheduler {
     } finally {
       // An exception in one task must not stop the others: several servers in a process share the scheduler.
       this.isTurnRequested = false
-      if (this.isAdmitting || this.ready.some(({ size }) => size > 0)) this.requestTurn()
+      if (this.admissionTurns > 0 || this.ready.some(({ size }) => size > 0)) this.requestTurn()
     }
   }
 

@@ -26,6 +26,9 @@ import type { QuorumLink } from '../link/quorum-link.ts'
 import type { LearnerServing } from './learner-serving.ts'
 import type { MasterSearchParts } from './master-search.ts'
 
+/** Connect requests arrive one in a turn. A socket write for each would slow down the accepting of the next. */
+const WAITING_REPORT_DELAY_MS = 20
+
 /** A live view of the learner's state. */
 export interface UpstreamLearner {
   readonly link: QuorumLink | null
@@ -47,6 +50,7 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
   limitProbe: LimitProbe | null = null
   private isLimitTold = false
   private knowsHandover = false
+  private isReportDelayed = false
   /** The callback for the leader's refusal of the last `moveLeader`. */
   private refuseMove: ((reason: string) => void) | null = null
   private readonly learner: UpstreamLearner
@@ -200,7 +204,12 @@ export class LeaderUpstream implements RequestSender, SessionAuthority, LeaseGra
     // A leader that reads an ordinary report adopts the timeout, which must not undercut the lease of an older connection.
     for (const { sessionId, timeoutMs } of attempts) report.add(sessionId, Math.max(timeoutMs, sessions.get(sessionId) ?? 0))
     writeSessionReport(link.out, 0, report)
-    link.flushLater()
+    if (this.isReportDelayed) return
+    this.isReportDelayed = true
+    this.parts.runtime.timers.after(WAITING_REPORT_DELAY_MS, () => {
+      this.isReportDelayed = false
+      this.openLink()?.flushLater()
+    })
   }
 
   // --- LeaseGrantor ----------------------------------------------------------------------------
