@@ -17,6 +17,7 @@ import {
 } from '../network.ts'
 import { ActionQueue, Priority } from '../scheduler.ts'
 import { AcceptedConnection, type TcpHandle, takeConnections } from './accepted-connection.ts'
+import { directHandle, writeDirectly } from './direct-write.ts'
 import { nodeLookUp } from './node-names.ts'
 import { nodeScheduler } from './node-timers.ts'
 import { ServerGroup } from './server-group.ts'
@@ -202,6 +203,10 @@ class NodeConnection implements NetworkConnection {
   private error: Error | null = null
   /** Shared by all writes of the connection, to save a closure for each. */
   private readonly written = (): void => this.writeFinished()
+  private readonly completed = (isGood: boolean): void => {
+    if (!isGood) this.socket?.destroy(new Error('a write has failed'))
+    else if (this.socket?.destroyed === false) this.handler.onDrain()
+  }
 
   /** `socket` must be connected, and must pass its data to `handler.onData`. */
   constructor(socket: Socket) {
@@ -218,6 +223,8 @@ class NodeConnection implements NetworkConnection {
   write(bytes: Uint8Array, length: number): boolean {
     const { socket } = this
     if (socket === null || socket.destroyed) return true
+    const handle = directHandle(socket)
+    if (handle !== null) return writeDirectly(handle, bytes.subarray(0, length), this.completed)
     socket.write(bytes.subarray(0, length), this.written)
     // If the kernel accepted everything synchronously, the stream no longer holds the array.
     if (socket.writableLength === 0) return true
