@@ -33,6 +33,8 @@ const SAMPLE_BYTES = 16
 
 /** The size of the largest buffer that is kept for reuse. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024
+/** Enough for two syncs and the entries that gather meanwhile. */
+const SPARES_MAX = 3
 
 export interface OpenLogParts {
   readonly firstZxid: number
@@ -41,6 +43,8 @@ export interface OpenLogParts {
   readonly mayBlock: () => boolean
   /** Called at each answer of the disk. Returns the log's failure, after which no call may begin. */
   readonly answered: () => Error | null
+  /** Shared by all files of a log. Under load a file lasts only seconds, and new buffers cost page faults. */
+  readonly spares: PendingWrite[]
   readonly isSyncForced: boolean
   /** The preallocation step. 0 or less disables preallocation. */
   readonly growthBytes: number
@@ -73,10 +77,9 @@ export class OpenLog {
   /** The range [writtenTo, zeroedTo) is filled with zeros. The rest of the file is a hole. */
   private zeroedTo = 0
   /** The entries that no sync covers yet. */
-  private gathering = new PendingWrite()
+  private gathering: PendingWrite | null = null
   /** The first is in progress. It stays if it fails, so that no later one begins. */
   private readonly writes = new Ring<{ readonly write: PendingWrite; readonly done: Done<void> }>()
-  private readonly spares = new Ring<PendingWrite>()
   /** The last bytes of the write before the last call of `isOverwritten`, and of the first writes since. */
   private readonly samples = new Uint8Array(SAMPLES_MAX * SAMPLE_BYTES)
   private readonly sampleEnds: number[] = []
@@ -84,7 +87,7 @@ export class OpenLog {
   constructor(parts: OpenLogParts) {
     this.parts = parts
     this.firstZxid = parts.firstZxid
-    this.gathering.add(logHeader(), true)
+    this.nextWrite().add(logHeader(), true)
   }
 
   /** Whether the file's content and name would survive a power failure. */
@@ -110,19 +113,24 @@ export class OpenLog {
     const step = this.parts.growthBytes
     if (step > 0 && this.position + GROWTH_MARGIN_BYTES >= this.size)
       this.size = this.position > this.size ? Math.floor((this.position + step) / step) * step : this.size + step
-    this.gathering.add(bytes, isLent)
+    this.nextWrite().add(bytes, isLent)
     this.position += bytes.length
   }
 
   borrows(buffer: ArrayBufferLike): boolean {
     for (let index = 0; index < this.writes.size; index++) if (this.writes.at(index).write.borrows(buffer)) return true
-    return this.gathering.borrows(buffer)
+    return this.gathering?.borrows(buffer) === true
+  }
+
+  private nextWrite(): PendingWrite {
+    this.gathering ??= this.parts.spares.pop() ?? new PendingWrite()
+    return this.gathering
   }
 
   /** Makes the appended entries durable. `done` gets each failure, or one success. */
   sync(done: Done<void>): void {
-    this.writes.push({ write: this.gathering, done })
-    this.gathering = this.spares.shift() ?? new PendingWrite()
+    this.writes.push({ write: this.nextWrite(), done })
+    this.gathering = null
     if (this.writes.size === 1) this.writeNext()
   }
 
@@ -138,7 +146,7 @@ export class OpenLog {
     const padded: Done<void> = (error) => {
       if (error !== null) return done(error)
       this.writes.shift()
-      this.spares.push(write)
+      if (this.parts.spares.length < SPARES_MAX) this.parts.spares.push(write)
       this.writeNext()
       ended(null)
     }
@@ -156,7 +164,8 @@ export class OpenLog {
   syncNow(): void {
     assert(this.writes.size === 0, 'a blocking write of a log must not overtake an asynchronous one')
     if (this.file === null) runNow(this.create())
-    const { opened, gathering } = this
+    const { opened } = this
+    const gathering = this.nextWrite()
     if (gathering.length > 0) opened.write(gathering.bytes, 0, gathering.length, this.writtenTo)
     const padding = this.written(gathering)
     if (padding !== null) opened.write(ZEROS, 0, padding.length, padding.position)
@@ -249,7 +258,7 @@ export class OpenLog {
 }
 
 /** One write, of `bytes[0, length)`. A single lent batch is written from its owner's buffer. */
-class PendingWrite {
+export class PendingWrite {
   bytes: Uint8Array = NO_BYTES
   length = 0
   private copy = new ByteWriter()

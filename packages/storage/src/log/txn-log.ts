@@ -16,7 +16,7 @@ import { logName, unfinishedName } from '../disk/file-names.ts'
 import { SnapshotInterval, type SnapshotIntervalOptions } from '../snapshot/snapshot-interval.ts'
 import { CorruptLogError } from './corrupt-log-error.ts'
 import { LOG_HEADER_SIZE, LogCursor } from './log-cursor.ts'
-import { OpenLog } from './open-log.ts'
+import { OpenLog, type PendingWrite } from './open-log.ts'
 import { ENTRY_OVERHEAD, ENTRY_PREFIX_SIZE } from './txn-log-entry.ts'
 
 /** The maximum number of concurrent syncs. */
@@ -80,6 +80,7 @@ export class TxnLog {
   private file: OpenLog | null = null
   /** Earlier files, oldest first. Each is closed once it is durable. */
   private retired: OpenLog[] = []
+  private readonly spareWrites: PendingWrite[] = []
   /** The syncs in progress, oldest first. */
   private syncs: SyncInFlight[] = []
   /** The syncs that wait for `release`; null unless the log is held. */
@@ -301,6 +302,7 @@ export class TxnLog {
       firstZxid,
       create: () => this.create(firstZxid),
       run: this.run,
+      spares: this.spareWrites,
       mayBlock: () => mayBlock === true && clock.monotonicMs() > this.slowAtMs + SLOW_PERIOD_MS,
       answered: () => {
         this.diskAnswerCount++
