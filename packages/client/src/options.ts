@@ -47,6 +47,15 @@ export interface ClientOptions {
   /** Deadline in milliseconds of operations that do not set their own. None by default. */
   readonly requestTimeoutMs?: number
   /**
+   * Deadline in milliseconds of your calls of recipes that wait only for servers, unless they set their own: `tryAcquire`, a queue's
+   * `put`, `poll`, `cancel` and inspection, and the calls that read or write a value, a counter, an id, a gate or a list once. None by
+   * default, so they wait through an outage. If a write times out, its error may have `mayHaveBeenApplied`.
+   *
+   * It does not cover waits for other clients, caches and maintained nodes, the recipes' own calls as in `process` and schedules,
+   * or `acknowledge`, `retry`, `fail`, `release` and `close`.
+   */
+  readonly recipeTimeoutMs?: number
+  /**
    * Whether the client starts a new session when its session expires. Persistent watches and `observe` continue in the new
    * session and report a gap. Ephemeral nodes, one-shot watches and pending requests are lost. False by default.
    */

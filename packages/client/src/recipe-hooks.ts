@@ -20,6 +20,8 @@ export interface WriteGuard {
 export interface RecipeHooks {
   /** `ClientOptions.name`, or an empty string. */
   readonly name: string
+  /** The option of that name. */
+  readonly recipeTimeoutMs: number | null
   /** Runs `call` before the session's next request or `close`, or when a suspension ends. Returns a function that withdraws it. */
   defer(call: () => void): () => void
   /** Returns the options that put a call's writes under a guard. */

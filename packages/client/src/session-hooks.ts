@@ -14,6 +14,7 @@ const removeIfPossible: typeof removeWatches = { ...removeWatches, substitute: a
 export function installHooks(client: object, session: Session, chroot: Chroot, mapPaths: EventPathMapper): void {
   const hooks: RecipeHooks = {
     name: session.settings.name,
+    recipeTimeoutMs: session.settings.recipeTimeoutMs,
     defer: (call) => session.deferred.add(call),
     guard: (guard): RequestOptions => ({ [GUARD]: { serverPath: chroot.toServer(guard.path), ...guard } }),
     justRead: (path) => {

@@ -145,6 +145,7 @@ export const CLIENT_OPTIONS: rules.Table<Options.ClientOptions> = {
   maxPacketBytes: positive,
   maxReplyBytes: positive,
   requestTimeoutMs: positive,
+  recipeTimeoutMs: lenient('recipeTimeoutMs', positive),
   renewSession: truthyFlag,
   retryWrites: lenient('retryWrites', flag),
   name: lenient('name', orOff(clientName)),

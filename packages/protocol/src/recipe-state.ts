@@ -102,8 +102,10 @@ export async function nameInData(
 
 /** Whether a child belongs to a line, a semaphore or a queue by its name, so that a search need not look below it. */
 export function isRecipeLeaf(name: string): boolean {
-  if (!UNIQUE_PREFIX.test(name)) return false
-  return layouts.parseSequentialName(name, LEAF_KINDS) !== null || layouts.parseEntryName(name) !== null
+  const entry = layouts.parseEntryName(name)
+  return (
+    UNIQUE_PREFIX.test(entry?.firstName ?? name) && (entry !== null || layouts.parseSequentialName(name, LEAF_KINDS) !== null)
+  )
 }
 
 export class RecipeReader {

@@ -80,16 +80,36 @@ export const keptData: Rule = {
 }
 
 const REASON_LENGTH_MAX = 1_000
+const CAUSES_MAX = 10
 
 /** Any thrown value as text of a limited length. Never throws. */
 export function reasonOf(thrown: unknown): string {
   try {
-    const cause = thrown instanceof Error && thrown.cause instanceof Error ? ` (${String(thrown.cause)})` : ''
-    const text = String(thrown) + cause
-    return (text.startsWith('[object ') ? JSON.stringify(thrown) : text).slice(0, REASON_LENGTH_MAX)
+    return withCauses(thrown, new Set()).slice(0, REASON_LENGTH_MAX)
   } catch {
     return 'a value that has no text'
   }
+}
+
+/** An error's own text often says little, as with "fetch failed" or "AggregateError". */
+function withCauses(thrown: unknown, seen: Set<unknown>): string {
+  const text = String(thrown)
+  if (text.startsWith('[object ')) return JSON.stringify(thrown)
+  seen.add(thrown)
+  // The last two are those of a SuppressedError, which `using` throws.
+  const { cause, errors, error, suppressed } = Object(thrown)
+  const causes = [
+    cause,
+    ...(Array.isArray(errors) ? errors.slice(0, CAUSES_MAX) : []),
+    ...(suppressed ? [suppressed, error] : []),
+  ]
+    .flatMap((each) =>
+      each == null || seen.has(each) || seen.size > CAUSES_MAX ? [] : checks.inspected(() => [withCauses(each, seen)], []),
+    )
+    .join('; ')
+  return causes === ''
+    ? text
+    : `${text.slice(0, Math.max(REASON_LENGTH_MAX / 2, REASON_LENGTH_MAX - causes.length - 3))} (${causes})`
 }
 
 // ---- options

@@ -31,6 +31,7 @@ export interface SessionSettings {
   readonly maxPacketBytes: number
   readonly maxReplyBytes: number
   readonly requestTimeoutMs: number | null
+  readonly recipeTimeoutMs: number | null
   readonly renewSession: boolean
   readonly retryWrites: boolean
   readonly tls: TlsOptions | null
@@ -60,6 +61,7 @@ export function settingsFrom(options: ClientOptions, runtime: ClientRuntime): Se
     retry: options.retry ?? retries.none,
     maxPacketBytes: options.maxPacketBytes ?? FRAME_LENGTH_MAX_DEFAULT,
     maxReplyBytes,
+    recipeTimeoutMs: options.recipeTimeoutMs ?? null,
     requestTimeoutMs: options.requestTimeoutMs ?? null,
     renewSession: options.renewSession ?? false,
     retryWrites,

@@ -1,8 +1,8 @@
 // Queue entries are named `_c_<uuid>-entry-<rank>-<number>`. The rank has a fixed width, to distinguish it from the number.
 // Entries are taken in order of rank, and within a rank in order of creation.
 //
-// An entry that waits for another attempt has `retry-<attempts>-<due time>-` before that name. Earlier releases and kazoo do not read this
-// prefix, and take the entry like any other.
+// An entry that is delayed or waits for another attempt has `retry-<attempts>-<due time>-` before that name. Releases before 0.3.0
+// and kazoo do not read this prefix, and take the entry like any other.
 //
 // A deduplication key is part of the name, too: `_c_<uuid>-key=<key>=entry-...`. So it lasts exactly as long as the entry is in the
 // queue, whichever library renames or deletes the entry.
@@ -24,11 +24,11 @@ export interface EntryName {
   /** The priority or the due time. Lower ranks are taken first. */
   readonly rank: number
   readonly sequence: number
-  /** The name that `put` gave the entry. */
+  /** The name without the prefix of delays and retries. */
   readonly firstName: string
   /** Attempts under earlier names. */
   readonly attempts: number
-  /** The time of the next attempt, in milliseconds since 1970; 0 before the first retry. See also `isDelayed`. */
+  /** The time of the next attempt, in milliseconds since 1970; 0 without a delay or retry. See also `isDelayed`. */
   readonly retryAtMs: number
 }
 

@@ -4,7 +4,7 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, isContainer, pin } from '../line/directory.ts'
 import { createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
-import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, Cancellation, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, persevereAcrossSessions, untilConnected } from '../session/persevere.ts'
 import { watchNode } from '../session/shared-watch.ts'
@@ -56,7 +56,7 @@ export class Barrier {
 
   /** Closes the gate, unless it is already closed. `data` is only informational. */
   shut(data: DataInput = '', options?: WaitOptions): Promise<void> {
-    return within(this.#zk, `shutting ${this.path}`, options, (signal) =>
+    return asking(this.#zk, `shutting ${this.path}`, options, (signal) =>
       Changes.reported(this.path, (changes) => this.#shut(data, changes, signal)),
     )
   }
@@ -79,7 +79,7 @@ export class Barrier {
 
   /** Opens the gate, unless it is already open. */
   open(options?: WaitOptions): Promise<void> {
-    return within(this.#zk, `opening ${this.path}`, options, (signal) =>
+    return asking(this.#zk, `opening ${this.path}`, options, (signal) =>
       Changes.reported(this.path, (changes) => this.#open(changes, signal)),
     )
   }

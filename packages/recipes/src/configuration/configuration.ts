@@ -31,7 +31,14 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, isContainer, pin, readNode } from '../line/directory.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { writeToCurrent } from '../line/same-node.ts'
-import { Cancellation, type CleanupOptions, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import {
+  asking,
+  Cancellation,
+  type CleanupOptions,
+  unlessAborted,
+  type WaitOptions,
+  withDefaultDeadline,
+} from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { type Versioned, versioned } from '../value/atomic-value.ts'
@@ -152,7 +159,7 @@ export class Configuration<T> {
   async publish(value: T, options: WaitOptions & { readonly version?: number } = {}): Promise<number> {
     const { version = -1 } = options
     const data = encodeFor(this.#zk, this.path, this.#codec, value)
-    using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, options)
+    using cancellation = new Cancellation(this.#zk, `publishing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
     return await Changes.reported(this.path, async (changes) => {
@@ -181,7 +188,7 @@ export class Configuration<T> {
     const zk = this.#zk
     const { path } = this
     const data = encodeFor(zk, path, this.#codec, value)
-    using cancellation = new Cancellation(zk, `publishing ${path}`, options)
+    using cancellation = new Cancellation(zk, `publishing ${path}`, withDefaultDeadline(zk, options))
     const { signal } = cancellation
     const call = ++this.#callCount
     return await Changes.reported(path, async (changes) => {
@@ -291,7 +298,7 @@ export class Configuration<T> {
 
   /** Returns the current value, or null if the node does not exist. Rejects with the codec's errors. */
   async read(options?: WaitOptions): Promise<Versioned<T> | null> {
-    const node = await within(this.#zk, `reading ${this.path}`, options, (signal) => readNode(this.#zk, this.path, signal))
+    const node = await asking(this.#zk, `reading ${this.path}`, options, (signal) => readNode(this.#zk, this.path, signal))
     return node === null ? null : versioned(this.#codec.decode(node.data), node.stat.version)
   }
 

@@ -3,7 +3,7 @@ import { ACCESS, ASKS, CLOSES, checkRecipe, checks, childName, printable, rules,
 import { inputOf, MaintainedNode, maintain } from '../group/maintained-node.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { type CleanupOptions, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import type { LoadBalancer } from './load-balancing.ts'
 import { DESCRIPTION_TABLE, encodeInstance, type ServiceInstance } from './service-instance.ts'
 import { PROVIDER_OPTIONS, ServiceProvider } from './service-provider.ts'
@@ -112,7 +112,7 @@ export class ServiceRegistry {
 
   /** Returns the names of all services that have, or recently had, an instance. */
   services(options?: WaitOptions): Promise<string[]> {
-    return within(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return asking(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 }
 

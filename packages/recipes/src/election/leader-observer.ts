@@ -7,7 +7,7 @@ import { LINE_KINDS } from '../line/layout.ts'
 import { sortLine } from '../line/place.ts'
 import type { SequentialName } from '../line/sequence.ts'
 import { eitherSignal } from '../lock/loss-signal.ts'
-import { firstOf, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, firstOf, type WaitOptions } from '../session/cancellation.ts'
 import { logEnd, untilRecheck } from '../session/keep-running.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
 import { type Watched, watchChildren, watchExistence, watchNode } from '../session/shared-watch.ts'
@@ -51,7 +51,7 @@ export class LeaderObserver {
 
   /** The current leader; null if there is none. */
   leader(options?: WaitOptions): Promise<LeaderInfo | null> {
-    return within(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
+    return asking(this.#zk, `reading the leader of ${this.path}`, options, (signal) => this.#leader(signal))
   }
 
   async #leader(signal: AbortSignal): Promise<LeaderInfo | null> {

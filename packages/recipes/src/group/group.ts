@@ -4,7 +4,7 @@ import { ChildrenCache } from '../cache/children-cache.ts'
 import { FOLLOWS, type FollowOptions } from '../cache/follower.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory } from '../line/directory.ts'
-import { type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, type WaitOptions } from '../session/cancellation.ts'
 import { MaintainedNode, maintain } from './maintained-node.ts'
 
 /** The members of a group, and the changes since the previous view. */
@@ -70,7 +70,7 @@ export class Group {
 
   /** The ids of the members now. */
   members(options?: WaitOptions): Promise<string[]> {
-    return within(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
+    return asking(this.#zk, `reading ${this.path}`, options, (signal) => listDirectory(this.#zk, this.path, signal))
   }
 
   /** Yields the current group, with all members in `joined`, and again after each change. Ends when the signal is aborted. */

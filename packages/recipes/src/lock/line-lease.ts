@@ -10,7 +10,7 @@ import {
   sightingOf,
   untilTurn,
 } from '../line/place.ts'
-import { cancellationOf, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
+import { cancellationOf, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { isSessionOver, untilConnected } from '../session/persevere.ts'
 import { NodeLease } from './lease.ts'
 
@@ -49,7 +49,7 @@ export async function tryAcquireInLine(
   blocker: Blocker,
   wait: WaitOptions | undefined,
 ): Promise<NodeLease | null> {
-  using cancellation = cancellationOf(zk, `asking for ${options.directory}`, wait)
+  using cancellation = cancellationOf(zk, `asking for ${options.directory}`, withDefaultDeadline(zk, wait))
   const signal = cancellation?.signal ?? null
   for (;;) {
     await untilConnected(zk, signal)

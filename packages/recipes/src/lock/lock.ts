@@ -15,7 +15,7 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, listDirectory, readNode } from '../line/directory.ts'
 import { exclusiveKinds, type LayoutOptions } from '../line/layout.ts'
 import { blockedByPredecessor, dataOrName, type LineOptions, sortLine } from '../line/place.ts'
-import { type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, type WaitOptions } from '../session/cancellation.ts'
 import { type Acquirable, type Lease, withLease } from './lease.ts'
 import { acquireInLine, tryAcquireInLine } from './line-lease.ts'
 
@@ -104,7 +104,7 @@ export class Lock implements Acquirable {
 
   /** The holder of the lock (the first) and the waiting clients, in order. The list may be outdated when you get it. */
   contenders(options?: WaitOptions): Promise<Contender[]> {
-    return within(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
+    return asking(this.#zk, `reading the line of ${this.path}`, options, (signal) => this.#contenders(signal))
   }
 
   async #contenders(signal: AbortSignal): Promise<Contender[]> {

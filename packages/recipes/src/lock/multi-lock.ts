@@ -1,6 +1,6 @@
 import { type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { checks, LOCK_METHODS, rules } from '../arguments.ts'
-import { Cancellation, type WaitOptions } from '../session/cancellation.ts'
+import { Cancellation, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
 import { type Acquirable, type Lease, untilGivenBack, withLease } from './lease.ts'
 import { LOCK_OPTIONS, Lock, type LockOptions } from './lock.ts'
@@ -86,7 +86,7 @@ export class MultiLock implements Acquirable {
 
   /** Acquires all locks if all are free now. Returns null otherwise. */
   async tryAcquire(options?: WaitOptions): Promise<MultiLease | null> {
-    using cancellation = new Cancellation(this.#zk, `asking for ${this.path}`, options)
+    using cancellation = new Cancellation(this.#zk, `asking for ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     const leases: Lease[] = []
     try {

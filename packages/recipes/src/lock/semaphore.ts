@@ -25,7 +25,7 @@ import {
   warnOfRivals,
 } from '../line/place.ts'
 import { parseSequence } from '../line/sequence.ts'
-import { Cancellation, firstOf, unlessAborted, untilAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, Cancellation, firstOf, unlessAborted, untilAborted, type WaitOptions } from '../session/cancellation.ts'
 import { untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { JointLease, releaseAll } from './joint-lease.ts'
@@ -128,7 +128,7 @@ export class Semaphore {
   /** Acquires the permits if they are available now. Returns null if they are taken, or if another request is being served. */
   async tryAcquire(options: WaitOptions & { readonly permits?: number } = {}): Promise<Lease | null> {
     const permits = this.#checkPermits(options.permits ?? 1)
-    return within(this.#zk, `asking for ${this.path}`, options, async (signal) => {
+    return asking(this.#zk, `asking for ${this.path}`, options, async (signal) => {
       const turn = await this.#lock.tryAcquire({ signal })
       if (turn === null) return null
       await using _ = forThisBlock(turn, signal)
@@ -147,7 +147,7 @@ export class Semaphore {
 
   /** How many permits are taken now. The number may be outdated when you get it. */
   permitsTaken(options?: WaitOptions): Promise<number> {
-    return within(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
+    return asking(this.#zk, `counting the leases of ${this.path}`, options, (signal) => this.#countTaken(signal))
   }
 
   async #countTaken(signal: AbortSignal): Promise<number> {

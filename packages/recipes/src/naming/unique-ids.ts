@@ -4,7 +4,7 @@ import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, childPath, isContainer, listDirectory, nameOf, pin } from '../line/directory.ts'
 import { createPersistent } from '../line/persistent.ts'
 import { createProtected, deleteSurely } from '../line/protected-create.ts'
-import { Cancellation, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, Cancellation, unlessAborted, type WaitOptions, withDefaultDeadline } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 
@@ -61,7 +61,7 @@ export class UniqueIds {
 
   /** Returns a number below 2^63 that is larger than all earlier ones. */
   async nextNumber(options?: WaitOptions): Promise<bigint> {
-    using cancellation = new Cancellation(this.#zk, `asking ${this.path} for a number`, options)
+    using cancellation = new Cancellation(this.#zk, `asking ${this.path} for a number`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     for (;;) {
       try {
@@ -114,7 +114,7 @@ export class UniqueIds {
    */
   async nextName(prefix: string, data = '', options?: WaitOptions): Promise<{ readonly name: string; readonly path: string }> {
     const create = { directory: this.path, kind: prefix, data, acl: this.#acl, mode: 'persistent-sequential' } as const
-    const { path } = await within(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
+    const { path } = await asking(this.#zk, `asking ${this.path} for a name`, options, (signal) =>
       Changes.reported(this.path, async (changes) => {
         signal.throwIfAborted()
         this.#directory ??= this.#keepDirectory()

@@ -45,9 +45,9 @@ export class Backlog {
     return { repeaters: isRankTime ? this.#repeatersByTime : this.#repeatersByRank, others: this.#ready }
   }
 
-  /** The name of an entry with this `keyMark`. */
-  withKey(key: string): string | undefined {
-    return this.#byKey.get(key)?.[0]
+  /** The names of the entries with this `keyMark`. */
+  withKey(key: string): readonly string[] {
+    return this.#byKey.get(key) ?? []
   }
 
   /** Makes the backlog equal to a list of the directory. */

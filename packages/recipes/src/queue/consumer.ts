@@ -33,9 +33,8 @@ export interface ProcessOptions {
    * to a job that was *interrupted*: an attempt had no result, as after a crash or a `release`.
    *
    * - It runs beside other jobs, but not beside a last attempt of this call.
-   * - After its second interruption, and on its last attempt, it is isolated: this call starts no other job meanwhile, and the
-   *   client runs one such job at a time. On its last attempt it also waits for this call's running jobs, and for the
-   *   client's other interrupted jobs. One consumer stops taking jobs for that, and the others only once their present jobs end.
+   * - After its second interruption, the client runs only one such job at a time.
+   * - On its last attempt, it does not run beside another interrupted job of the client.
    *
    * Without `timeoutMs`, no job keeps others waiting beyond its first five minutes.
    */
@@ -143,7 +142,6 @@ export class Consumer<T> implements Slots {
       await keepRunning(this.#zk, stopping.signal, () => this.#startNext(stopping.signal))
     } finally {
       this.#stop.abort()
-      this.isolation?.endDrain()
       await Promise.all(this.#running)
       await Promise.all(this.#held)
     }
@@ -152,11 +150,10 @@ export class Consumer<T> implements Slots {
 
   async #startNext(signal: AbortSignal): Promise<boolean> {
     while (this.#freeSlots <= 0) await unlessAborted(signal, this.#untilJobEnds())
-    while (this.isolation?.runsSuspect) await this.#waitForJobs(signal)
     try {
       const entries = await this.#source.take(this, signal)
       if (entries.length > 0) await this.#start(entries, signal)
-      else if (await this.isolation?.mustWait(signal)) await this.#waitForJobs(signal)
+      else await settlesWithin(this.#zk, LOOK_AGAIN_MS, [this.#untilJobEnds()], signal)
     } finally {
       this.isolation?.withdraw()
     }
@@ -179,10 +176,6 @@ export class Consumer<T> implements Slots {
         this.#startsMax = clock.monotonicMs() - beganMs > BLOCKING_MS ? 1 : Math.max(this.#startsMax, 2 * entries.length)
       })
     }
-  }
-
-  async #waitForJobs(signal: AbortSignal): Promise<void> {
-    await settlesWithin(this.#zk, LOOK_AGAIN_MS, [this.#untilJobEnds()], signal)
   }
 
   #untilJobEnds(): Promise<void> {

@@ -4,17 +4,18 @@ import { type Acl, type DataInput, isZooKeeperError, OPEN_ACL, type ZooKeeper } 
 import { checks, keptData, layouts } from '../arguments.ts'
 import { type AccessOptions, aclOf } from '../line/access.ts'
 import { checkDirectory, ensureDirectory, markUsed } from '../line/directory.ts'
-import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
 import { recheckMs } from '../session/keep-running.ts'
 import { isOutOfRoom, isSessionOver, persevere, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
 import { watchChildren } from '../session/shared-watch.ts'
 import { type Codec, encodeFor } from '../value/codec.ts'
+import { cancelJobs, type JobSelector } from './cancel.ts'
 import { Claimer } from './claimer.ts'
 import { Consumer, type JobHandler, type ProcessOptions, type Slots } from './consumer.ts'
 import { type EntryName, entryKind, keyMark } from './entry-name.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type Look, Picker } from './picker.ts'
-import { readBacklog, watchBacklog } from './queue-view.ts'
+import { keepView, readBacklog, watchBacklog } from './queue-view.ts'
 import { claimsAround, isNearlyFull } from './room.ts'
 import type { TakenEntry } from './taken-entry.ts'
 import { settlesWithin, type Waiter, WaitingLine } from './waiting-line.ts'
@@ -51,6 +52,11 @@ export interface PutOptions extends WaitOptions {
    * characters, and is visible in the entry's name. Such a `put` reads the queue, as `take` does.
    */
   readonly deduplicationKey?: string
+  /**
+   * Consumers take the entry only after this many milliseconds, by their clocks, and later entries meanwhile. kazoo and releases before
+   * 0.3.0 take it at once.
+   */
+  readonly delayMs?: number
 }
 
 /** The type of a queue's jobs: that of its codec, or `Plain` without one. */
@@ -93,19 +99,27 @@ export class EntryQueue<T = never> {
   }
 
   /** Adds an entry: see `EntryWriter`. The job is checked here, because its type depends on the codec. `call` is for that error. */
-  async put(call: string, job: unknown, rank: number, options: PutOptions | undefined): Promise<string | null> {
+  async put(call: string, job: unknown, rank: number, dueMs: number, options: PutOptions | undefined): Promise<string | null> {
     const key = options?.deduplicationKey
     const encoded = this.#codec === undefined ? job : encodeFor(this.zk, this.path, this.#codec, job as T)
     const [data] = checks.checkArguments(call, { data: keptData }, [encoded as DataInput])
-    const entry = { kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
-    return await within(this.zk, `putting into ${this.path}`, options, (signal) =>
+    const entry = { dueMs, kind: entryKind(rank), key: key === undefined ? null : keyMark(key), data, acl: this.#acl }
+    return await asking(this.zk, `putting into ${this.path}`, options, (signal) =>
       EntryWriter.of(this.zk, this.path).add(entry, signal),
     )
   }
 
+  cancel(jobs: JobSelector, options: WaitOptions | undefined): Promise<boolean> {
+    const queue = { zk: this.zk, path: this.path, acl: this.#acl }
+    return asking(this.zk, `cancelling a job of ${this.path}`, options, (signal) => cancelJobs(queue, jobs, signal))
+  }
+
+  decode(data: Uint8Array): Job<T, Uint8Array> {
+    return (this.#codec === undefined ? data : this.#codec.decode(data)) as Job<T, Uint8Array>
+  }
+
   /** Runs a handler for each entry: see `Consumer`. */
   async process(handler: JobHandler<Job<T, Uint8Array>>, options: ProcessOptions = {}): Promise<void> {
-    const codec = this.#codec
     const source = {
       path: this.path,
       acl: this.#acl,
@@ -113,7 +127,7 @@ export class EntryQueue<T = never> {
       take: (slots: Slots, signal: AbortSignal) => this.#take(slots, signal),
       giveBack: (entry: TakenEntry) => this.#claimer.giveBack(entry.path, entry),
       passOver: (entry: TakenEntry, delayMs: number) => this.#claimer.passOver(entry, delayMs),
-      decode: (data: Uint8Array) => (codec === undefined ? data : codec.decode(data)) as Job<T, Uint8Array>,
+      decode: (data: Uint8Array) => this.decode(data),
     }
     await new Consumer(this.zk, source, handler, options).run()
   }
@@ -121,7 +135,7 @@ export class EntryQueue<T = never> {
   /** The first entry that may be taken; null if there is none. */
   poll(options: WaitOptions | undefined): Promise<TakenEntry | null> {
     const what = `asking ${this.path} for an entry`
-    return within(this.zk, what, options, async (signal) => {
+    return asking(this.zk, what, options, async (signal) => {
       for (;;) {
         const outcome = await this.#tryNow(ONE_SLOT, signal)
         if (outcome !== null) return typeof outcome === 'number' ? null : (outcome[0] as TakenEntry)
@@ -142,7 +156,7 @@ export class EntryQueue<T = never> {
   /** How many entries there are, including those that a client works on. */
   size(options: WaitOptions | undefined): Promise<number> {
     const what = `counting the entries of ${this.path}`
-    return within(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
+    return asking(this.zk, what, options, async (signal) => (await readBacklog(this.zk, this.#entries, signal)).size)
   }
 
   async look(signal: AbortSignal): Promise<Look> {
@@ -226,21 +240,30 @@ export class EntryQueue<T = never> {
     return null
   }
 
-  /** Returns a cheap check whether an entry waits. It lists the queue only if the number of unclaimed entries changes, or one is due. */
+  /**
+   * Returns a cheap check whether an entry waits. It reads the queue only if one is due, or a balance has changed: that of the present
+   * entries and claims, or of all that were ever created. A job that is put, claimed and finished changes neither.
+   */
   #workProbe(signal: AbortSignal): () => Promise<boolean> {
-    const countOf = async (path: string) => (await persevere(this.zk, signal, () => this.zk.exists(path)))?.numChildren ?? 0
-    let [delayedCount, dueMs] = [0, 0]
+    const statOf = async (path: string) =>
+      (await persevere(this.zk, signal, () => this.zk.exists(path))) ?? { numChildren: 0, cversion: 0 }
+    let [knownBalances, dueMs] = ['', 0]
     const probe = async (): Promise<boolean> => {
-      const count = await countOf(this.#entries)
-      if (count === 0) {
+      const entries = await statOf(this.#entries)
+      if (entries.numChildren === 0) {
         dueMs = 0
         return false
       }
-      if (this.zk.runtime.clock.nowMs() < dueMs && count - (await countOf(this.#claims)) === delayedCount) return false
+      keepView(this.zk, this.#entries)
+      const taken = await statOf(this.#claims)
+      const unclaimedCount = entries.numChildren - taken.numChildren
+      const balances = `${unclaimedCount} ${entries.cversion - taken.cversion}`
+      if (this.zk.runtime.clock.nowMs() < dueMs && balances === knownBalances) return false
       const [backlog, claims] = await this.look(signal)
       const { names, nextMs } = this.#picker.pick([backlog, claims], 1, null)
-      delayedCount = backlog.size - (claims?.length ?? 0)
-      dueMs = names.length === 0 ? nextMs : 0
+      knownBalances = balances
+      // The balances may be from before a claim.
+      dueMs = names.length === 0 && backlog.size - (claims?.length ?? 0) === unclaimedCount ? nextMs : 0
       return names.length > 0
     }
     // Only the first waiter fails if a permission is withdrawn for a while.
@@ -269,15 +292,11 @@ export class EntryQueue<T = never> {
   /** Tries once to claim the first entries that are due. */
   async #claimDue(look: Look, { free, isolation }: Slots, waiter: Waiter | null, signal: AbortSignal): Promise<Outcome> {
     const { names: due, nextMs, hasDeferred } = this.#picker.pick(look, Math.min(free, this.#batchMax), isolation)
-    if (due.length === 0) {
-      isolation?.endDrain()
-      return hasDeferred ? [] : nextMs
-    }
+    if (due.length === 0) return hasDeferred ? [] : nextMs
     // This saves each entry of the batch a failed transaction. The claim deals with a refusal.
     if (look[1] === null) await this.#makeDirectory(this.#claims, signal).catch(() => signal.throwIfAborted())
     const interruptions = () => Promise.all(due.map((name) => this.#claimer.interruptionsOf(name, signal)))
     const names = isolation === null ? due : isolation.admit(due, await interruptions())
-    if (names === null) return []
     if (names.length === 0) return null
     let held: Batch = []
     try {

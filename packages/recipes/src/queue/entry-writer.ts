@@ -36,6 +36,8 @@ import { type Waiter, WaitingLine } from './waiting-line.ts'
 export interface NewEntry {
   /** The text between the entry's unique prefix and its number. */
   readonly kind: string
+  /** When a delayed entry is due; otherwise 0. */
+  readonly dueMs: number
   /** The `keyMark` of its deduplication key, or null. */
   readonly key: string | null
   readonly data: DataInput
@@ -46,7 +48,7 @@ export interface NewEntry {
 interface PendingEntry extends NewEntry {
   /** Aborted when the caller cancels. */
   readonly signal: AbortSignal
-  /** The name without the number. */
+  /** The name without the delay and the number, which no retry changes. */
   readonly prefix: string
   /** Gets the entry's path, or null if the reply was lost and the entry was already consumed. */
   readonly resolve: (path: string | null) => void
@@ -266,7 +268,7 @@ export class EntryWriter {
     const backlog = await readBacklog(this.#zk, this.#entries, null)
     const present = new Map<string | null, string>()
     for (const { key } of batch) {
-      const name = backlog.withKey(key ?? '')
+      const [name] = backlog.withKey(key ?? '')
       if (name !== undefined) present.set(key, childPath(this.#entries, name))
     }
     const added = batch.filter((entry) => !present.has(entry.key) && entry === batch.find(({ key }) => key === entry.key))
@@ -276,8 +278,9 @@ export class EntryWriter {
   async #commit({ added, keysVersion }: Plan, receipt: Receipt): Promise<(string | null)[]> {
     const transaction = this.#zk.transaction().set(receipt.path, '', { version: receipt.version })
     if (keysVersion !== null) transaction.set(this.#receipts, '', { version: keysVersion })
-    for (const { prefix, data, acl } of added) {
-      transaction.create(childPath(this.#entries, prefix), data, { mode: 'persistent-sequential', acl })
+    for (const { prefix, dueMs, data, acl } of added) {
+      const name = dueMs > 0 ? layouts.retryName({ firstName: prefix, attempts: 0, retryAtMs: 0 }, 0, dueMs) : prefix
+      transaction.create(childPath(this.#entries, name), data, { mode: 'persistent-sequential', acl })
     }
     const results = await transaction.commit({ retry: retries.none })
     receipt.version = (receipt.version + 1) | 0

@@ -4,10 +4,10 @@ import { isZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { childPath, readNode } from '../line/directory.ts'
 import { forThisBlock } from '../lock/lease.ts'
-import { unlessAborted, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, unlessAborted, type WaitOptions } from '../session/cancellation.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { compareEntries, type EntryName, isDelayed } from './entry-name.ts'
-import { EntryQueue } from './entry-queue.ts'
+import { EntryQueue, type Job } from './entry-queue.ts'
 import { type Failure, readFailure, reasonPathOf, sweepReasons } from './failures.ts'
 import { readBacklog } from './queue-view.ts'
 import type { TakenEntry } from './taken-entry.ts'
@@ -35,6 +35,14 @@ export interface FailedJob extends Failure {
   /** Deletes the job and its reason. Returns false if another client has taken it meanwhile. */
   discard(options?: WaitOptions): Promise<boolean>
 }
+
+/** A failed job of a queue whose jobs have the type `T`. */
+export interface TypedFailedJob<T> extends FailedJob {
+  /** Decodes `data` with the queue's codec, or returns it without one. Throws the codec's error, which may be why the job failed. */
+  decode(): T
+}
+
+type FailedJobOf<T> = TypedFailedJob<Job<T, Uint8Array>>
 
 /** The most jobs that `failures` returns, because it reads their data. */
 const FAILURES_MAX = 1_000
@@ -73,21 +81,21 @@ function least(entries: readonly EntryName[], valueOf: (entry: EntryName) => num
 }
 
 /** The oldest jobs of the queue `failed`. */
-export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJob[]> {
+export function oldestFailures<T>(queue: EntryQueue<T>, options: WaitOptions | undefined): Promise<FailedJobOf<T>[]> {
   const failed = new EntryQueue(...queue.failed)
-  return within(failed.zk, `reading ${failed.path}`, options, async (signal) =>
-    readJobs(failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
+  return asking(failed.zk, `reading ${failed.path}`, options, async (signal) =>
+    readJobs(queue, failed, (await failedNames(failed, signal)).slice(0, FAILURES_MAX), signal),
   )
 }
 
 /** The jobs that are in `failed` at the start, so a loop that requeues them ends even if they fail again. */
-export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJob> {
+export async function* allFailures<T>(queue: EntryQueue<T>, signal: AbortSignal | undefined): AsyncGenerator<FailedJobOf<T>> {
   const failed = new EntryQueue(...queue.failed)
   const step = <R>(task: (signal: AbortSignal) => Promise<R>): Promise<R> =>
-    within(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
+    asking(failed.zk, `reading ${failed.path}`, signal === undefined ? {} : { signal }, task)
   const names = await step((signal) => failedNames(failed, signal))
   for (let start = 0; start < names.length; start += PAGE) {
-    yield* await step((signal) => readJobs(failed, names.slice(start, start + PAGE), signal))
+    yield* await step((signal) => readJobs(queue, failed, names.slice(start, start + PAGE), signal))
   }
 }
 
@@ -96,9 +104,16 @@ async function failedNames({ zk, path }: EntryQueue, signal: AbortSignal): Promi
   return [...(await readBacklog(zk, `${path}/${layouts.ENTRIES}`, signal)).all()].sort(compareEntries)
 }
 
-async function readJobs(failed: EntryQueue, names: readonly EntryName[], signal: AbortSignal): Promise<FailedJob[]> {
+async function readJobs<T>(
+  queue: EntryQueue<T>,
+  failed: EntryQueue,
+  names: readonly EntryName[],
+  signal: AbortSignal,
+): Promise<FailedJobOf<T>[]> {
   const jobs = await unlessAborted(signal, Promise.all(names.map((name) => readJob(failed, name))))
-  return jobs.filter((job) => job !== null)
+  return jobs
+    .filter((job) => job !== null)
+    .map((job) => Object.defineProperty(job, 'decode', { value: () => queue.decode(job.data) }) as FailedJobOf<T>)
 }
 
 async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob | null> {
@@ -109,7 +124,7 @@ async function readJob(failed: EntryQueue, name: EntryName): Promise<FailedJob |
   const ending =
     (what: string, end: (entry: TakenEntry, signal: AbortSignal) => Promise<void>) =>
     (options?: WaitOptions): Promise<boolean> =>
-      within(zk, `${what} ${path}`, options, async (signal) => {
+      asking(zk, `${what} ${path}`, options, async (signal) => {
         const entry = await failed.takeNamed(name, signal)
         if (entry === null) return false
         await using _ = forThisBlock(entry, signal)

@@ -2,25 +2,18 @@
 //
 // A job is *interrupted* if an attempt had no result. Usually its worker was killed for another reason, so it runs like any other
 // job, except beside a last attempt of the same consumer. It becomes a *suspect* with its second interruption, or on its own last
-// attempt. A client runs one suspect at a time, and that suspect's consumer starts nothing else meanwhile.
-//
-// A suspect's last attempt also needs a consumer without running jobs. Only one of a queue's consumers *drains* for that, or one
-// job would stop the whole fleet. That consumer holds a lock beside the waiting line, and the others go on with later jobs.
-// It may be slow or dead, so another one drains, too, once all jobs that it was running at first have ended.
+// attempt. A client runs one suspect at a time. Other jobs fill the remaining slots.
 //
 // Jobs often wait for jobs of other queues. So between two consumers, only interrupted jobs keep each other waiting.
 //
 // All this is decided before the claim, because a claim counts as an attempt even while its job only waits for its turn.
 
 import type { Acl, ZooKeeper } from '@tskeeper/client'
-import { layouts } from '../arguments.ts'
 import { nameOf, rootOf } from '../line/directory.ts'
-import type { Lease } from '../lock/lease.ts'
-import { Lock } from '../lock/lock.ts'
 import type { EntryName } from './entry-name.ts'
 
 /** Without `timeoutMs`, a job that has run this long no longer keeps others waiting, because it may never end. */
-const ALONE_MS_MAX = 300_000
+const BLOCKING_MS_MAX = 300_000
 
 export interface QueueSettings {
   readonly path: string
@@ -51,37 +44,24 @@ function conflict(one: Risk, other: Risk): boolean {
 export class Isolation {
   readonly #clock: ZooKeeper['runtime']['clock']
   readonly #attemptsMax: number
-  readonly #aloneMsMax: number
+  readonly #blockingMsMax: number
   readonly #interrupted: Set<Job>
   readonly #admitted = new Map<string, Job>()
   readonly #running = new Set<Job>()
   /** The interrupted jobs that had to wait. Their names alone do not tell that. */
   readonly #deferred = new Map<string, Risk>()
-  readonly #drainLock: Lock
-  #drainLease: Lease | null = null
-  /** The suspect for which `admit` has just returned null. */
-  #drainFor: string | null = null
-  /** A suspect for which another consumer drains, and the jobs that were running here when that became known. */
-  #excuse: { readonly name: string; readonly jobs: readonly Job[] } | null = null
 
-  constructor(zk: ZooKeeper, { path, acl, attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
-    this.#drainLock = new Lock(zk, `${path}/${layouts.WAITING}`, { acl, data: '', kind: 'draining-' })
+  constructor(zk: ZooKeeper, { attemptsMax }: QueueSettings, hasTimeLimit: boolean) {
     this.#clock = zk.runtime.clock
     this.#attemptsMax = attemptsMax
-    this.#aloneMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : ALONE_MS_MAX
+    this.#blockingMsMax = hasTimeLimit ? Number.POSITIVE_INFINITY : BLOCKING_MS_MAX
     this.#interrupted = interruptedOfClient.get(rootOf(zk)) ?? new Set()
     interruptedOfClient.set(rootOf(zk), this.#interrupted)
-  }
-
-  /** Whether the consumer must start nothing, because it runs a suspect. */
-  get runsSuspect(): boolean {
-    return this.#some(this.#interrupted, (job) => job.isSuspect && this.#running.has(job))
   }
 
   /** Whether an entry must wait for another job of this client, as far as is known. The entries behind it need not. */
   defers(entry: EntryName): boolean {
     const risk = this.#deferred.get(entry.name) ?? this.#riskOf(entry, 0)
-    if (this.#waitsForAll(risk) && this.#some(this.#excuse?.jobs ?? [], (job) => this.#running.has(job))) return true
     if (risk.isInterrupted) return this.#hasConflict(risk)
     // Overlapping last attempts could otherwise defer an interrupted job forever.
     return risk.isLast && (this.#hasConflict(risk) || (this.#deferred.size > 0 && this.#some(this.#running, (job) => job.isLast)))
@@ -90,57 +70,29 @@ export class Isolation {
   /** Forgets the deferred jobs that other consumers have taken. */
   keepDeferred(isWaiting: (name: string) => boolean): void {
     for (const name of this.#deferred.keys()) if (!isWaiting(name)) this.#deferred.delete(name)
-    if (this.#excuse !== null && !isWaiting(this.#excuse.name)) this.#excuse = null
   }
 
-  /**
-   * Returns the entries that may be claimed now, and reserves them until `start` or `withdraw`. Returns null if the first is a
-   * suspect on its last attempt, which waits for the consumer's running jobs.
-   */
-  admit(entries: readonly EntryName[], interruptions: readonly number[]): EntryName[] | null {
+  /** Returns the entries that may be claimed now, and reserves them until `start` or `withdraw`. */
+  admit(entries: readonly EntryName[], interruptions: readonly number[]): EntryName[] {
     const admitted: EntryName[] = []
     for (const [index, entry] of entries.entries()) {
       const job = { ...this.#riskOf(entry, interruptions[index] ?? 0), untilMs: Number.POSITIVE_INFINITY }
       if (job.isInterrupted) this.#deferred.set(entry.name, job)
       if (this.defers(entry)) continue
       this.#deferred.delete(entry.name)
-      if (job.isSuspect && admitted.length > 0) break
-      this.#drainFor = this.#waitsForAll(job) ? job.name : null
-      if (this.#drainFor !== null) return null
       if (job.isInterrupted) this.#interrupted.add(job)
       this.#admitted.set(entry.name, job)
       admitted.push(entry)
-      if (job.isSuspect) break
     }
     return admitted
-  }
-
-  /** After a try without entries: whether to wait for running jobs. Returns false if another consumer drains instead. */
-  async mustWait(signal: AbortSignal): Promise<boolean> {
-    const name = this.#drainFor
-    this.#drainFor = null
-    if (name === null || this.#drainLease?.signal.aborted) this.endDrain()
-    if (name === null || name === this.#excuse?.name || this.#drainLease !== null) return true
-    // Without the room or the permission for the lock, every consumer drains.
-    const lease = await this.#drainLock.tryAcquire({ signal }).catch(() => undefined)
-    this.#drainLease = lease ?? null
-    if (lease === null) this.#excuse = { name, jobs: [...this.#running] }
-    return lease !== null
-  }
-
-  endDrain(): void {
-    // A refused release is logged and repeated.
-    this.#drainLease?.release().catch(() => undefined)
-    this.#drainLease = null
   }
 
   /** Records that an admitted entry runs, and returns the function that records its end. */
   start(path: string): () => void {
     const job = this.#admitted.get(nameOf(path)) as Job
-    job.untilMs = this.#clock.monotonicMs() + this.#aloneMsMax
+    job.untilMs = this.#clock.monotonicMs() + this.#blockingMsMax
     this.#admitted.delete(job.name)
     this.#running.add(job)
-    this.endDrain()
     return () => {
       this.#running.delete(job)
       this.#interrupted.delete(job)
@@ -159,10 +111,6 @@ export class Isolation {
     const isInterrupted = interruptions > 0 && attempt <= this.#attemptsMax
     const isLast = attempt === this.#attemptsMax
     return { name, isInterrupted, isLast, isSuspect: isInterrupted && (isLast || interruptions > 1) }
-  }
-
-  #waitsForAll(risk: Risk): boolean {
-    return risk.isSuspect && risk.isLast && this.#some(this.#running, () => true)
   }
 
   #hasConflict(risk: Risk): boolean {

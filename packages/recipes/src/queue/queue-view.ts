@@ -61,6 +61,12 @@ export async function watchBacklog(
   return { value, changed: viewOf(zk, directory) === undefined ? list.changed : Promise.resolve(), mayMissChanges: false }
 }
 
+/** Keeps the view of an idle consumer. Otherwise the next change would make all of them list the queue at once. */
+export function keepView(zk: ZooKeeper, directory: string): void {
+  const view = viewOf(zk, directory)
+  if (view !== undefined) view.isUsed = true
+}
+
 /** `nameLength` is that of all entries together. */
 export function warnIfTooLong(zk: ZooKeeper, directory: string, size: number, nameLength = 0): void {
   if (size <= BACKLOG_TESTED_MAX && nameLength <= NAME_LENGTH_MAX) return
@@ -97,7 +103,7 @@ class QueueView {
   /** The directory that `#backlog` shows: null if it is missing, and undefined unless all later events are in `#events`. */
   #stat: Stat | null | undefined
   #events: WatchEvent[] = []
-  #isUsed = true
+  isUsed = true
   /** The update that is under way, and the one that later callers share. */
   #updating: Promise<unknown> = Promise.resolve()
   #next: Promise<Backlog> | null = null
@@ -121,7 +127,7 @@ class QueueView {
   }
 
   read(): Promise<Backlog> {
-    this.#isUsed = true
+    this.isUsed = true
     this.#next ??= this.#updating.then(async () => {
       this.#next = null
       await persevereAcrossSessions(this.#zk, null, () => this.#update())
@@ -134,8 +140,8 @@ class QueueView {
   }
 
   async #untilUnused(): Promise<void> {
-    while (this.#isUsed && !this.#end.signal.aborted) {
-      this.#isUsed = false
+    while (this.isUsed && !this.#end.signal.aborted) {
+      this.isUsed = false
       await idle(this.#zk, UNUSED_MS, this.#end.signal)
     }
   }

@@ -11,11 +11,12 @@ import {
   rules,
   waitingWith,
 } from '../arguments.ts'
-import { type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, type WaitOptions } from '../session/cancellation.ts'
+import { type JobSelector } from './cancel.ts'
 import { type JobHandler, PROCESS_OPTIONS, type ProcessOptions } from './consumer.ts'
 import { RANK_MAX } from './entry-name.ts'
 import { EntryQueue, type Job, type PutOptions, type QueueOptions } from './entry-queue.ts'
-import { allFailures, countJobs, type FailedJob, type JobCounts, oldestFailures } from './inspection.ts'
+import { allFailures, countJobs, type JobCounts, oldestFailures, type TypedFailedJob } from './inspection.ts'
 import type { TakenEntry } from './taken-entry.ts'
 
 /** Options of `poll` and `size`, which wait for the servers but not for entries. */
@@ -56,7 +57,25 @@ const OPTIONS = rules.options<QueueOptions>(
   { instead: rules.each(ATTEMPTS, 'attemptsMax') },
 )
 const NO_ATTEMPTS = rules.each('attemptsMax maxAttempts attempts', "pass { attemptsMax } to the consumer's queue")
+/** Keys are part of the entries' names, and consumers keep those in memory. */
+const KEY_LENGTH_MAX = 200
+const KEY = {
+  deduplicationKey: rules.rule(
+    `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
+    (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
+  ),
+}
+const BY_KEY = rules.options<{ deduplicationKey: string }>({ deduplicationKey: rules.required(KEY.deduplicationKey) })
+const JOBS: Rule = {
+  takesNull: true,
+  check(value, warn) {
+    if (value === null || typeof value === 'string') return value
+    if (typeof value !== 'object') throw rules.mustBe('the path that put has returned, or { deduplicationKey }', value)
+    return BY_KEY.check(value, warn)
+  },
+}
 const TAKE_METHODS = {
+  cancel: { rejects: { jobs: JOBS, ...ASKS.rejects } },
   take: { rejects: { options: waitingWith({}, { ...NO_ATTEMPTS, ...BLOCKING }) } },
   poll: { rejects: { options: waitingWith({}, NO_ATTEMPTS) } },
   size: ASKS,
@@ -72,23 +91,18 @@ function needs(queue: string, key: string): Record<string, (options: Readonly<Re
 }
 
 const NO_PRIORITY = needs('PriorityQueue', 'priority')
-const NO_DELAY = { ...needs('DelayQueue', 'delayMs'), ...needs('DelayQueue', 'dueMs') }
+const NO_DUE_TIME = needs('DelayQueue', 'dueMs')
 const TIME = rules.numeric(rules.rule('a number of milliseconds', (value) => typeof value === 'number'))
 const DUE: Rule = { check: (value, warn) => TIME.check(Object(value) === value ? Object(value).valueOf() : value, warn) }
-/** Keys are part of the entries' names, and consumers keep those in memory. */
-const KEY_LENGTH_MAX = 200
-const KEY = {
-  deduplicationKey: rules.rule(
-    `a string of 1 to ${KEY_LENGTH_MAX} characters; pass the hash of a longer one`,
-    (value) => typeof value === 'string' && value.length > 0 && value.length <= KEY_LENGTH_MAX,
-  ),
+const DELAY = {
+  delayMs: rules.lenient('delayMs', rules.numeric(rules.number('a number of milliseconds, 0 or more', 0, RANK_MAX))),
 }
 const PUT_ADVICE = {
   ...NO_ATTEMPTS,
   ...rules.each('key jobId dedupKey dedupeKey deduplicationId idempotencyKey', 'deduplicationKey'),
 }
-const PUT = waitingWith(KEY, { ...NO_PRIORITY, ...NO_DELAY, ...PUT_ADVICE })
-const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count), ...KEY }, { ...NO_DELAY, ...PUT_ADVICE })
+const PUT = waitingWith({ ...KEY, ...DELAY }, { ...NO_PRIORITY, ...NO_DUE_TIME, ...PUT_ADVICE })
+const PUT_WITH_PRIORITY = waitingWith({ priority: rules.required(count), ...KEY, ...DELAY }, { ...NO_DUE_TIME, ...PUT_ADVICE })
 const PUT_WITH_DELAY = waitingWith({ delayMs: rules.required(TIME), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 const PUT_AT = waitingWith({ dueMs: rules.required(DUE), ...KEY }, { ...NO_PRIORITY, ...PUT_ADVICE })
 
@@ -138,8 +152,19 @@ abstract class Queue<T> implements TakeSide {
     return this.#entries.process(handler, options)
   }
 
+  /**
+   * Deletes a job by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
+   *
+   * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
+   * failed jobs are not. After a lost reply, a job that has left the queue meanwhile counts as cancelled. The call needs a
+   * consumer's permissions. With a key, or if the path is outdated, it reads the queue as `take` does.
+   */
+  cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
+    return this.#entries.cancel(jobs, options)
+  }
+
   /** Lists the jobs in `failed` without taking them: the oldest 1,000, each with its reason, its time, `requeue` and `discard`. */
-  failures(options?: PollOptions): Promise<FailedJob[]> {
+  failures(options?: PollOptions): Promise<TypedFailedJob<Job<T, Uint8Array>>[]> {
     return oldestFailures(this.#entries, options)
   }
 
@@ -147,13 +172,13 @@ abstract class Queue<T> implements TakeSide {
    * Iterates over all jobs that are in `failed` when the iteration begins, the oldest first. It reads a few at a time, and rejects
    * with `ABORTED` if the signal is aborted.
    */
-  allFailures(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<FailedJob> {
+  allFailures(options: { readonly signal?: AbortSignal } = {}): AsyncIterable<TypedFailedJob<Job<T, Uint8Array>>> {
     return allFailures(this.#entries, options.signal)
   }
 
   /** Counts the waiting, running, delayed and failed jobs. This client's clock decides which are due. */
   jobCounts(options?: PollOptions): Promise<JobCounts> {
-    return within(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) => countJobs(this.#entries, signal))
+    return asking(clientOf(this), `counting the jobs of ${this.path}`, options, (signal) => countJobs(this.#entries, signal))
   }
 
   take(options?: WaitOptions): Promise<TakenEntry> {
@@ -213,19 +238,19 @@ function clientOf<T>(queue: Queue<T>): ZooKeeper {
  * 3. If no job runs, `take` and `process` reject. Raise the quota or delete nodes.
  *
  * **Traffic.** A waiting consumer that is not first checks the queue once a second, with one small request if the queue is empty.
- * It reads the entries only if the number of unclaimed ones has changed, or one has become due.
+ * It reads the entries only if the unclaimed ones have changed, or one has become due.
  * Consumers that lose a race for an entry take turns in the same line, and producers with keys do so in a line of their own.
  *
  * A client that only puts, without keys, never reads the backlog. Any other client lists a queue of fewer than 100
  * jobs at each call. It lists a longer one twice, and then follows it with a persistent watch, which brings four events for each
  * job. The client drops the watch when more events have arrived since its last call than a new list would have names, plus 1,000.
- * It frees the memory, too, when it finds the queue empty or has not used it for four minutes. Servers before ZooKeeper 3.6 have
+ * It frees the memory, too, when it finds the queue empty or has neither used it nor waited for a job for four minutes. Servers before ZooKeeper 3.6 have
  * no persistent watches. They close the client's connection once when it asks for one, so other requests of that moment get
  * `CONNECTION_LOSS`. Each call then lists the queue.
  *
  * **Layout**: `<path>/entries/_c_<uuid>-entry-<rank of 15 digits>-<number>`, persistent; `<path>/taken/<same name>`, ephemeral,
  * while a client works on it; `<path>/waiting/...`, the nodes of a lock, for waiting consumers; `<path>/receipts/<uuid>`, ephemeral, of a client
- * that has put an entry, beside such nodes for producers. After `retry` the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
+ * that has put an entry, beside such nodes for producers. With a delay and after `retry`, the entry's name starts with `retry-<attempts>-<due time>-`. `<path>/failed` is another queue,
  * with the reasons of its entries in `<path>/failed/reasons`. A deduplication key stands before `entry-` in the name, as `key=<key>=`.
  *
  * ```ts
@@ -255,7 +280,7 @@ export class FifoQueue<T = never> extends Queue<T> {
    * `mayHaveBeenApplied`.
    */
   put(data: Job<T, DataInput>, options?: PutOptions): Promise<string | null> {
-    return entriesOf(this).put('FifoQueue.put', data, 0, options)
+    return entriesOf(this).put('FifoQueue.put', data, 0, dueMsOf(this, options), options)
   }
 }
 
@@ -285,12 +310,18 @@ export class PriorityQueue<T = never> extends Queue<T> {
 
   /** Adds an entry. The priority is a non-negative integer, and lower numbers are taken first. */
   put(data: Job<T, DataInput>, options: PutOptions & { readonly priority: number }): Promise<string | null> {
-    return entriesOf(this).put('PriorityQueue.put', data, checkRank(options.priority, 'priority'), options)
+    return entriesOf(this).put(
+      'PriorityQueue.put',
+      data,
+      checkRank(options.priority, 'priority'),
+      dueMsOf(this, options),
+      options,
+    )
   }
 }
 
 /**
- * A queue whose entries can be taken only once they are due.
+ * A queue that delivers entries in the order in which they are due.
  *
  * **Guarantees, failure modes and layout** are those of `FifoQueue`; the rank is the time at which the entry is due, in
  * milliseconds since 1970, and entries are taken in the order of these times. The producer computes the due time with its clock,
@@ -326,8 +357,13 @@ export class DelayQueue<T = never> extends Queue<T> {
 
   /** Adds an entry that is due at `dueMs`, in milliseconds since 1970. */
   putAt(data: Job<T, DataInput>, options: PutOptions & { readonly dueMs: number }): Promise<string | null> {
-    return entriesOf(this).put('DelayQueue.put', data, checkRank(Math.ceil(options.dueMs), 'dueMs'), options)
+    const rank = checkRank(Math.ceil(options.dueMs), 'dueMs')
+    return entriesOf(this).put('DelayQueue.put', data, rank, rank > clientOf(this).runtime.clock.nowMs() ? rank : 0, options)
   }
+}
+
+function dueMsOf<T>(queue: Queue<T>, { delayMs = 0 }: PutOptions = {}): number {
+  return delayMs > 0 ? clientOf(queue).runtime.clock.nowMs() + delayMs : 0
 }
 
 function checkRank(rank: number, what: string): number {

@@ -1,6 +1,14 @@
 // Combines a caller's signal and deadline into one signal, whose reason is the error to reject with.
 
-import { afterDeadline, isZooKeeperError, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import {
+  afterDeadline,
+  internalChecks,
+  isZooKeeperError,
+  type TimerHandle,
+  whenAborted,
+  type ZooKeeper,
+  ZooKeeperError,
+} from '@tskeeper/client'
 
 /**
  * Options of every call that waits.
@@ -13,8 +21,8 @@ export interface WaitOptions {
   /** Cancels the call: the promise rejects with `ABORTED`, and the client deletes the nodes that the call created. */
   readonly signal?: AbortSignal
   /**
-   * Milliseconds, counted from the call, after which the waiting ends with `TIMEOUT`. None by default. For a lock or a permit,
-   * `timeoutMs` counts as `deadlineMs`, with a warning.
+   * Milliseconds, counted from the call, after which the waiting ends with `TIMEOUT`. By default none, or the client's
+   * `recipeTimeoutMs`. For a lock or a permit, `timeoutMs` counts as `deadlineMs`, with a warning.
    */
   readonly deadlineMs?: number
 }
@@ -194,6 +202,17 @@ export async function within<T>(
   using cancellation = new Cancellation(zk, what, options)
   return await task(cancellation.signal)
 }
+
+/** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless another recipe's call has made it. */
+export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefined): WaitOptions | undefined {
+  const recipeTimeoutMs = internalChecks.hooksOf(zk)?.recipeTimeoutMs
+  if (!recipeTimeoutMs || options?.deadlineMs !== undefined) return options
+  const signal = options?.signal
+  return signal && bySignal.has(signal) ? options : { ...(signal && { signal }), deadlineMs: recipeTimeoutMs }
+}
+
+/** Like `within`, for a call that waits only for servers. */
+export const asking: typeof within = (zk, what, options, task) => within(zk, what, withDefaultDeadline(zk, options), task)
 
 /**
  * Waits for a `release`, `unregister` or `close` that has already started. `options` must have passed the rule `CLOSES`. If they end

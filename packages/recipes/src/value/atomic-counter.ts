@@ -1,7 +1,7 @@
 import type { ZooKeeper } from '@tskeeper/client'
 import { ACCESS_TABLE, ASKS, CLOSES, checkRecipe, checks, type Instead, rules, WAIT, waitingWith } from '../arguments.ts'
 import type { AccessOptions } from '../line/access.ts'
-import { type CleanupOptions, type WaitOptions, within } from '../session/cancellation.ts'
+import { asking, type CleanupOptions, type WaitOptions } from '../session/cancellation.ts'
 import { AtomicValue } from './atomic-value.ts'
 import { integerCodec, whole, wholeOrDigits } from './codec.ts'
 
@@ -80,7 +80,7 @@ export class AtomicCounter implements AsyncDisposable {
 
   /** Sets the counter to `value` if it currently equals `expected`. Returns whether it did. */
   compareAndSet(expected: bigint, value: bigint, options?: WaitOptions): Promise<boolean> {
-    return within(this.#zk, `changing ${this.path}`, options, async (signal) => {
+    return asking(this.#zk, `changing ${this.path}`, options, async (signal) => {
       for (;;) {
         const now = await this.#value.get({ signal })
         if (now.value !== expected) return false

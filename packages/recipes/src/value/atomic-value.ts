@@ -16,12 +16,13 @@ import { createEphemeral } from '../line/ephemeral.ts'
 import { ContainerPinner, createPersistent, isBlank } from '../line/persistent.ts'
 import { deleteWithSession } from '../line/protected-create.ts'
 import {
+  asking,
   awaitCleanup,
   Cancellation,
   type CleanupOptions,
   unlessAborted,
   type WaitOptions,
-  within,
+  withDefaultDeadline,
 } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { isSessionOver, isTransient, persevereAcrossSessions, recover, untilConnected } from '../session/persevere.ts'
@@ -175,7 +176,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** The value now, creating the node if it is missing. Rejects with the error of the codec if that throws. */
   get(options?: WaitOptions): Promise<Versioned<T>> {
-    return within(this.#zk, `reading ${this.path}`, options, async (signal) => {
+    return asking(this.#zk, `reading ${this.path}`, options, async (signal) => {
       for (;;) {
         const node = await readNode(this.#zk, this.path, signal)
         if (node !== null) {
@@ -248,7 +249,7 @@ export class AtomicValue<T> implements AsyncDisposable {
 
   /** Runs writes one at a time, because the marker records only the last one. */
   #enqueue<R>(options: WaitOptions | undefined, task: (signal: AbortSignal, changes: Changes) => Promise<R>): Promise<R> {
-    const cancellation = new Cancellation(this.#zk, `changing ${this.path}`, options)
+    const cancellation = new Cancellation(this.#zk, `changing ${this.path}`, withDefaultDeadline(this.#zk, options))
     const { signal } = cancellation
     return Changes.reported(this.path, (changes) => {
       const run = this.#queue.then(() => {

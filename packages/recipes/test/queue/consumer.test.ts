@@ -87,6 +87,18 @@ test('any thrown value becomes a reason of limited length, and a backoff of null
   expect(reasons).toEqual(['undefined', 'null', '{"code":7}', 'Symbol(odd)', 'a value that has no text', 'x'.repeat(1_000)])
 })
 
+test('a reason includes the causes, and a failed job decodes its data on demand', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(collect([])), PATH, TEXT)
+  const refusals = new AggregateError([new Error('refused'), { port: 1 }])
+  const error = new TypeError('fetch failed', { cause: refusals })
+  refusals.cause = error
+  await queue.put('mail')
+  await drain(queue, () => Promise.reject(error), { backoff: () => null })
+  const [job] = await queue.failures()
+  expect([job?.reason, job?.decode()]).toEqual(['TypeError: fetch failed (AggregateError (Error: refused; {"port":1}))', 'mail'])
+})
+
 test('a codec types and checks the jobs, and an entry that it cannot decode fails without reaching the handler', async () => {
   await using world = await World.start()
   const zk = await world.client(collect([]))
@@ -211,7 +223,7 @@ test('reasons do not pile up when another library deletes the failed entries', a
   expect([await queue.failures(), await reasons()]).toEqual([[], []])
 })
 
-test('after a crash the suspects run alone, so only the job that crashes its worker fails', async () => {
+test('after a crash the suspects run one at a time, so only the job that crashes its worker fails', async () => {
   await using world = await World.start()
   const errors: string[] = []
   const queue = new FifoQueue(await world.client(), PATH, TEXT)
@@ -230,7 +242,13 @@ test('after a crash the suspects run alone, so only the job that crashes its wor
     const worker = new FifoQueue(zk, PATH, { ...TEXT, attemptsMax: 2 })
     await (life < 2 ? worker.process(handler, { concurrency: 4 }) : drain(worker, handler, { concurrency: 4 }))
   }
-  expect([...new Set(runs)].slice(0, 5)).toEqual(['a+crash+b+c', 'a', 'crash', 'b', 'c'])
+  const suspects = runs.map((run) =>
+    run
+      .split('+')
+      .filter((job) => job < 'd')
+      .join('+'),
+  )
+  expect([...new Set(suspects)].filter(Boolean)).toEqual(['a+crash+b+c', 'a', 'crash', 'b', 'c'])
   expect((await queue.failures()).map(({ data }) => decodeText(data))).toEqual(['crash'])
   expect(errors).toEqual([expect.stringMatching(/0000000001 has moved to \/jobs\/failed, because attempt 2 had no result/)])
 })
@@ -240,12 +258,13 @@ test.each([
   { attemptsMax: 2, skippedMs: 300_000, waits: false },
   { attemptsMax: 3, skippedMs: 0, waits: false },
   { attemptsMax: Number.POSITIVE_INFINITY, skippedMs: 0, waits: false },
-])('a suspect waits for a running job only before its last attempt, and not for a hung one: %o', async (setting) => {
+])('an interrupted job waits only for a last attempt, and not for a hung one: %o', async (setting) => {
   await using world = await World.start()
   const other = await world.client()
   const queue = new FifoQueue(other, PATH, TEXT)
   for (const job of ['suspect', 'slow']) await queue.put(job)
   const held = await queue.take()
+  await (await queue.take()).retry({ delayMs: 0 })
   const zk = await world.client({ runtime: { ...other.runtime, clock: Object.create(other.runtime.clock) } })
   const [seen, finish, stop] = [[] as string[], latch(), new AbortController()]
   // The consumer reads the start of a job just after it has called the handler.
@@ -257,7 +276,9 @@ test.each([
   await until(() => seen.length === 1)
   const exists = vi.spyOn(zk, 'exists')
   await held.release()
-  await until(() => seen.length === 2 || exists.mock.calls.filter(([path]) => path === held.path).length > 2)
+  await until(() => seen.length === 2 || exists.mock.calls.filter(([path]) => path === held.path).length > 1)
+  const lists = vi.spyOn(zk, 'children')
+  await until(() => seen.length === 2 || lists.mock.calls.length > 4)
   expect(seen).toEqual(setting.waits ? ['slow'] : ['slow', 'suspect'])
   finish.open()
   await until(() => seen.length === 2)

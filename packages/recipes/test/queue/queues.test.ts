@@ -456,3 +456,31 @@ test('consumers that may not line up still share a backlog', async () => {
   const entries = await Promise.all([1, 2, 3].map(() => new FifoQueue(zk, PATH).take()))
   expect(new Set(entries.map(textOf))).toEqual(new Set('abc'))
 })
+
+test('cancel finds a renamed job, leaves a claimed one, and frees the key', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.client(), PATH)
+  const key = { deduplicationKey: 'k' }
+  const path = await queue.put('first', key)
+  const entry = await queue.take()
+  expect([await queue.cancel(path), await queue.cancel(key), entry.signal.aborted]).toEqual([false, false, false])
+  await entry.retry({ delayMs: 60_000 })
+  expect([await queue.cancel(path), await queue.cancel(path), await queue.cancel(null)]).toEqual([true, false, false])
+  await queue.put('second', key)
+  await (await queue.take()).fail()
+  await queue.put('third', key)
+  await (await queue.failed.take()).requeue()
+  expect([await queue.size(), await queue.cancel(key), await queue.size()]).toEqual([2, true, 0])
+  await expect(queue.cancel('k')).rejects.toThrow('cancel needs the path that put has returned')
+})
+
+test('a delayed put and its cancel survive lost replies', async () => {
+  await using world = await World.start()
+  const queue = new FifoQueue(await world.proxied(), PATH)
+  await queue.put('first')
+  await queue.take()
+  const [, path] = await Promise.all([world.proxy.loseReplyTo(Opcode.multi), queue.put('later', { delayMs: 3_600_000 })])
+  expect(await queue.jobCounts()).toMatchObject({ waiting: 0, delayed: 1 })
+  const [, isCancelled] = await Promise.all([world.proxy.loseReplyTo(Opcode.multi), queue.cancel(path)])
+  expect([isCancelled, await queue.size()]).toEqual([true, 1])
+})

@@ -30,6 +30,8 @@ export class Fleet {
   readonly site: Site
   readonly workers: Worker[] = []
   readonly done = new Set<string>()
+  readonly cancelled = new Set<string>()
+  private readonly paths = new Map<string, string | null>()
   private readonly kind: Kind
   private readonly office: Machine
   private readonly random
@@ -61,16 +63,26 @@ export class Fleet {
     return values.at(this.upTo(values.length)) as T
   }
 
-  put(job: string, { path = PATH, priority = 5, delayMs = 0 } = {}): void {
-    const options = { FifoQueue: {}, PriorityQueue: { priority }, DelayQueue: { delayMs } }[this.kind]
-    const queue = new KINDS[this.kind](this.zk, path, { codec: textCodec })
-    queue.put(job, options as never).catch((error) => this.site.world.fail(error))
+  put(job: string, { path = PATH, priority = 5, delayMs = 0, kind = this.kind } = {}): void {
+    const options = { delayMs, ...(kind === 'PriorityQueue' && { priority }) }
+    new KINDS[kind](this.zk, path, { codec: textCodec }).put(job, options as never).then(
+      (entry) => this.paths.set(job, entry),
+      (error) => this.site.world.fail(error),
+    )
+  }
+
+  cancel(job: string): void {
+    new FifoQueue(this.zk, PATH).cancel(this.paths.get(job) ?? null).then(
+      (isCancelled) => isCancelled && this.cancelled.add(job),
+      (error) => this.site.world.fail(error),
+    )
   }
 
   addWorker(handler: Handler, { attemptsMax = Number.POSITIVE_INFINITY, paths = [PATH], ...options }: Options = {}): Worker {
     const worker = { machine: this.site.addMachine(), stop: new AbortController(), freeSinceMs: this.nowMs }
     let runningCount = 0
     const work = async (job: string, context: JobContext): Promise<void> => {
+      if (this.cancelled.has(job)) this.site.world.fail(new Error(`${job} starts after its cancel`))
       if (++runningCount === (options.concurrency ?? 1)) worker.freeSinceMs = Number.POSITIVE_INFINITY
       try {
         await handler(job, context, worker.machine)
@@ -90,13 +102,15 @@ export class Fleet {
   }
 
   /** From now on, fails the run if a due and unclaimed job waits too long beside a free slot of a healthy worker. */
-  checkWaits(): void {
+  checkWaits(excusedJobs: readonly string[] = []): void {
     const list = (name: string) => this.zk.children(`${PATH}/${name}`).catch((): string[] => [])
     const check = async (): Promise<void> => {
       for (let since = new Map<string, number>(); ; await sleep(this.office, 100)) {
         const [entries, claims] = await Promise.all([list('entries'), list('taken')])
         const isDue = (name: string) => (name.match(/\d{13,}/g) ?? []).every((time) => Number(time) <= this.office.wallMs())
-        const waiting = entries.filter((name) => isDue(name) && !claims.includes(name))
+        const waiting = entries.filter(
+          (name) => isDue(name) && !claims.includes(name) && !excusedJobs.some((job) => this.paths.get(job)?.endsWith(name)),
+        )
         since = new Map(waiting.map((name) => [name, since.get(name) ?? this.nowMs]))
         const healthy = this.workers.filter(({ machine, stop }) => machine.isUp && !machine.isHeldUp && !stop.signal.aborted)
         const sinceMs = Math.max(Math.min(...since.values()), Math.min(...healthy.map(({ freeSinceMs }) => freeSinceMs)))

@@ -17,7 +17,7 @@ function framesOf(onFrame: (frame: Buffer) => void): (bytes: Uint8Array) => void
 
 /** Counts the traffic of the clients that connect from now on. */
 function countTraffic({ site }: Fleet) {
-  const counts = { requests: 0, lists: 0, transactions: 0, events: 0 }
+  const counts = { requests: 0, lists: 0, transactions: 0, events: 0, bytes: 0 }
   const ignore = () => {}
   site.network.tap = () => ({
     clientSent: framesOf((frame) => {
@@ -26,6 +26,7 @@ function countTraffic({ site }: Fleet) {
       if (frame.readInt32BE(4) === MULTI) counts.transactions += 1
     }),
     serverSent: framesOf((frame) => {
+      counts.bytes += frame.length
       if (frame.readInt32BE() === EVENT) counts.events += 1
     }),
     ...{ clientReceived: ignore, clientClosed: ignore, serverCloses: ignore, serverClosed: ignore },
@@ -89,6 +90,20 @@ test('beside delayed jobs, idle workers do not list the queue for each new job',
   expect(fleet.done.size).toBe(5)
   // A handover in the line takes about a dozen lists. A look of each worker would add 60.
   expect(counts.lists / 5).toBeLessThan(20)
+})
+
+test('after five quiet minutes, one more delayed job makes no idle worker download the others', async () => {
+  const fleet = await Fleet.start(1)
+  for (let count = 0; count < 200; count++) fleet.put('later', { delayMs: 3_600_000 })
+  await fleet.site.pass(1_000)
+  const counts = countTraffic(fleet)
+  for (let count = 0; count < 3; count++) fleet.addWorker(() => {})
+  await fleet.site.pass(300_000)
+  counts.bytes = 0
+  fleet.put('later', { delayMs: 3_600_000 })
+  await fleet.site.pass(3_000)
+  // A list has about 100 bytes for each job.
+  expect(counts.bytes).toBeLessThan(200 * 50)
 })
 
 test('a put with a key costs few requests and failed transactions among 50 producers', async () => {

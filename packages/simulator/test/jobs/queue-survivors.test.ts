@@ -2,7 +2,7 @@
 // TSKEEPER_SEED and TSKEEPER_JOB_RUNS choose the seeds.
 
 import { once } from 'node:events'
-import { type JobContext, Lock } from '@tskeeper/recipes'
+import { AtomicCounter, FifoQueue, type JobContext, Lock, Semaphore } from '@tskeeper/recipes'
 import { expect, test } from 'vitest'
 import type { Machine } from '../../src/world/machine.ts'
 import { Fleet, KINDS, type Kind, LONG_SESSION_MS, sleep, type Worker } from './fleet.ts'
@@ -45,7 +45,7 @@ test.each(SEEDS.flatMap((seed) => Object.keys(MISHAPS).map((mishap, index) => [m
     for (let count = fleet.oneOf(1, 2); count > 0; count--) victims.splice(fleet.upTo(victims.length), 1)
     await fleet.site.pass(500)
     fleet.checkWaits()
-    // No job reaches its last attempt or a second interruption here, so none is isolated.
+    // No job reaches its last attempt or a second interruption here, so none needs an excuse.
     for (let count = attemptsMax > 5 ? fleet.oneOf(0, 3) : 0; count > 0; count--) fleet.put(fleet.oneOf('hangs', 'fails 400'))
     const spreadMs = fleet.oneOf(0, 4_000)
     for (const victim of victims)
@@ -55,11 +55,13 @@ test.each(SEEDS.flatMap((seed) => Object.keys(MISHAPS).map((mishap, index) => [m
       for (let count = fleet.oneOf(0, 1, 1, 12); count > 0; count--) {
         const job = `${fleet.oneOf('works', 'works', 'works', 'stumbles')} ${fleet.oneOf(0, 20, 20, 2_500)} ${jobCount++}`
         fleet.put(job, { delayMs: fleet.oneOf(0, 1_500) })
+        if (fleet.upTo(4) < 1) fleet.site.world.after(fleet.upTo(2_500), () => fleet.cancel(job))
       }
       await fleet.site.pass(fleet.upTo(4_000))
     }
-    await fleet.until(() => fleet.done.size === jobCount, 400_000, 'a job starves')
-    expect(fleet.done.size).toBe(jobCount)
+    const endedCount = () => new Set([...fleet.done, ...fleet.cancelled]).size
+    await fleet.until(() => endedCount() === jobCount, 400_000, 'a job starves')
+    expect(endedCount()).toBe(jobCount)
   },
 )
 
@@ -213,37 +215,69 @@ test('urgent jobs do not use up the turn that failing jobs leave to their equals
   expect(fleet.done).toContain('works 0')
 })
 
-test('only one of the busy workers makes room for an interrupted last attempt', async () => {
-  const fleet = await withOrphan()
-  for (const number of [1, 2, 3]) {
-    fleet.put(`works 8000 ${number}`, { path: '/a' })
-    await fleet.site.pass(50)
-    const { machine } = fleet.addWorker(work, { attemptsMax: 2, concurrency: 4, paths: ['/a'] })
-    await fleet.site.pass(200)
-    // The next long job must go to the next worker.
-    machine.pause()
+test.each(SEEDS)('after a rolling deploy, only the long jobs that it has interrupted twice wait: seed %i', async (seed) => {
+  const fleet = await Fleet.start(seed, KIND_NAMES[seed % 3], 1_000)
+  const options = { attemptsMax: fleet.oneOf(3, 5), concurrency: 8, timeoutMs: 60_000 }
+  const longJobs = Array.from({ length: fleet.oneOf(3, 5) }, (_, index) => `works 8000 ${index}`)
+  for (const job of longJobs) fleet.put(job)
+  fleet.checkWaits(longJobs)
+  for (let count = 0; count < 2; count++) {
+    const { machine } = fleet.addWorker(work, options)
+    await fleet.site.pass(3_500)
+    fleet.site.kill(machine)
   }
-  for (const { machine } of fleet.workers) machine.resume()
-  await fleet.site.pass(2_500)
-  fleet.put('works 0', { path: '/a' })
-  await fleet.site.pass(2_000)
-  expect([...fleet.done]).toEqual(['works 0'])
-  await fleet.until(() => fleet.done.has('orphan 0'), 5_000, 'the interrupted job starves')
+  for (let count = 0; count < 2; count++) fleet.addWorker(work, options)
+  for (let count = 0; count < 10; count++, await fleet.site.pass(fleet.upTo(1_500))) fleet.put(`works 20 ${count}`)
+  await fleet.until(() => fleet.done.size === 10 + longJobs.length, 30_000, 'a job starves')
+  expect(fleet.site.errors).toEqual([])
 })
 
-test('a worker with short jobs takes an interrupted last attempt if the worker that makes room for it hangs', async () => {
-  const fleet = await withOrphan()
-  const options = { attemptsMax: 2, concurrency: 4, paths: ['/a'] }
-  fleet.put('hangs', { path: '/a' })
-  const slow = fleet.addWorker((job, ...rest) => work(job === 'hangs' ? job : 'works 900', ...rest), options)
-  await fleet.site.pass(200)
-  slow.machine.pause()
-  // The second worker's slots are full when the job returns, so the slow one finds that job first.
-  for (let count = 0; count < 40; count++) fleet.put(`works ${2_500 + 400 * (count % 4)} ${count}`, { path: '/a' })
-  await fleet.site.pass(100)
-  fleet.addWorker(work, options)
-  await fleet.site.pass(100)
-  slow.machine.resume()
-  await fleet.site.pass(10_000)
-  expect(fleet.done).toContain('orphan 0')
+test('a frozen waiter is passed although a cancel and a put leave the number of jobs unchanged', async () => {
+  const fleet = await Fleet.start(FIRST_SEED)
+  fleet.put('tomorrow', { delayMs: 86_400_000 })
+  for (let count = 0; count < 2; count++, await fleet.site.pass(1_500)) fleet.addWorker(work)
+  fleet.workers[0]?.machine.pause()
+  fleet.cancel('tomorrow')
+  fleet.put('works 0')
+  await fleet.site.pass(1_500)
+  expect([...fleet.cancelled, ...fleet.done]).toEqual(['tomorrow', 'works 0'])
+})
+
+test.each(KIND_NAMES)("a %s's worker honours the delay of every kind of producer", async (workerKind) => {
+  const fleet = await Fleet.start(FIRST_SEED, workerKind)
+  for (const kind of KIND_NAMES) fleet.put(`works 0 ${kind}`, { kind, delayMs: 2_000 })
+  fleet.addWorker(work)
+  await fleet.site.pass(1_900)
+  expect(fleet.done.size).toBe(0)
+  await fleet.until(() => fleet.done.size === 3, 500, 'a delayed job is late')
+})
+
+test("recipeTimeoutMs ends a program's calls in an outage, but a job that finishes meanwhile is acknowledged", async () => {
+  const { site } = await Fleet.start(FIRST_SEED)
+  const [machine, events] = [site.addMachine(), [] as string[]]
+  const program: Parameters<typeof site.boot>[1] = async (zk) => {
+    const queue = new FifoQueue(zk, '/jobs')
+    await queue.put('job')
+    const stop = new AbortController()
+    const handler = async (): Promise<void> => {
+      for (const node of site.nodes) node.machine.pause()
+      for (const node of site.nodes) site.world.after(2_500, () => node.machine.resume())
+      const calls = [
+        new FifoQueue(zk, '/other').put('job'),
+        queue.jobCounts(),
+        new Lock(zk, '/lock').tryAcquire(),
+        new Semaphore(zk, '/permits', { permitsMax: 2 }).tryAcquire(),
+        new AtomicCounter(zk, '/counter').get(),
+        new FifoQueue(zk, '/empty').size({ deadlineMs: Number.POSITIVE_INFINITY }),
+      ]
+      for (const [index, call] of calls.entries())
+        void call.then(String, (error) => `${error.code} ${error.mayHaveBeenApplied}`).then((text) => (events[index] = text))
+      stop.abort()
+    }
+    await queue.process(handler, { signal: stop.signal })
+    events[6] = `${await queue.size()} left`
+  }
+  site.boot(machine, program, true, { recipeTimeoutMs: 500 })
+  await site.pass(7_000)
+  expect(events).toEqual(['TIMEOUT true', ...Array(4).fill('TIMEOUT false'), '0', '0 left'])
 })

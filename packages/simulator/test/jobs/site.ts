@@ -1,6 +1,6 @@
 // Three servers in virtual time, and machines for the instances of a program.
 
-import { silentLogger, ZooKeeper } from '@tskeeper/client'
+import { type ClientOptions, silentLogger, ZooKeeper } from '@tskeeper/client'
 import { Machine } from '../../src/world/machine.ts'
 import { machineClientRuntime } from '../../src/world/machine-client-runtime.ts'
 import { type ServerNode, serverAddress } from '../../src/world/server-node.ts'
@@ -42,7 +42,7 @@ export class Site {
   }
 
   /** Starts a process with a client. If the program rejects, the run fails. */
-  boot(machine: Machine, program: (zk: ZooKeeper) => Promise<unknown>, retryWrites = true): void {
+  boot(machine: Machine, program: (zk: ZooKeeper) => Promise<unknown>, retryWrites = true, more: ClientOptions = {}): void {
     machine.boot()
     const zk = new ZooKeeper(this.nodes.map(({ id }) => `${serverAddress(id)}:2181`).join(','), {
       runtime: machineClientRuntime(machine, this.network),
@@ -50,6 +50,7 @@ export class Site {
       sessionTimeoutMs: this.sessionMs,
       renewSession: true,
       retryWrites,
+      ...more,
     })
     program(zk).catch((error: unknown) => this.world.fail(error))
   }

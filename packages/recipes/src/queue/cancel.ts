@@ -1,0 +1,71 @@
+// Deletes jobs that no consumer has claimed. The transaction that deletes an entry also creates and deletes its claim, so it fails
+// if a consumer has the entry, and no consumer can get it afterwards.
+
+import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
+import { layouts } from '../arguments.ts'
+import { ensureDirectory, nameOf, parentOf } from '../line/directory.ts'
+import { Changes } from '../session/changes.ts'
+import { persevereAcrossSessions } from '../session/persevere.ts'
+import { keyMark, parseEntryName } from './entry-name.ts'
+import { readBacklog } from './queue-view.ts'
+
+/** The result of a `put`, or all jobs with a key. */
+export type JobSelector = string | null | { readonly deduplicationKey: string }
+
+interface Queue {
+  readonly zk: ZooKeeper
+  readonly path: string
+  readonly acl: readonly Acl[]
+}
+
+export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortSignal): Promise<boolean> {
+  if (jobs === null) return false
+  const { zk } = queue
+  const entries = `${queue.path}/${layouts.ENTRIES}`
+  const named = typeof jobs === 'string' && parentOf(jobs) === entries ? parseEntryName(nameOf(jobs)) : null
+  if (typeof jobs === 'string' && named === null) {
+    const forms = `the path that put has returned, below ${entries}, or { deduplicationKey }`
+    throw new ZooKeeperError('BAD_ARGUMENTS', `cancel needs ${forms}, and got ${JSON.stringify(jobs)}`)
+  }
+  const find = async (): Promise<readonly string[]> => {
+    await persevereAcrossSessions(zk, signal, () => zk.sync(entries))
+    const backlog = await readBacklog(zk, entries, signal)
+    if (typeof jobs !== 'string') return backlog.withKey(keyMark(jobs.deduplicationKey))
+    return [...backlog.all()].filter(({ firstName }) => firstName === named?.firstName).map(({ name }) => name)
+  }
+  return await Changes.reported(entries, async (changes) => {
+    // Most jobs still have their first name, which saves reading the queue.
+    for (let names = named === null ? await find() : [named.name]; ; names = await find()) {
+      const outcomes = []
+      for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
+      // A missing entry may have been renamed. If it is gone after a lost reply, it does not start again either.
+      if (!outcomes.includes('missing')) return changes.count > 0 && !outcomes.includes('claimed')
+    }
+  })
+}
+
+async function remove(
+  { zk, path, acl }: Queue,
+  name: string,
+  changes: Changes,
+  signal: AbortSignal,
+): Promise<'deleted' | 'claimed' | 'missing'> {
+  const claim = `${path}/${layouts.CLAIMS}/${name}`
+  const commit = (): Promise<unknown> => {
+    const transaction = zk.transaction().delete(`${path}/${layouts.ENTRIES}/${name}`)
+    // With one claim, idle consumers would take a cancel and a put for a job that has come and gone: see `EntryQueue`.
+    for (let count = 0; count < 2; count++) transaction.create(claim, '', { acl }).delete(claim)
+    return changes.track(transaction.commit({ retry: retries.none, signal }))
+  }
+  for (;;) {
+    try {
+      await persevereAcrossSessions(zk, signal, commit)
+      return 'deleted'
+    } catch (error) {
+      if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
+      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw error
+      if (error.failedIndex === 0) return 'missing'
+      await ensureDirectory(zk, parentOf(claim), acl, signal)
+    }
+  }
+}
