@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { connect } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
-import { DelayQueue, LeaderLatch, Partitioner, ReadWriteLock, Semaphore } from '@tskeeper/recipes'
+import { DelayQueue, LeaderLatch, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
 import { TcpProxy } from '../support/tcp-proxy.ts'
 import { until } from '../support/waiting.ts'
 import type { Stage } from './stage.ts'
@@ -54,14 +54,26 @@ export async function recipes(stage: Stage): Promise<void> {
   for (const id of ['host-0', 'host-1'])
     await partitioner.getByRole('row', { name: new RegExp(`${id}.*127(.*inbox-){6}`) }).waitFor()
   await stage.checkWidths('partitioner')
+  runs.push(
+    new ScheduledJob(second, '/recipes/reports', { schedule: (after) => after.getTime() + 3_600_000 }).run(() => {}, {
+      signal: stop.signal,
+    }),
+  )
+  await until(async () => (await second.exists('/recipes/reports/record')) !== null)
+  await (await view('reports/lock', 'Schedule')).getByText('0 waiting to take over, next period in').waitFor()
   stop.abort()
   await Promise.all(runs)
 
-  const queue = new DelayQueue(second, '/recipes/mails')
+  const queue = new DelayQueue(second, "/recipes/Bob's mails")
   for (const delayMs of [0, 0, 0, 0, 3_600_000]) await queue.put('job', { delayMs })
-  await (await queue.take()).fail()
+  await (await queue.take()).fail({ reason: `${MARKUP} ${'refused '.repeat(40)}` })
   await queue.take()
-  await (await view('mails', 'Queue')).getByText(/Waiting2Running1Delayed1Failed1/).waitFor()
+  const jobs = await view("Bob's%20mails", 'Queue')
+  await jobs.getByText(/Waiting2Running1Delayed1Failed1/).waitFor()
+  await jobs.getByRole('row', { name: new RegExp(`${hexText(second.sessionId)}.*127.*server 1`) }).waitFor()
+  await jobs.getByRole('row', { name: /<img src=x.*U\+202E/ }).waitFor()
+  assert.equal(await jobs.locator('img').count(), 0)
+  await jobs.getByText(String.raw`tskeeper queue '/recipes/Bob'\''s mails' --requeue all`).waitFor()
   await stage.checkWidths('queue')
 
   await new ReadWriteLock(first, '/recipes/catalogue').read.acquire()

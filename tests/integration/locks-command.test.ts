@@ -3,7 +3,7 @@
 import { CREATOR_ALL_ACL, connect, silentLogger, type ZooKeeper } from '@tskeeper/client'
 import { hexText, SeededRandom } from '@tskeeper/protocol/basics'
 import { RecipeReader } from '@tskeeper/protocol/recipe-state'
-import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, Semaphore } from '@tskeeper/recipes'
+import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
 import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/console-api'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { lineText, overviewText, type ShownLock } from '../../packages/cli/src/recipes/locks-text.ts'
@@ -63,6 +63,8 @@ test('locks finds each kind of recipe, leaves out queues and look-alikes, and ch
   await vi.waitFor(async () => expect(await zk.children('/app/mails')).toHaveLength(3), PATIENT)
   await new Lock(zk, '/app/waiting').acquire()
   await zk.create('/app/disk/block-', '', { mode: 'persistent-sequential', withParents: true })
+  for (const name of ['block-', 'clock-', 'data_block-'])
+    await zk.create(`/app/block_numbers/all/${name}`, '', { mode: 'ephemeral-sequential', withParents: true })
   const before = (await zk.create('/mark').then(() => zk.exists('/mark')))?.czxid ?? 0n
   expect((await found(server.port, '')).map(brief)).toEqual([
     '/app/curator semaphore 2 2',
@@ -123,6 +125,25 @@ test.each([1, 2, 3])('the holders are those whose acquire has returned, in rando
       expect(line?.waitingCount).toBe(asked.length - held.size)
       if (!isSemaphore) expect(line?.waiters.map(({ name }) => name)).toEqual(asked.slice(held.size))
     }, PATIENT)
+  }
+})
+
+test('a schedule shows its next period instead of a wait, and is still a lock for scripts', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`, { logger: silentLogger })
+  const nextMs = Date.now() + 9_000_000
+  const job = new ScheduledJob(zk, '/reports', { schedule: () => nextMs })
+  for (const _ of 'ab') await lineUp(zk, '/reports/lock', () => job.run(() => {}))
+  await vi.waitFor(() => zk.get('/reports/record'), PATIENT)
+  expect(await found(server.port, '')).toMatchObject([{ kind: 'lock', longestWaitMs: expect.any(Number), schedule: { nextMs } }])
+  expect((await locks(server.port, '')).out).toMatch(/^\/reports\/lock +schedule .* 1 {2}- \(next period in 2 h \d+ min\)$/m)
+  for (const [record, summary] of [
+    ['{"timeMs":1,"nextMs":2}', /: schedule, 1 holding, 1 waiting to take over, a period was due \d+ d.* ago\n/],
+    ['{"timeMs":1,"nextMs":null}', /: schedule, .*, no further period\n/],
+    ['of another program', /: lock, 1 holding, 1 waiting\n/],
+  ] as const) {
+    await zk.set('/reports/record', record)
+    expect((await locks(server.port, '/reports/lock')).out).toMatch(summary)
   }
 })
 

@@ -1,9 +1,13 @@
 import { CREATOR_ALL_ACL, connect, Perm } from '@tskeeper/client'
-import { DelayQueue, FifoQueue } from '@tskeeper/recipes'
-import { expect, test } from 'vitest'
+import { hexText } from '@tskeeper/protocol/basics'
+import { DelayQueue, FifoQueue, PriorityQueue } from '@tskeeper/recipes'
+import type { QueueState, RecipeReply } from '@tskeeper/server/console-api'
+import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'
 import { UnreliableProxy } from '../../packages/recipes/test/support/unreliable-proxy.ts'
+import { ADMIN } from './admin-properties.ts'
+import { ConsoleVisitor } from './console-visitor.ts'
 import { ServerFixture } from './server-fixture.ts'
 
 const LOGIN = 'app:secret'
@@ -12,6 +16,11 @@ async function queueCommand(server: { readonly port: number }, line: string, var
   const environment = new FakeEnvironment({ TSKEEPER_SERVER: `127.0.0.1:${server.port}`, ...variables })
   const code = await runCommand(['queue', ...line.split(' ')], environment)
   return { code, out: environment.stdout, error: environment.stderr }
+}
+
+async function inConsole(server: ServerFixture, path: string): Promise<QueueState> {
+  const visitor = await new ConsoleVisitor(server.consoleUrl).signIn()
+  return (await visitor.read<RecipeReply>('recipe', { path })).recipe as QueueState
 }
 
 async function failJobs(queue: FifoQueue, count: number): Promise<void> {
@@ -37,6 +46,78 @@ test('queue shows the counts and the oldest failed jobs, as text and as JSON', a
   const json = JSON.parse((await queueCommand(server, '/mails --failed --json')).out)
   expect(json).toMatchObject({ path: '/mails', waiting: 2, running: 1, delayed: 1, failed: 12, failures: { length: 12 } })
   expect(json.failures[11]).toMatchObject({ data: 'job 11', reason: 'reason 11\n\u001b[2J' })
+})
+
+test('queue and the console list the jobs that have been running longest, whatever their priority', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new PriorityQueue(zk, '/mails')
+  await queue.put('stuck', { priority: 9 })
+  const { path } = await queue.take()
+  const startedAtMs = (await zk.get(path.replace('entries', 'taken'))).stat.ctime
+  await vi.waitUntil(async () => (await zk.set('/mails', '')).mtime > startedAtMs)
+  await Promise.all(Array.from({ length: 52 }, () => queue.put('quick', { priority: 1 }).then(() => queue.take())))
+  const { runningJobs } = JSON.parse((await queueCommand(server, '/mails --json')).out)
+  const [id, session] = [/_c_(.{36})/.exec(path)?.[1], hexText(zk.sessionId)]
+  expect([runningJobs.length, runningJobs[0]]).toEqual([50, { id, path, session, startedAtMs }])
+  expect((await inConsole(server, '/mails')).runningJobs).toEqual(runningJobs)
+  const table = new RegExp(`\n\nRUNNING JOB +SESSION +SINCE\n${id}  ${session}  (20.* ago\\)\n)(.*\n){49}and 3 more\n$`)
+  expect(await queueCommand(server, '/mails')).toEqual({ code: 0, out: expect.stringMatching(table), error: '' })
+  expect((await queueCommand(server, '/mails --failed')).out).not.toContain(id)
+  await zk.delete(path)
+  expect((await queueCommand(server, '/mails')).out).not.toContain(id)
+})
+
+test('the console lists the oldest failed jobs as the command does, with whole reasons', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`)
+  const queue = new FifoQueue(zk, '/mails')
+  await queue.put('job')
+  await (await queue.take()).fail({ reason: '€'.repeat(1000) })
+  await failJobs(queue, 2)
+  await Promise.all(Array.from({ length: 1100 }, () => queue.failed.put('without a reason')))
+  const { failed, failures } = await inConsole(server, '/mails')
+  expect([failed, failures.length, failures[0]?.reason?.length]).toEqual([1103, 50, 1000])
+  expect(JSON.parse((await queueCommand(server, '/mails --failed --json')).out).failures.slice(0, 50)).toMatchObject(failures)
+})
+
+test('the lists of jobs hide protected claims and reasons, and text stays text', async () => {
+  await using server = await ServerFixture.start(ADMIN)
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  const queue = new FifoQueue(zk, '/mails')
+  await failJobs(queue, 1)
+  await zk.create('/mails/entries/\u202eentry-100-0000000009')
+  await zk.create('/mails/taken/\u202eentry-100-0000000009', '', { mode: 'ephemeral', acl: CREATOR_ALL_ACL })
+  expect((await queueCommand(server, '/mails')).out).toMatch(/^\\u202eentry-100-0000000009 +\(no permission\) +-$/m)
+  expect((await queueCommand(server, '/mails --json')).out).not.toContain('\u202e')
+  expect((await inConsole(server, '/mails')).runningJobs).toMatchObject([{ session: null, startedAtMs: null }])
+  for (const directory of ['/mails/failed/entries', '/mails/failed/reasons']) {
+    const path = `${directory}/${(await zk.children(directory))[0]}`
+    const { acl } = await zk.getAcl(path)
+    await zk.setAcl(path, CREATOR_ALL_ACL)
+    expect((await inConsole(server, '/mails')).failures).toMatchObject([{ reason: null }])
+    await zk.setAcl(path, acl)
+  }
+  for (const directory of ['/mails/taken', '/mails/failed']) await zk.setAcl(directory, CREATOR_ALL_ACL)
+  expect(await inConsole(server, '/mails')).toMatchObject({ runningJobs: [], failures: [] })
+})
+
+test('at a path that is no queue, queue still prints zeros, and names the queues below it on stderr', async () => {
+  await using server = await ServerFixture.start()
+  await using zk = await connect(`127.0.0.1:${server.port}`, { auth: [{ scheme: 'digest', auth: LOGIN }] })
+  await failJobs(new FifoQueue(zk, '/app/mails'), 1)
+  await new FifoQueue(zk, '/app/eu/\u202e').put('job')
+  await zk.delete((await new FifoQueue(zk, '/app/done').put('job')) ?? '')
+  await zk.create('/app/blog/entries/first', '', { withParents: true })
+  const error = '/app is no queue, or an unused one. Queues below it:\n  /app/done\n  /app/eu/\\u202e\n  /app/mails\n'
+  expect(await queueCommand(server, '/app')).toEqual({ code: 0, out: 'waiting  0\nrunning  0\ndelayed  0\nfailed   0\n', error })
+  expect(JSON.parse((await queueCommand(server, '/app --json')).out)).toMatchObject({ waiting: 0, failures: [] })
+  expect(await queueCommand(server, '/')).toMatchObject({ code: 1, error: expect.stringContaining('  /app/mails\n') })
+  expect((await queueCommand(server, '/app/done')).error).toBe('')
+  expect((await queueCommand(server, '/app/blog')).error).toContain('No queue was found below it')
+  await zk.setAcl('/app/eu', CREATOR_ALL_ACL)
+  await Promise.all(Array.from({ length: 50 }, (_, index) => new FifoQueue(zk, `/app/z/${index}`).put('job')))
+  expect((await queueCommand(server, '/app')).error).toMatch(/done\n {2}\/app\/mails\n(.*\n){48}and 2 more\nThe search left out/)
 })
 
 test('queue requeues and discards one job or all, and names a job that it cannot find', async () => {

@@ -1,4 +1,4 @@
-// Tells from its nodes what a recipe is doing: who holds a lock, who waits, and how many jobs a queue has. The caller supplies the
+// Tells from its nodes what a recipe is doing: who holds a lock, who waits, and which jobs a queue has. The caller supplies the
 // reads, so the command uses a session and the console the server's own tree. The reads are not atomic.
 
 import * as layouts from './layouts/index.ts'
@@ -7,8 +7,8 @@ import { childPath, parentPath } from './paths.ts'
 export interface RecipeSource {
   /** The names of the children; none if the node is missing. Null if they may not be listed, or are too many. */
   list(path: string): Promise<readonly string[] | null>
-  /** Null if the node is missing. */
-  node(path: string): Promise<NodeFacts | 'unreadable' | null>
+  /** Null if the node is missing. `textLengthMax` is passed on to `nameInData`. */
+  node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null>
   /** Lets other work run. */
   pause(): Promise<void>
 }
@@ -46,6 +46,8 @@ export interface LineState {
   /** The first ones, in the order of the line. Both are empty if the line moved faster than its nodes could be read. */
   readonly holders: readonly Contender[]
   readonly waiters: readonly Contender[]
+  /** Only for the lock of a `ScheduledJob`, whose waiters are standbys. `nextMs` is its next period, or null if there is none. */
+  readonly schedule?: { readonly nextMs: number | null }
 }
 
 export interface PartitionerState {
@@ -67,11 +69,33 @@ export interface QueueState {
   readonly failed: number | null
   /** The waiting, running and delayed jobs together. */
   readonly total: number | null
+  /** The oldest ones of each state. */
+  readonly runningJobs: readonly RunningJob[]
+  readonly failures: readonly JobFailure[]
+}
+
+export interface RunningJob {
+  readonly id: string
+  readonly path: string
+  /** The worker's session, and the time of its claim. Null if the claim may not be read. */
+  readonly session: string | null
+  readonly startedAtMs: number | null
+}
+
+export interface JobFailure {
+  readonly id: string
+  readonly path: string
+  /** Null if the job may not be read. */
+  readonly failedAtMs: number | null
+  /** Null if none was stored, or it may not be read. */
+  readonly reason: string | null
 }
 
 export type RecipeState = LineState | PartitionerState | QueueState
 
 const NAME_LENGTH_MAX = 200
+/** Only a claim's node tells its age, so this many are read to find the oldest. */
+const CLAIMS_READ_MAX = 5000
 /** Larger data are no name, and are not read: 10,000 waiters could have a megabyte each. */
 const DATA_BYTES_MAX = 4096
 /** Reads that run at once. */
@@ -83,6 +107,8 @@ const SLICE_NAMES = 1000
 /** The UUID with which all libraries begin the name of a node in a line. */
 const UNIQUE_PREFIX = /^(?:_c_[\da-f-]{32,37}|[\da-f]{32})/
 const LEAF_KINDS = [...layouts.LINE_KINDS, layouts.LEASE]
+/** Words that merely end like the marker `lock-`. ClickHouse's `block-0000000001` is ephemeral, too. */
+const NO_LOCK = /(?<![a-z\d])[bc]lock-+\d+$/i
 const KAZOO_LEASE = /^[\da-f]{32}$/
 /** Curator's default data: the IP address of the client. */
 const CURATOR_DATA = /^(?:\d+(?:\.\d+){3}|[\da-f]+(?::[\da-f]+){7}(?:%.*)?)$/
@@ -93,11 +119,12 @@ export async function nameInData(
   length: number,
   read: () => Promise<Uint8Array | null> | Uint8Array | null,
   decode: (bytes: Uint8Array) => string,
+  lengthMax: number = NAME_LENGTH_MAX,
 ): Promise<string> {
   if (length > DATA_BYTES_MAX) return `(${length} bytes)`
   const data = length === 0 ? null : await read()
   const text = data === null ? '' : decode(data)
-  return text.length > NAME_LENGTH_MAX ? `${text.slice(0, NAME_LENGTH_MAX).replace(/\p{Cs}$/u, '')}…` : text
+  return text.length > lengthMax ? `${text.slice(0, lengthMax).replace(/\p{Cs}$/u, '')}…` : text
 }
 
 /** Whether a child belongs to a line, a semaphore or a queue by its name, so that a search need not look below it. */
@@ -112,7 +139,7 @@ export class RecipeReader {
   private readonly source: RecipeSource
   private readonly listedMax: number
 
-  /** `listedMax` limits the holders of a line that are read, and likewise its waiters. */
+  /** `listedMax` limits the holders of a line that are read, and likewise its waiters and each list of jobs. */
   constructor(source: RecipeSource, listedMax: number) {
     this.source = source
     this.listedMax = listedMax
@@ -126,13 +153,13 @@ export class RecipeReader {
     const semaphore = await this.semaphoreAt(path, names)
     if (semaphore !== null) return semaphore
     const line = await this.sorted(path, names, layouts.LINE_KINDS)
-    if (line.length === 0 || (await this.isQueueLine(path))) return null
+    if (line.every(({ name }) => NO_LOCK.test(name)) || (await this.isQueueLine(path))) return null
     const isElection = line.every(({ kind }) => kind === layouts.LATCH)
     const kind = (await this.isShard(path)) ? 'shard' : isElection ? 'election' : 'lock'
     const state = await this.lock(kind, path, line, this.listedMax)
-    // Other names end like those of a line, such as block-0000000001.
+    // Persistent nodes without a UUID only look like a line.
     const isMeant = line.some(({ name }) => UNIQUE_PREFIX.test(name)) || state.holders[0]?.session != null
-    return isMeant && state.holderCount !== 0 ? state : null
+    return isMeant && state.holderCount !== 0 ? { ...state, ...(await this.scheduleOf(path)) } : null
   }
 
   /** Null unless the node is a partitioner with at least one held shard. */
@@ -156,11 +183,9 @@ export class RecipeReader {
   async queue(path: string, names: readonly string[], nowMs: number): Promise<QueueState | null> {
     const { ENTRIES, CLAIMS, FAILED } = layouts
     if (![ENTRIES, CLAIMS, FAILED].some((name) => names.includes(name))) return null
-    const jobsIn = async (directory: string): Promise<layouts.EntryName[] | null> => {
-      const listed = await this.source.list(childPath(path, directory))
-      return listed && this.parsed(listed, layouts.parseEntryName)
-    }
-    const [entries, claims, failed] = [await jobsIn(ENTRIES), await jobsIn(CLAIMS), await jobsIn(`${FAILED}/${ENTRIES}`)]
+    // The claims come first, so that a large backlog does not use up the source's limit before them.
+    const claims = await this.jobsIn(path, CLAIMS)
+    const [entries, failed] = [await this.jobsIn(path, ENTRIES), await this.jobsIn(path, `${FAILED}/${ENTRIES}`)]
     const hasJobs = [entries, claims, failed].some((jobs) => jobs !== null && jobs.length > 0)
     const isSetUp = names.includes(ENTRIES) && [CLAIMS, layouts.RECEIPTS].some((name) => names.includes(name))
     if (!hasJobs && !isSetUp) return null
@@ -175,7 +200,58 @@ export class RecipeReader {
       delayed: open === null || waiting === null ? null : open.length - waiting,
       failed: failed?.length ?? (await this.childCount(childPath(path, `${FAILED}/${ENTRIES}`))),
       total: entries?.length ?? (await this.childCount(childPath(path, ENTRIES))),
+      runningJobs: this.listedMax === 0 ? [] : await this.runningJobs(path, claims ?? []),
+      failures: await this.failures(childPath(path, FAILED), failed ?? []),
     }
+  }
+
+  /** The jobs of a queue that have been running longest. */
+  async runningJobs(queue: string, known?: readonly layouts.EntryName[]): Promise<RunningJob[]> {
+    const claims = await this.firstJobs(known ?? (await this.jobsIn(queue, layouts.CLAIMS)) ?? [], CLAIMS_READ_MAX)
+    const jobs = await this.inWindows(claims, async ({ name }): Promise<RunningJob[]> => {
+      const job = { id: jobIdOf(name), path: childPath(queue, `${layouts.ENTRIES}/${name}`), session: null, startedAtMs: null }
+      const claim = await this.source.node(childPath(queue, `${layouts.CLAIMS}/${name}`))
+      return claim === null ? [] : [claim === 'unreadable' ? job : { ...job, session: claim.session, startedAtMs: claim.ctimeMs }]
+    })
+    const startOf = (job: RunningJob): number => job.startedAtMs ?? Number.MAX_SAFE_INTEGER
+    const byAge = jobs.flat().sort((left, right) => startOf(left) - startOf(right))
+    // A claim outlives an entry that an operator has deleted, and the counts leave it out.
+    const ifPresent = async (job: RunningJob) => ((await this.source.node(job.path)) === null ? [] : job)
+    return (await this.inWindows(byAge.slice(0, this.listedMax), ifPresent)).flat()
+  }
+
+  private async failures(failed: string, entries: readonly layouts.EntryName[]): Promise<JobFailure[]> {
+    const jobs = await this.inWindows(await this.firstJobs(entries, this.listedMax), async (entry): Promise<JobFailure[]> => {
+      const job = { id: jobIdOf(entry.name), path: `${failed}/${layouts.ENTRIES}/${entry.name}`, failedAtMs: null, reason: null }
+      const node = await this.source.node(job.path)
+      // A reason may quote the data, so it is hidden with the job.
+      if (node === null || node === 'unreadable') return node === null ? [] : [job]
+      const name = layouts.nameBeforeFailure(entry)
+      const reason = name === null ? null : await this.facts(`${failed}/reasons/${name}`, DATA_BYTES_MAX)
+      return [{ ...job, failedAtMs: (reason ?? node).ctimeMs, reason: reason?.text ?? null }]
+    })
+    return jobs.flat()
+  }
+
+  private async jobsIn(queue: string, directory: string): Promise<layouts.EntryName[] | null> {
+    const listed = await this.source.list(childPath(queue, directory))
+    return listed && this.parsed(listed, layouts.parseEntryName)
+  }
+
+  /** In the order of the queue. One sort of all jobs would stall the server. */
+  private async firstJobs(jobs: readonly layouts.EntryName[], count: number): Promise<layouts.EntryName[]> {
+    let first: layouts.EntryName[] = []
+    for (let start = 0; start < jobs.length; start += SLICE_NAMES) {
+      if (start > 0) await this.source.pause()
+      first = [...first, ...jobs.slice(start, start + SLICE_NAMES)].sort(layouts.compareEntries).slice(0, count)
+    }
+    return first
+  }
+
+  private async scheduleOf(lock: string): Promise<Pick<LineState, 'schedule'>> {
+    const record = nameOf(lock) === 'lock' ? await this.facts(childPath(parentPath(lock), 'record')) : null
+    const next = /^\{"timeMs":\d+,"nextMs":(\d{1,15}|null)[,}]/.exec(record?.text ?? '')?.[1]
+    return next === undefined ? {} : { schedule: { nextMs: next === 'null' ? null : Number(next) } }
   }
 
   private async semaphoreAt(path: string, names: readonly string[]): Promise<LineState | null> {
@@ -311,8 +387,8 @@ export class RecipeReader {
     return layouts.breakTies(line, czxidOf)
   }
 
-  private async facts(path: string): Promise<NodeFacts | null> {
-    const node = await this.source.node(path)
+  private async facts(path: string, textLengthMax?: number): Promise<NodeFacts | null> {
+    const node = await this.source.node(path, textLengthMax)
     return node === 'unreadable' ? null : node
   }
 
@@ -339,6 +415,11 @@ export class RecipeReader {
     }
     return results
   }
+}
+
+/** The UUID in an entry's name, which the consumers' logs show, too. The entries of kazoo have none, so it is their name. */
+export function jobIdOf(path: string): string {
+  return /_c_([\da-f-]{36})-/.exec(nameOf(path))?.[1] ?? nameOf(path)
 }
 
 function isOurLease(name: string): boolean {

@@ -11,8 +11,8 @@ import { SESSION_OPTIONS } from '../connect/options.ts'
 import { openSession } from '../connect/session.ts'
 import { ConnectSettings } from '../connect/settings.ts'
 import { forEachWide } from '../subtree/tree-walk.ts'
-import { type Findings, searchLocks } from './lock-search.ts'
 import { leftOutText, lineText, overviewText, type ShownContender, type ShownLock } from './locks-text.ts'
+import { type Findings, searchLocks } from './recipe-search.ts'
 import { findSessionPlaces, type SessionPlaces } from './session-places.ts'
 
 const NODES_MAX = 200_000

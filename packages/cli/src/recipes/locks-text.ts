@@ -1,9 +1,9 @@
-// The tables of `tskeeper locks`.
+// The tables of `tskeeper locks` and `tskeeper queue`.
 
 import { shownText } from '@tskeeper/protocol/basics'
-import type { Contender, LineState } from '@tskeeper/protocol/recipe-state'
+import type { Contender, LineState, RunningJob } from '@tskeeper/protocol/recipe-state'
 import { durationText, timeText } from '../text/moment-text.ts'
-import type { LeftOut } from './lock-search.ts'
+import type { LeftOut } from './recipe-search.ts'
 
 const LEFT_OUT_SHOWN_MAX = 10
 /** A longer cell does not widen its column for all other rows. */
@@ -27,20 +27,27 @@ export interface ShownLock extends LineState {
 
 /** One row for each lock. */
 export function overviewText(locks: readonly ShownLock[]): string {
-  const rows = locks.map(({ path, kind, holders, holderCount, waitingCount, longestWaitMs }) => {
+  const rows = locks.map(({ path, kind, holders, holderCount, waitingCount, longestWaitMs, schedule }) => {
     const more = (holderCount ?? 0) - holders.length
     const rest = holders.length === 0 ? MOVED_ON : ` and ${more} more`
     const named = holders.map(holderText).join(', ') + (more > 0 ? rest : '')
     const waiting = String(waitingCount ?? '?').padStart('WAITING'.length)
-    return [
-      path,
-      kind,
-      holderCount === null ? '?' : named || '-',
-      waiting,
-      longestWaitMs === null ? '-' : durationText(longestWaitMs),
-    ]
+    const wait = schedule ? `- (${periodText(schedule.nextMs)})` : longestWaitMs === null ? '-' : durationText(longestWaitMs)
+    return [path, schedule ? 'schedule' : kind, holderCount === null ? '?' : named || '-', waiting, wait]
   })
   return tableText([['PATH', 'KIND', 'HOLDER', 'WAITING', 'LONGEST WAIT'], ...rows])
+}
+
+function periodText(nextMs: number | null): string {
+  if (nextMs === null) return 'no further period'
+  const leftMs = nextMs - Date.now()
+  return leftMs > 0 ? `next period in ${durationText(leftMs)}` : `a period was due ${durationText(-leftMs)} ago`
+}
+
+function sinceText(timeMs: number | null): string {
+  return timeMs === null
+    ? '-'
+    : `${timeText(timeMs).replace(/\.\d+/, '')} (${durationText(Math.max(0, Date.now() - timeMs))} ago)`
 }
 
 function holderText({ name, address, session, side, isReadable, isConnected }: ShownContender): string {
@@ -51,8 +58,7 @@ function holderText({ name, address, session, side, isReadable, isConnected }: S
 }
 
 /** One row for each client in the line of one lock. */
-export function lineText({ path, kind, holders, waiters, holderCount, waitingCount }: ShownLock): string {
-  const nowMs = Date.now()
+export function lineText({ path, kind, holders, waiters, holderCount, waitingCount, schedule }: ShownLock): string {
   const rowOf = (state: string, contender: ShownContender): string[] => {
     const { side, name, session, address, memberId, memberAddress, isConnected, isReadable, askedAtMs } = contender
     return [
@@ -61,9 +67,7 @@ export function lineText({ path, kind, holders, waiters, holderCount, waitingCou
       session ?? (isReadable ? 'none (persistent)' : '-'),
       address ?? '-',
       isConnected === false ? 'not connected' : String(memberId ?? memberAddress ?? '-'),
-      askedAtMs === null
-        ? '-'
-        : `${timeText(askedAtMs).replace(/\.\d+/, '')} (${durationText(Math.max(0, nowMs - askedAtMs))} ago)`,
+      sinceText(askedAtMs),
       contender.path.slice(contender.path.lastIndexOf('/') + 1),
     ]
   }
@@ -71,7 +75,17 @@ export function lineText({ path, kind, holders, waiters, holderCount, waitingCou
   const rows = [...holders.map((each) => rowOf(holds, each)), ...waiters.map((each) => rowOf('waits', each))]
   const counts = `${holderCount ?? '?'} ${kind === 'election' ? 'leading' : 'holding'}, ${waitingCount ?? '?'} waiting`
   const table = tableText([['STATE', 'NAME', 'SESSION', 'CLIENT', 'MEMBER', 'ASKED', 'NODE'], ...rows])
-  return `${shownText(path)}: ${kind}, ${counts}\n\n${rows.length === 0 ? `${MOVED_ON}\n` : table}`
+  const summary = schedule ? `schedule, ${counts} to take over, ${periodText(schedule.nextMs)}` : `${kind}, ${counts}`
+  return `${shownText(path)}: ${summary}\n\n${rows.length === 0 ? `${MOVED_ON}\n` : table}`
+}
+
+export function runningText(jobs: readonly RunningJob[]): string {
+  const rows = jobs.map(({ id, session, startedAtMs }) => [
+    id,
+    startedAtMs === null ? '(no permission)' : (session ?? 'none (persistent)'),
+    sinceText(startedAtMs),
+  ])
+  return tableText([['RUNNING JOB', 'SESSION', 'SINCE'], ...rows])
 }
 
 export function leftOutText(leftOut: readonly LeftOut[], limit: string): string {

@@ -3,6 +3,7 @@
 import { isZooKeeperError, retries, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { isOpenAcl } from '@tskeeper/protocol'
 import { escapeControls, hexText, shownText } from '@tskeeper/protocol/basics'
+import { jobIdOf, RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, type FailedJob } from '@tskeeper/recipes'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, type Values } from '../command/command-line.ts'
@@ -14,9 +15,15 @@ import { ConnectSettings } from '../connect/settings.ts'
 import { inheritedAcl } from '../subtree/inherited-acl.ts'
 import { dataJson } from '../text/json-values.ts'
 import { durationText } from '../text/moment-text.ts'
+import { runningText } from './locks-text.ts'
+import { SessionSource, searchQueues } from './recipe-search.ts'
 
 /** The failed jobs that the overview lists. */
 const LISTED_MAX = 10
+const RUNNING_MAX = 50
+const QUEUES_MAX = 50
+/** The search for queues is only a hint, so it must end soon. */
+const SEARCHED_MAX = 10_000
 const DATA_SHOWN_MAX = 200
 /** How many jobs are requeued or discarded at once. */
 const AT_ONCE = 32
@@ -25,6 +32,7 @@ const SYNTAX = {
   command: 'tskeeper queue',
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
+It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers' sessions. If PATH is no queue, it names the queues below it.
 JOB is the id or the path of a failed job, or the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
@@ -49,14 +57,18 @@ export async function runQueue(args: readonly string[], environment: Environment
     throw new CommandError('Give only one of --failed, --requeue and --discard')
   await using client = await openSession(new ConnectSettings(values, environment))
   try {
+    // The class refuses the root, where a search for queues is most useful.
+    if (path === '/') environment.error(await otherQueuesText(client, path))
     // Priorities are small numbers, which this class reads as times long past. So it serves for all three kinds of queue.
     const queue = new DelayQueue(client, path)
     await client.sync(path)
-    if ((await client.exists(path)) === null)
+    const isMissing = (await client.exists(path)) === null
+    if (isMissing)
       environment.error(`${shownText(path)} does not exist: the path is wrong, or the servers have removed an empty queue\n`)
     if (values.requeue !== undefined) return await mend(client, path, 'requeue', values, environment)
     if (values.discard !== undefined) return await mend(client, path, 'discard', values, environment)
-    await show(queue, values, environment)
+    const hasJobs = await show(client, queue, values, environment)
+    if (!hasJobs && !isMissing) environment.error(await otherQueuesText(client, path))
     return 0
   } catch (error) {
     if (!isZooKeeperError(error, 'NO_AUTH')) throw error
@@ -66,8 +78,12 @@ export async function runQueue(args: readonly string[], environment: Environment
   }
 }
 
-async function show(queue: DelayQueue, values: Options, environment: Environment): Promise<void> {
+/** Returns whether the queue has any job. */
+async function show(client: ZooKeeper, queue: DelayQueue, values: Options, environment: Environment): Promise<boolean> {
   const counts = await queue.jobCounts()
+  // The source needs no limit: `jobCounts` has just listed the same claims.
+  const reader = new RecipeReader(new SessionSource(client, Number.POSITIVE_INFINITY), RUNNING_MAX)
+  const running = values.failed && !values.json ? [] : await reader.runningJobs(queue.path)
   const { oldestWaitingMs, ...states } = counts
   const age = oldestWaitingMs === null ? '' : `, the oldest for ${durationText(oldestWaitingMs)}`
   const lines = Object.entries(states).map(([state, count]) => `${state.padEnd(9)}${count}${state === 'waiting' ? age : ''}\n`)
@@ -80,8 +96,27 @@ async function show(queue: DelayQueue, values: Options, environment: Environment
     environment.out(values.json ? `${count === 0 ? '' : ','}${shownText(JSON.stringify(jobJson(job)))}` : jobText(job))
     if (++count === LISTED_MAX && !values.failed) break
   }
-  if (values.json) environment.out(']}\n')
+  if (values.json) environment.out(`],"runningJobs":${shownText(JSON.stringify(running))}}\n`)
   else if (count < counts.failed && !values.failed) environment.out(`\n--failed also lists the other ${counts.failed - count}.\n`)
+  if (!values.json && running.length > 0) environment.out(`\n${runningText(running)}${moreText(counts.running - running.length)}`)
+  return Object.values(states).some((each) => each > 0)
+}
+
+/** Empty if `path` is a queue. */
+async function otherQueuesText(client: ZooKeeper, path: string): Promise<string> {
+  const source = new SessionSource(client, SEARCHED_MAX)
+  const queues = await searchQueues(source, path)
+  if (queues.includes(path)) return ''
+  const lines = [
+    `${path} is no queue, or an unused one. ${queues.length === 0 ? 'No queue was found below it.' : 'Queues below it:'}`,
+    ...queues.slice(0, QUEUES_MAX).map((queue) => `  ${queue}`),
+  ]
+  const gap = source.leftOut.size === 0 ? '' : 'The search left out nodes that are protected or too many.\n'
+  return `${lines.map(shownText).join('\n')}\n${moreText(queues.length - QUEUES_MAX)}${gap}`
+}
+
+function moreText(count: number): string {
+  return count > 0 ? `and ${count} more\n` : ''
 }
 
 async function mend(
@@ -102,7 +137,7 @@ async function mend(
   const [done, busy, batch] = [[] as string[], [] as string[], [] as FailedJob[]]
   const flush = async (): Promise<void> => {
     const outcomes = await Promise.allSettled(
-      batch.splice(0).map(async (job) => ((await job[action]()) ? done : busy).push(idOf(job))),
+      batch.splice(0).map(async (job) => ((await job[action]()) ? done : busy).push(jobIdOf(job.path))),
     )
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
   }
@@ -110,7 +145,7 @@ async function mend(
   const verb = `${action.replace(/e$/, '')}ed`
   try {
     for await (const job of queue.allFailures()) {
-      const isNamed = [idOf(job), job.path].filter((word) => wanted.delete(word)).length > 0
+      const isNamed = [jobIdOf(job.path), job.path].filter((word) => wanted.delete(word)).length > 0
       if (isAll || isNamed) await (closing ??= closeClaims(client, `${path}/failed`))
       if ((isAll || isNamed) && batch.push(job) === AT_ONCE) await flush()
       if (!isAll && wanted.size === 0) break
@@ -151,15 +186,9 @@ async function closeClaims(client: ZooKeeper, queue: string): Promise<void> {
   throw new ZooKeeperError('NO_AUTH', `the ACL of ${queue} is masked`, { path: queue })
 }
 
-/** The UUID in the entry's name, which the consumers' logs show, too. The entries of kazoo have none. */
-function idOf({ path }: FailedJob): string {
-  const name = path.slice(path.lastIndexOf('/') + 1)
-  return /_c_([\da-f-]{36})-/.exec(name)?.[1] ?? name
-}
-
 function jobJson(job: FailedJob): object {
   const { path, reason, failedAtMs, data } = job
-  return { id: idOf(job), path, failedAtMs, reason, ...dataJson({ data, isNull: false }) }
+  return { id: jobIdOf(job.path), path, failedAtMs, reason, ...dataJson({ data, isNull: false }) }
 }
 
 function jobText(job: FailedJob): string {
@@ -167,7 +196,7 @@ function jobText(job: FailedJob): string {
   const isCut = encoding !== 'utf8' || (data ?? '').length > DATA_SHOWN_MAX
   const shown = `${encoding === 'utf8' ? data?.slice(0, DATA_SHOWN_MAX) : ''}${isCut ? `... (${job.data.length} bytes)` : ''}`
   const lines = [
-    `${idOf(job)}  failed at ${new Date(job.failedAtMs).toISOString()}`,
+    `${jobIdOf(job.path)}  failed at ${new Date(job.failedAtMs).toISOString()}`,
     `  reason  ${job.reason ?? 'unknown'}`,
     `  data    ${shown}`,
   ]

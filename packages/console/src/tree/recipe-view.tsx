@@ -1,19 +1,21 @@
-// Shows what a recipe's node means: the holders and the line, the shards by owner, or the counts of jobs.
+// Shows what a recipe's node means: the holders and the line, the shards by owner, or the jobs.
 
 import type { Contender, Gathered, LineState, PartitionerState, QueueState, RecipeReply, SessionAddresses } from '@tskeeper/server/console-api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useReply } from '../api/use-reply.ts'
+import { CopyButton } from '../layout/copy-button.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'
 import { useMembers } from '../members/use-members.tsx'
 import { routeHash } from '../route.ts'
 import { Honest } from '../text/honest.tsx'
-import { agoText, countOf, countText, timeText } from '../text/quantities.ts'
+import { agoText, countOf, countText, durationText, timeText } from '../text/quantities.ts'
 
 const REFRESH_MS = 2000
 /** A node with more children is examined again only if it is a recipe, because each request lists them all. */
 const POLLED_CHILDREN_MAX = 1000
 
+const HIDDEN = <i>hidden by its ACL</i>
 const TITLES = { lock: 'Lock', election: 'Election', semaphore: 'Semaphore', shard: 'Shard', partitioner: 'Partitioner', queue: 'Queue' }
 
 export function RecipeView({ path, childCount }: { readonly path: string; readonly childCount: number }): JSX.Element | null {
@@ -24,12 +26,13 @@ export function RecipeView({ path, childCount }: { readonly path: string; readon
   if (reply === null) return null
   if (recipe === null)
     return reply.exceededChildren === null ? null : <p class="hint">With over {countText(reply.exceededChildren)} nodes, this one is not checked for locks and queues.</p>
+  const title = 'schedule' in recipe ? 'Schedule' : TITLES[recipe.kind]
   return (
-    <section class="panel recipe" aria-label={TITLES[recipe.kind]}>
+    <section class="panel recipe" aria-label={title}>
       <h2>
-        {TITLES[recipe.kind]} {recipe.path !== path && <NodeLink path={recipe.path} text={recipe.path} />}
+        {title} {recipe.path !== path && <NodeLink path={recipe.path} text={recipe.path} />}
       </h2>
-      {recipe.kind === 'queue' ? <Jobs queue={recipe} /> : recipe.kind === 'partitioner' ? <Shards partitioner={recipe} /> : <Line line={recipe} nowMs={reply.nowMs} />}
+      {recipe.kind === 'queue' ? <Jobs queue={recipe} nowMs={reply.nowMs} /> : recipe.kind === 'partitioner' ? <Shards partitioner={recipe} /> : <Line line={recipe} nowMs={reply.nowMs} />}
       {reply.isPartlyHidden && <p class="nothing">ACLs hide a part of it from you.</p>}
       {reply.exceededChildren !== null && <p class="nothing">A part is left out: this view lists at most {countText(reply.exceededChildren)} nodes.</p>}
     </section>
@@ -37,7 +40,7 @@ export function RecipeView({ path, childCount }: { readonly path: string; readon
 }
 
 function Line({ line, nowMs }: { readonly line: LineState; readonly nowMs: number }): JSX.Element {
-  const { kind, holders, waiters, holderCount, waitingCount } = line
+  const { kind, holders, waiters, holderCount, waitingCount, schedule } = line
   const addresses = useAddresses([...holders, ...waiters])
   const holds = kind === 'election' ? 'leads' : 'holds'
   const rows = [...holders.map((each) => [each, holds] as const), ...waiters.map((each) => [each, 'waits'] as const)]
@@ -47,16 +50,10 @@ function Line({ line, nowMs }: { readonly line: LineState; readonly nowMs: numbe
     <>
       <p>
         {holderCount === null ? 'Unknown holders' : countOf(holderCount, holder)}, {waitingCount === null ? 'an unknown number' : countText(waitingCount)} waiting
+        {schedule && ` to take over, ${periodText(schedule.nextMs, nowMs)}`}
       </p>
       <table class="cards">
-        <thead>
-          <tr>
-            <th scope="col">Place</th>
-            <th scope="col">Name</th>
-            <th scope="col">Session</th>
-            <th scope="col">Asked</th>
-          </tr>
-        </thead>
+        <Head columns={['Place', 'Name', 'Session', 'Asked']} />
         <tbody>
           {rows.map(([contender, state]) => (
             <tr key={contender.path}>
@@ -69,7 +66,7 @@ function Line({ line, nowMs }: { readonly line: LineState; readonly nowMs: numbe
               <td data-label="Session">
                 <Session contender={contender} addresses={addresses} />
               </td>
-              <td data-label="Asked">{contender.askedAtMs === null ? '–' : <time title={timeText(contender.askedAtMs)}>{agoText(contender.askedAtMs, nowMs)}</time>}</td>
+              <td data-label="Asked">{ago(contender.askedAtMs, nowMs)}</td>
             </tr>
           ))}
         </tbody>
@@ -101,13 +98,7 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
         {memberCount !== null && `, ${countOf(memberCount, 'member')}`}
       </p>
       <table class="cards">
-        <thead>
-          <tr>
-            <th scope="col">Owner</th>
-            <th scope="col">Session</th>
-            <th scope="col">Shards</th>
-          </tr>
-        </thead>
+        <Head columns={['Owner', 'Session', 'Shards']} />
         <tbody>
           {[...byOwner].map(([key, owned]) => {
             const owner = owned[0]?.holders[0]
@@ -136,33 +127,116 @@ function Shards({ partitioner }: { readonly partitioner: PartitionerState }): JS
   )
 }
 
-function Jobs({ queue }: { readonly queue: QueueState }): JSX.Element {
-  const { waiting, running, delayed, failed, total } = queue
+function Jobs({ queue, nowMs }: { readonly queue: QueueState; readonly nowMs: number }): JSX.Element {
+  const { path, waiting, running, delayed, failed, total, runningJobs, failures } = queue
+  const addresses = useAddresses(runningJobs)
+  const command = `tskeeper queue ${/^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`} --requeue all`
   const counts = waiting === null ? { 'In the queue': total, Running: running, Failed: failed } : { Waiting: waiting, Running: running, Delayed: delayed, Failed: failed }
   return (
-    <dl class="recipe-counts">
-      {Object.entries(counts).map(([name, count]) => (
-        <div key={name}>
-          <dt>{name}</dt>
-          <dd>{count === null ? 'unknown' : countText(count)}</dd>
-        </div>
-      ))}
-    </dl>
+    <>
+      <dl class="recipe-counts">
+        {Object.entries(counts).map(([name, count]) => (
+          <div key={name}>
+            <dt>{name}</dt>
+            <dd>{count === null ? 'unknown' : countText(count)}</dd>
+          </div>
+        ))}
+      </dl>
+      <JobTable
+        columns={['Running job', 'Session', 'Started']}
+        count={running}
+        jobs={runningJobs}
+        cellsOf={({ session, startedAtMs }) => [startedAtMs === null ? HIDDEN : <Session contender={{ session, isReadable: true }} addresses={addresses} />, ago(startedAtMs, nowMs)]}
+      />
+      {runningJobs.length > 0 && <AbsentMembers absent={addresses?.absent ?? []} missing="connections" />}
+      <JobTable
+        columns={['Failed job', 'Reason', 'Failed']}
+        count={failed}
+        jobs={failures}
+        cellsOf={({ reason, failedAtMs }) => [failedAtMs === null ? HIDDEN : reason === null ? <i>unknown</i> : <Honest text={reason} hasLines />, ago(failedAtMs, nowMs)]}
+      />
+      {(failed ?? 0) > 0 && (
+        <p class="recipe-parts nothing">
+          To retry the failed jobs:
+          <code>
+            <Honest text={command} />
+          </code>
+          <CopyButton label="Copy command" text={command} />
+        </p>
+      )}
+    </>
   )
 }
 
-function useAddresses(contenders: readonly Contender[]): Gathered<SessionAddresses> | null {
+interface JobTableProps<Job> {
+  readonly columns: readonly string[]
+  /** Includes the jobs that are not listed. */
+  readonly count: number | null
+  readonly jobs: readonly Job[]
+  readonly cellsOf: (job: Job) => readonly JSX.Element[]
+}
+
+function JobTable<Job extends { readonly id: string; readonly path: string }>({ columns, count, jobs, cellsOf }: JobTableProps<Job>): JSX.Element | null {
+  if (jobs.length === 0) return null
+  return (
+    <>
+      <table class="cards jobs">
+        <Head columns={columns} />
+        <tbody>
+          {jobs.map((job) => (
+            <tr key={job.path}>
+              <th scope="row">
+                <NodeLink path={job.path} text={job.id} />
+              </th>
+              {cellsOf(job).map((cell, index) => (
+                <td key={index} data-label={columns[index + 1]}>
+                  {cell}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      {count !== null && count > jobs.length && <p class="nothing">and {countText(count - jobs.length)} more</p>}
+    </>
+  )
+}
+
+function Head({ columns }: { readonly columns: readonly string[] }): JSX.Element {
+  return (
+    <thead>
+      <tr>
+        {columns.map((column) => (
+          <th key={column} scope="col">
+            {column}
+          </th>
+        ))}
+      </tr>
+    </thead>
+  )
+}
+
+function ago(timeMs: number | null, nowMs: number): JSX.Element {
+  return timeMs === null ? <>–</> : <time title={timeText(timeMs)}>{agoText(timeMs, nowMs)}</time>
+}
+
+function periodText(nextMs: number | null, nowMs: number): string {
+  if (nextMs === null) return 'no further period'
+  return nextMs > nowMs ? `next period in ${durationText(nextMs - nowMs)}` : `a period was due ${durationText(nowMs - nextMs)} ago`
+}
+
+function useAddresses(contenders: readonly Pick<Contender, 'session'>[]): Gathered<SessionAddresses> | null {
   const ids = [...new Set(contenders.flatMap(({ session }) => session ?? []))].sort().join(' ')
   const { reply, error } = useMembers('addresses', { ids }, REFRESH_MS)
   return error === null ? reply : null
 }
 
 function Name({ contender }: { readonly contender: Contender }): JSX.Element {
-  if (!contender.isReadable) return <i>hidden by its ACL</i>
+  if (!contender.isReadable) return HIDDEN
   return contender.name === '' ? <>–</> : <Honest text={contender.name} />
 }
 
-function Session({ contender, addresses }: { readonly contender: Contender; readonly addresses: Gathered<SessionAddresses> | null }): JSX.Element {
+function Session({ contender, addresses }: { readonly contender: Pick<Contender, 'session' | 'isReadable'>; readonly addresses: Gathered<SessionAddresses> | null }): JSX.Element {
   const { session, isReadable } = contender
   if (session === null) return isReadable ? <b class="tag">none: the node is persistent</b> : <>–</>
   const { answers = [], absent = [] } = addresses ?? {}

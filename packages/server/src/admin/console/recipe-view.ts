@@ -7,7 +7,7 @@ import type { RecipeReply } from './api.ts'
 import { Refused } from './refused.ts'
 import type { SearchParts } from './tree-search.ts'
 
-/** The holders that the page lists, and likewise the waiters. */
+/** The holders that the page lists, and likewise the waiters, the running jobs and the failed jobs. */
 const LISTED_MAX = 50
 const SHARDS_MAX = 500
 /** An open page repeats its request, so the names that one request lists are limited. */
@@ -71,7 +71,7 @@ class TreeSource implements RecipeSource {
     }
   }
 
-  async node(path: string): Promise<NodeFacts | 'unreadable' | null> {
+  async node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null> {
     const { tree } = this.parts
     const { nodes } = tree
     const node = this.find(path)
@@ -83,7 +83,7 @@ class TreeSource implements RecipeSource {
       ctimeMs: nodes.getNumber(node, NodeField.CTIME),
       session: nodes.kind(node) === NodeField.KIND_EPHEMERAL ? hexText(nodes.getLong(node, NodeField.OWNER)) : null,
       childCount: nodes.getInt(node, NodeField.CHILD_COUNT),
-      text: await nameInData(nodes.getInt(node, NodeField.DATA_LENGTH), () => tree.data(node), decode),
+      text: await nameInData(nodes.getInt(node, NodeField.DATA_LENGTH), () => tree.data(node), decode, textLengthMax),
     }
   }
 

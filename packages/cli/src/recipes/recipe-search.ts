@@ -1,8 +1,9 @@
-// Searches a subtree for locks, elections, semaphores and shards. It only reads, and sets no watches.
+// Searches a subtree for locks, elections, semaphores and shards, or for queues. It only reads, and sets no watches.
 
 import { decodeText, isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { childPath, parentPath } from '@tskeeper/protocol'
 import { hexText } from '@tskeeper/protocol/basics'
+import { ENTRIES } from '@tskeeper/protocol/layouts'
 import {
   isRecipeLeaf,
   type LineState,
@@ -35,7 +36,6 @@ export interface Findings {
   readonly leftOut: readonly LeftOut[]
 }
 
-/** `limit` bounds the nodes that are visited, and separately the names that are listed in large directories. */
 export async function searchLocks(
   client: ZooKeeper,
   start: string,
@@ -47,15 +47,46 @@ export async function searchLocks(
   const isInLine = isRecipeLeaf(start.slice(start.lastIndexOf('/') + 1)) && (await source.countChildren(start)) === 0
   const top = isInLine ? parentPath(start) : start
   const found = new Map<string, LineState>()
-  const large: { readonly path: string; readonly count: number }[] = []
-  let [next, own] = [[top], null as LineState | null]
-  let [searchedCount, nodesLeft, namesLeft] = [0, limit - 1, limit]
-  const examine = async (path: string): Promise<void> => {
-    const names = (await source.children(path)) ?? []
+  let [own, searchedCount] = [null as LineState | null, 0]
+  const examine = async (path: string, names: readonly string[]): Promise<readonly string[]> => {
     const state = await new RecipeReader(source, path === top ? Number.POSITIVE_INFINITY : HOLDERS_MAX).line(path, names)
     if (path === top) own = state
     // The parts of a semaphore all lead to it.
     if (state !== null && !found.has(`${state.path}/${state.kind}`)) found.set(`${state.path}/${state.kind}`, state)
+    return names
+  }
+  await walk(source, top, examine, () => onProgress(++searchedCount, found.size))
+  const byPath = (left: { path: string }, right: { path: string }): number => (left.path < right.path ? -1 : 1)
+  return { locks: [...found.values()].sort(byPath), own, searchedCount, leftOut: [...source.leftOut.values()].sort(byPath) }
+}
+
+/** The sorted paths of the queues at or below `top`. It does not search inside a queue. */
+export async function searchQueues(source: SessionSource, top: string): Promise<string[]> {
+  const found: string[] = []
+  await walk(source, top, async (path, names) => {
+    const isKnown = (await new RecipeReader(source, 0).queue(path, names, 0)) !== null
+    // The reader needs the name of a job, but the entries may be empty, protected or too many to list.
+    const isQueue = isKnown || (names.includes(ENTRIES) && !(await source.list(childPath(path, ENTRIES)))?.length)
+    if (isQueue) found.push(path)
+    return isQueue ? [] : names
+  })
+  return found.sort()
+}
+
+/**
+ * `inspect` gets the children of a node, and returns those to search. The source's limit bounds the nodes that are visited, and
+ * separately the names that are listed in large directories.
+ */
+async function walk(
+  source: SessionSource,
+  top: string,
+  inspect: (path: string, names: readonly string[]) => Promise<readonly string[]>,
+  onVisit?: () => void,
+): Promise<void> {
+  const large: { readonly path: string; readonly count: number }[] = []
+  let [next, nodesLeft, namesLeft] = [[top], source.limit - 1, source.limit]
+  const examine = async (path: string): Promise<void> => {
+    const names = await inspect(path, (await source.children(path)) ?? [])
     const below = names.filter((name) => !isRecipeLeaf(name)).sort()
     if (below.length > nodesLeft) source.leaveOut(path, 'limit', below.length - nodesLeft)
     for (const name of below.slice(0, nodesLeft)) next.push(childPath(path, name))
@@ -66,7 +97,7 @@ export async function searchLocks(
     if (count !== null && count > LARGE_CHILDREN) large.push({ path, count })
     // The top may be the free line of a semaphore, which has no children.
     else if (count !== null && (count > 0 || path === top)) await examine(path)
-    onProgress(++searchedCount, found.size)
+    onVisit?.()
   }
   for (;;) {
     while (next.length > 0) {
@@ -82,14 +113,12 @@ export async function searchLocks(
       await examine(smallest.path)
     }
   }
-  const byPath = (left: { path: string }, right: { path: string }): number => (left.path < right.path ? -1 : 1)
-  return { locks: [...found.values()].sort(byPath), own, searchedCount, leftOut: [...source.leftOut.values()].sort(byPath) }
 }
 
-class SessionSource implements RecipeSource {
-  readonly leftOut = new Map<string, LeftOut>()
+export class SessionSource implements RecipeSource {
+  readonly leftOut: Map<string, LeftOut> = new Map()
+  readonly limit: number
   private readonly client: ZooKeeper
-  private readonly limit: number
 
   constructor(client: ZooKeeper, limit: number) {
     this.client = client
@@ -121,12 +150,12 @@ class SessionSource implements RecipeSource {
     return count === 0 ? [] : count > this.limit ? this.leaveOut(path, 'limit', count) : this.children(path)
   }
 
-  async node(path: string): Promise<NodeFacts | 'unreadable' | null> {
+  async node(path: string, textLengthMax?: number): Promise<NodeFacts | 'unreadable' | null> {
     try {
       const stat = await this.client.exists(path)
       if (stat === null) return null
       const { czxid, pzxid, ctime, ephemeralOwner, numChildren, dataLength } = stat
-      const text = await nameInData(dataLength, async () => (await this.client.get(path)).data, decodeText)
+      const text = await nameInData(dataLength, async () => (await this.client.get(path)).data, decodeText, textLengthMax)
       const session = ephemeralOwner === 0n ? null : hexText(ephemeralOwner)
       return { czxid, pzxid, ctimeMs: ctime, session, childCount: numChildren, text }
     } catch (error) {
