@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type LogFields, silentLogger } from 'tskeeper/client'
 import { z } from 'zod'
@@ -51,7 +52,14 @@ const shutdown = new AbortController()
 for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => shutdown.abort())
 
 const service = new Service(
-  { servers: env.SERVERS, sessionTimeoutMs: env.SESSION_MS, drainMs: env.DRAIN_MS, inboxes: env.INBOXES.split(','), logger },
+  {
+    servers: env.SERVERS,
+    name: `mailer-${hostname()}-${process.pid}`,
+    sessionTimeoutMs: env.SESSION_MS,
+    drainMs: env.DRAIN_MS,
+    inboxes: env.INBOXES.split(','),
+    logger,
+  },
   work,
 )
 const health = createServer((_request, response) => {

@@ -27,6 +27,7 @@ async function startSite() {
     const service = new Service(
       {
         servers: server.connectString,
+        name: `mailer-${port}`,
         sessionTimeoutMs: 600_000,
         drainMs: 600_000,
         inboxes: ['a', 'b'],
@@ -65,6 +66,13 @@ test("instances share the inboxes, keep the operator's settings, and take over f
   order('two')
   await eventually(readers).toEqual([8002, 8002])
   await eventually(() => sent).toEqual(['one from operator', 'two from operator'])
+})
+
+test("the leader's node names its instance", async () => {
+  const { operator, start } = await startSite()
+  start(8001)
+  const leader = async () => operator.get(`/mailer/leader/${(await operator.children('/mailer/leader'))[0]}`)
+  await eventually(async () => Buffer.from((await leader()).data).toString()).toBe('mailer-8001')
 })
 
 test('an instance works again after its session has expired', async () => {

@@ -26,6 +26,8 @@ export type Mail = z.infer<typeof Mail>
 const FIRST_SETTINGS: Settings = { sender: 'shop@example.com', planEveryMs: 1_000 }
 /** How long each of the two cleanups of a shutdown waits for the servers. */
 const CLEANUP_MS = 1_000
+/** How long a call such as `put` waits during an outage. */
+const CALL_MS = 5_000
 
 export interface Work {
   /** Returns the mails that are due. Only the leader calls it. */
@@ -37,6 +39,8 @@ export interface Work {
 
 export interface Options {
   readonly servers: string
+  /** Identifies the instance in `tskeeper locks` and the console. */
+  readonly name: string
   /** How long a dead instance keeps its jobs, its inboxes and the leadership. */
   readonly sessionTimeoutMs: number
   /** How long a shutdown waits for running work. */
@@ -54,10 +58,17 @@ export class Service {
   #registration: Registration<null> | null = null
 
   constructor(options: Options, work: Work) {
-    const { servers, sessionTimeoutMs, logger } = options
+    const { servers, name, sessionTimeoutMs, logger } = options
     this.#options = options
     this.#work = work
-    this.#zk = new ZooKeeper(servers, { sessionTimeoutMs, logger, renewSession: true, retryWrites: true })
+    this.#zk = new ZooKeeper(servers, {
+      name,
+      sessionTimeoutMs,
+      recipeTimeoutMs: CALL_MS,
+      logger,
+      renewSession: true,
+      retryWrites: true,
+    })
     this.#configuration = new Configuration(this.#zk, '/mailer/settings', schemaCodec(Settings))
     this.#subscription = this.#configuration.subscribe()
   }
@@ -79,7 +90,8 @@ export class Service {
     const signal = AbortSignal.any([shutdown, failed.signal])
     let parts: Promise<void>[] = []
     try {
-      await this.#configuration.publishIfAbsent(FIRST_SETTINGS, { signal })
+      // An instance that starts during an outage waits for the servers, instead of crashing in a loop.
+      await this.#configuration.publishIfAbsent(FIRST_SETTINGS, { signal, deadlineMs: Number.POSITIVE_INFINITY })
       await this.#subscription.ready({ signal })
       const registry = new ServiceRegistry(this.#zk, '/services')
       this.#registration = await registry.register('mailer', { address, port, payload: null }, { signal })
