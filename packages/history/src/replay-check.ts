@@ -28,7 +28,8 @@ import { loadSnapshot } from '@tskeeper/storage/snapshot/snapshot-reader'
 import { type HistoryPart, historyParts } from './history-parts.ts'
 import type { HistorySource } from './history-source.ts'
 import { newDatabase } from './past-tree.ts'
-import { compareTrees, surveyTree, type TreeSurvey } from './tree-survey.ts'
+import { lastReplaced } from './replaced-history.ts'
+import { compareTrees, differsAfterSameWrite, surveyTree, type TreeSurvey } from './tree-survey.ts'
 
 const PROGRESS_INTERVAL = 50_000
 const SHOWN_PATHS_MAX = 5
@@ -64,6 +65,8 @@ export class ReplayReport {
   /** The largest request, as far as its transaction shows it. */
   longestWriteBytes = 0
   hasTtlWrites = false
+  /** The logs end within the fuzzy range of the last snapshot. */
+  lacksLogs = false
   lastTree: TreeSurvey | null = null
 }
 
@@ -82,6 +85,8 @@ export async function checkReplay(source: HistorySource, hooks: ReplayHooks): Pr
     period = null
     report.skipped.push(gapText(part.lastZxid, part.resumedZxid))
   }
+  const replaced = lastReplaced(source)
+  if (replaced !== null) report.skipped.push(`the history before the last restore, which is in ${replaced.path}`)
   return report
 }
 
@@ -148,7 +153,8 @@ class PartCheck {
   }
 
   private finish({ database, heldZxid, file }: Tree): null {
-    if (database.lastZxid < heldZxid)
+    this.report.lacksLogs = database.lastZxid < heldZxid
+    if (this.report.lacksLogs)
       this.report.skipped.push(
         `the transactions up to ${hexText(heldZxid)}, of which the fuzzy ${file?.name} may hold only a part: the logs lack them`,
       )
@@ -178,45 +184,53 @@ class PartCheck {
     const { name, path: snapshotPath } = next.file
     // If the logs do not lead there, the replay needs this snapshot again.
     this.readPaths.delete(snapshotPath)
-    this.replay(tree, next.heldZxid)
+    // The fuzzy range is replayed onto both trees, which would hide a bug. So its nodes are first compared with the snapshot's.
+    const shown = new Set<string>()
+    const inspect: OnLogEntry = (bytes, start, end, zxid) => {
+      if (zxid <= next.database.lastZxid || shown.size >= SHOWN_PATHS_MAX) return
+      for (const path of pathsIn(bytes, start, end)) if (differsAfterSameWrite(database, next.database, path)) shown.add(path)
+    }
+    this.replay(tree, next.heldZxid, false, inspect)
     if (database.lastZxid !== next.heldZxid) return null
     // Apache's snapshot can hold a part of one more transaction than it says.
-    this.replay(tree, next.heldZxid + 1)
+    this.replay(tree, next.heldZxid + 1, false, inspect)
     this.read(next.database.lastZxid, database.lastZxid, (bytes, start, end) => this.apply(next, bytes, start, end))
     this.readPaths.add(snapshotPath)
 
-    const shown: string[] = []
     const unexplained = new Set<string>()
-    let count = 0
     compareTrees(database, next.database, (path, changedZxid) => {
-      if (count++ < SHOWN_PATHS_MAX) shown.push(path)
+      if (shown.size < SHOWN_PATHS_MAX) shown.add(path)
       if (agreedZxid > 0 && changedZxid < firstZxid && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
     })
     // The trees were equal before. So if no transaction has touched a differing node since, none was applied wrongly to it.
     if (unexplained.size > 0)
       this.read(agreedZxid, database.lastZxid, (bytes, start, end) => {
-        for (const path of pathsIn(bytes, start, end)) for (const each of [path, parentPath(path)]) unexplained.delete(each)
+        for (const path of pathsIn(bytes, start, end))
+          for (const each of [path, parentPath(path)]) if (database.find(each) !== 0) unexplained.delete(each)
       })
-    const [untouched] = unexplained
-    if (count === 0) mismatch.reason = `all nodes equal those in ${name}`
+    // A new session changes no node.
+    const [untouched] = agreedZxid > 0 && mismatch.operation === opName(Op.createSession) ? shown : unexplained
+    if (shown.size === 0) mismatch.reason = `all nodes equal those in ${name}`
     else if (untouched !== undefined)
       mismatch.reason = `in ${name}, ${untouched} has changed without a transaction, as after a restore or a lost log`
     else {
       mismatch.verdict = 'different'
-      mismatch.reason = `${name} differs in ${count} of the nodes: ${shown.join(', ')}${count > shown.length ? ', ...' : ''}`
+      mismatch.reason = `nodes differ in ${name}, such as ${[...shown].join(', ')}`
     }
     return next
   }
 
   // --- logs ------------------------------------------------------------------------------------
 
-  /** With `stops`, it ends after the first mismatch, which it does not count. */
-  private replay(tree: Tree, untilZxid: number, stops = false): Mismatch | null {
+  /** With `stops`, it ends after the first mismatch, which it does not count. `inspect` runs before and after each entry. */
+  private replay(tree: Tree, untilZxid: number, stops = false, inspect?: OnLogEntry): Mismatch | null {
     const { database } = tree
     let mismatch: Mismatch | null = null
     try {
       this.read(database.lastZxid, untilZxid, (bytes, start, end, zxid) => {
+        inspect?.(bytes, start, end, zxid)
         this.apply(tree, bytes, start, end)
+        inspect?.(bytes, start, end, zxid)
         const isCompared = database.comparedZxid === zxid
         if (isCompared && !database.isDigestDifferent) {
           tree.agreedZxid = zxid
@@ -227,7 +241,7 @@ class PartCheck {
         else if (!stops) this.count(tree, 'different')
         else {
           const paths = pathsIn(bytes, start, end).slice(0, SHOWN_PATHS_MAX)
-          const reason = 'the logs reach no later snapshot to compare the nodes with'
+          const reason = 'the logs reach no later snapshot to compare the nodes with. Do not migrate before there is one'
           mismatch = { zxid: hexText(zxid), operation: opName(database.type), paths, verdict: 'inconclusive', reason }
           throw STOP
         }
@@ -264,8 +278,9 @@ class PartCheck {
     digests[kind]++
     replayed.fromMs ??= timeMs
     replayed.untilMs = timeMs
-    if (this.period !== null) this.period.untilMs = timeMs
-    else if (lastZxid >= heldZxid) {
+    if (kind === 'different') this.period = null
+    else if (this.period !== null) this.period.untilMs = timeMs
+    else if (lastZxid >= heldZxid && kind !== 'failed') {
       this.period = { fromMs: timeMs, untilMs: timeMs }
       restorable.push(this.period)
     }

@@ -28,7 +28,10 @@ export function surveyTree(database: Database): TreeSurvey {
   return survey
 }
 
-/** Calls `take` for each path whose data or Stat differ, with the last transaction that has changed it in either tree. */
+/**
+ * Calls `take` for each path whose data or Stat differ, with the last transaction that has changed it in either tree, or that has
+ * created it if only `other` has it.
+ */
 export function compareTrees(one: Database, other: Database, take: (path: string, changedZxid: number) => void): void {
   const stats = new ByteWriter()
   forEachNode(one, (node) => {
@@ -45,8 +48,21 @@ export function compareTrees(one: Database, other: Database, take: (path: string
   })
   forEachNode(other, (node) => {
     const path = other.tree.path(node)
-    if (one.find(path) === 0) take(path, changedZxidOf(other, node))
+    if (one.find(path) === 0) take(path, other.tree.nodes.getNumber(node, NodeField.CZXID))
   })
+}
+
+/** Whether both trees have the node as the same write has left it, and yet differ. That holds in a fuzzy snapshot, too. */
+export function differsAfterSameWrite(one: Database, other: Database, path: string): boolean {
+  const [left, right] = [one, other].map(({ tree }) => {
+    const node = tree.findPath(path)
+    if (node === 0 || path.startsWith('/zookeeper/')) return null
+    const { nodes } = tree
+    const stamp = `${nodes.getInt(node, NodeField.VERSION)} ${nodes.getNumber(node, NodeField.MTIME)}`
+    return { zxid: nodes.getNumber(node, NodeField.MZXID), stamp, data: tree.data(node) }
+  })
+  if (!left || !right || left.zxid !== right.zxid) return false
+  return left.stamp !== right.stamp || !isSameData(left.data, right.data)
 }
 
 function changedZxidOf({ tree: { nodes } }: Database, node: number): number {

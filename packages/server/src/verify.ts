@@ -8,8 +8,10 @@ import { checkReplay, ReplayReport } from '@tskeeper/history/replay-check'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
 import { FRAME_LENGTH_MAX_DEFAULT, utf8Bytes } from '@tskeeper/protocol/server'
 import { locateDirectories, VERSION_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { lookForDataElsewhere } from '@tskeeper/storage/directory/data-elsewhere'
 import { lossText } from '@tskeeper/storage/directory/disk-inspection'
 import { CURRENT_EPOCH_FILE } from '@tskeeper/storage/directory/epoch-files'
+import { notedDirectories } from '@tskeeper/storage/directory/log-place'
 import { OwnFiles } from '@tskeeper/storage/directory/own-files'
 import { type Disk, errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { filesIn, LOG_PREFIX, listStoredFiles, resolvePath } from '@tskeeper/storage/disk/file-names'
@@ -94,20 +96,24 @@ export async function verify(options: VerifyOptions): Promise<Verification> {
     ...lines,
     ...settings.flatMap(({ key, value, isSet }) => (isSet === null ? [[key, value] as const] : [])),
   ])
+  const isBackup = source.snapshotDirectory.startsWith(BACKUP_DIRECTORY)
+  if (isBackup && report.mismatches.length > 0)
+    return summaryOf(report, settings, { problem: 'the logs do not continue the backup', memoryBytes: null, warnings: [] })
   progress('Trying a start')
   // A running server changes the files, so only a problem that recurs counts.
   for (let attempt = 1, last: string | null = null; ; attempt++) {
     collect()
     const start = await tryStart(stage(source, options, assumed))
-    if (start.problem === null || start.problem === last) return summaryOf(report, settings, start)
+    if (start.problem === null || start.problem === last)
+      return summaryOf(report, settings, isBackup ? { ...start, warnings: [] } : start)
     if (attempt === START_ATTEMPTS_MAX) throw new HistoryError(`${path} changes too fast for a trial start: verify a copy`)
     last = start.problem
   }
 }
 
 function summaryOf(report: ReplayReport, settings: readonly NeededSetting[], start: TrialStart): Verification {
-  const { loaded, replayed, digests, mismatches, corrupt, skipped, restorable } = report
-  return { loaded, replayed, digests, mismatches, corrupt, skipped, restorable, settings, start }
+  const { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, restorable } = report
+  return { loaded, replayed, digests, mismatches, corrupt, skipped, lacksLogs, restorable, settings, start }
 }
 
 async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap<string, string>): Promise<HistorySource> {
@@ -123,12 +129,30 @@ async function openSource(disk: Disk, options: VerifyOptions, lines: ReadonlyMap
   const [data = '', logs = ''] = ['dataDir', 'dataLogDir'].map((key) => lines.get(key)?.trim())
   const directory = versionDirectory(disk, path)
   const isApart = logs !== '' && logs !== data
-  const isOriginal = isSameDirectory(directory, versionDirectory(disk, resolvePath(workingDirectory, data)))
+  const isOriginal = isConfigured(disk, directory, options, lines)
   const ownLogs = isApart && isOriginal ? resolvePath(workingDirectory, logs) : ownLogDirectory(disk, directory)
   const source = openHistory(disk, path, logPath ?? ownLogs)
-  if (isApart && !isOriginal && logPath === null && listStoredFiles(disk, ownLogs, LOG_PREFIX).length === 0)
-    throw new HistoryError(`${path} has no transaction logs: name the copy of dataLogDir=${logs} with --logs`)
+  const elsewhere = isApart ? logs : notedDirectories(disk, directory)?.logs
+  if (
+    elsewhere &&
+    !isOriginal &&
+    logPath === null &&
+    ownLogs === directory &&
+    listStoredFiles(disk, directory, LOG_PREFIX).length === 0
+  )
+    throw new HistoryError(`${path} has no transaction logs: name the copy of ${elsewhere} with --logs`)
   return source
+}
+
+/** Whether the directory is that of the configuration itself, and no copy. */
+function isConfigured(
+  disk: Disk,
+  directory: string,
+  { workingDirectory }: VerifyOptions,
+  lines: ReadonlyMap<string, string>,
+): boolean {
+  const dataDir = lines.get('dataDir')?.trim()
+  return !!dataDir && isSameDirectory(directory, versionDirectory(disk, resolvePath(workingDirectory, dataDir)))
 }
 
 interface Stage {
@@ -136,7 +160,7 @@ interface Stage {
   readonly config: ServerConfig
 }
 
-/** Arranges the files as a server's directories, and points the configuration to them. */
+/** Arranges a copy as a server's directories, and points the configuration to them. */
 function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap<string, string>): Stage {
   const { configPath, workingDirectory } = options
   const disk = new OverlayDisk(source.disk)
@@ -165,7 +189,13 @@ function stage(source: HistorySource, options: VerifyOptions, given: ReadonlyMap
       lines.set('standaloneEnabled', 'false').set('initLimit', '10').set('syncLimit', '5')
     }
   }
+  const isOriginal = isConfigured(source.disk, source.snapshotDirectory, options, given)
   try {
+    if (isOriginal)
+      return {
+        disk: new OverlayDisk(source.disk),
+        config: configFromProperties(given, { ...options, disk: source.disk, logger: silentLogger }),
+      }
     return { disk, config: configFromProperties(lines, { ...options, disk, logger: silentLogger }) }
   } catch (error) {
     throw new HistoryError(
@@ -179,6 +209,7 @@ async function tryStart({ disk, config }: Stage): Promise<TrialStart> {
   const warn = (line: string): void => void warnings.push(line)
   const directories = locateDirectories(config.dataDir, config.dataLogDir)
   try {
+    if (!config.isDistributed) lookForDataElsewhere({ disk, directories, logger: silentLogger })
     const { replica } = await loadReplica({
       config,
       runtime: { ...nodeRuntime(), disk },

@@ -59,11 +59,11 @@ export async function runVerify(args: readonly string[], environment: Environmen
   }
 }
 
-function verdictOf({ mismatches, corrupt, settings, start, digests }: Verification): string {
+function verdictOf({ mismatches, corrupt, settings, start, digests, lacksLogs }: Verification): string {
   const isDifferent = mismatches.some(({ verdict }) => verdict === 'different')
   const losesNodes = settings.some(({ isSet, isLossWithout }) => isSet === false && isLossWithout)
   if (isDifferent || losesNodes || corrupt.length > 0 || start.problem !== null) return 'finding'
-  if (mismatches.length > 0) return 'inconclusive'
+  if (mismatches.length > 0 || lacksLogs) return 'inconclusive'
   return digests.equal > 0 ? 'equal' : 'not compared'
 }
 
@@ -81,14 +81,13 @@ function reportText(result: Verification): string {
     loaded: [
       loaded === null ? 'no snapshot' : `${loaded.snapshot}: ${grouped(loaded.nodeCount)} nodes, ${megabytes(loaded.bytes)}`,
     ],
-    replayed: [
-      replayed.count === 0
-        ? 'no transactions. If the logs are elsewhere, name them with --logs'
-        : `${grouped(replayed.count)} transactions, ${periodText(replayed)}`,
-    ],
+    replayed: [replayed.count === 0 ? 'no transactions' : `${grouped(replayed.count)} transactions, ${periodText(replayed)}`],
     digests: [digestText(result)],
     different: mismatchTexts('different'),
     mismatch: mismatchTexts('inconclusive').map((text) => `inconclusive: ${text}`),
+    incomplete: result.lacksLogs
+      ? ['inconclusive: the newest logs are missing. Copy them after the snapshots, or name them with --logs']
+      : [],
     corrupt: result.corrupt.map((text) => text.replace(/^corrupt /, '')),
     skipped: result.skipped,
     restorable: restorableTexts(result),
@@ -123,10 +122,11 @@ function digestText({ digests: { equal, different, fuzzy, failed, absent } }: Ve
     .join('; ')
 }
 
-function restorableTexts({ restorable, loaded, skipped }: Verification): string[] {
+function restorableTexts({ restorable, loaded, replayed, corrupt, lacksLogs }: Verification): string[] {
   if (loaded === null) return ['nothing, because a restore needs a snapshot']
   if (restorable[0] === undefined) return ['only the state of a snapshot']
-  if (restorable.length === 1 && skipped.length === 0) return [`any moment since ${timeText(restorable[0].fromMs)}`]
+  if (restorable.length === 1 && restorable[0].untilMs === replayed.untilMs && corrupt.length === 0 && !lacksLogs)
+    return [`any moment since ${timeText(restorable[0].fromMs)}`]
   return restorable.map((period) => `any moment ${periodText(period)}`)
 }
 

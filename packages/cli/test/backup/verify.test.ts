@@ -134,6 +134,21 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     expect(mismatches).toMatchObject([{ zxid, operation: 'setACL', paths: ['/planted'], verdict: 'different' }])
   })
 
+  test('shows a wrong write that the fuzzy range repeats', async () => {
+    const history = new History(seed)
+    history.apply({ type: Op.create, txn: history.creation('/hot') })
+    history.write = () =>
+      void history.apply({ type: Op.setData, txn: { path: '/hot', data: null, version: history.logs.flat().length } })
+    history.grow(2)
+    const setData = Reflect.get(TreeChanges.prototype, 'setData')
+    const bug = vi.spyOn(TreeChanges.prototype, 'setData').mockImplementation(function (this: TreeChanges, ...args) {
+      args[5] += 1
+      return setData.apply(this, args)
+    })
+    onTestFinished(() => bug.mockRestore())
+    expect((await history.verify()).mismatches[0]).toMatchObject({ zxid: '0x2', paths: ['/hot'], verdict: 'different' })
+  })
+
   test('is inconclusive where only the digests are wrong', async () => {
     const history = new History(seed).grow(1)
     history.digestError = 1n

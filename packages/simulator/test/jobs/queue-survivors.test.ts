@@ -257,7 +257,7 @@ test("recipeTimeoutMs ends a program's calls in an outage, but a job that finish
   const [machine, events] = [site.addMachine(), [] as string[]]
   const program: Parameters<typeof site.boot>[1] = async (zk) => {
     const queue = new FifoQueue(zk, '/jobs')
-    await queue.put('job')
+    for (const path of ['/jobs', '/other']) await new FifoQueue(zk, path).put('job')
     const stop = new AbortController()
     const handler = async (): Promise<void> => {
       for (const node of site.nodes) node.machine.pause()
