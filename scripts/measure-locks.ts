@@ -2,6 +2,7 @@
 
 import { createRequire } from 'node:module'
 import { join, resolve } from 'node:path'
+import { setImmediate as nextTurn } from 'node:timers/promises'
 import { connect, type ZooKeeper } from '@tskeeper/client'
 import { Lock } from '@tskeeper/recipes'
 import { spreadOf } from '../packages/bench/src/compare/statistics.ts'
@@ -12,7 +13,10 @@ const VALUE = 'x'.repeat(100)
 
 interface Library {
   set(name: string): Promise<unknown>
-  /** Takes and releases a lock. */
+  /**
+   * Holds a lock during `work`, by default for one turn of the event loop. A lease that is released sooner never watches its node,
+   * and so costs less than in any real program.
+   */
   lock(name: string, work?: () => Promise<unknown>): Promise<unknown>
 }
 
@@ -34,10 +38,9 @@ let orders = 0
 
 const ROWS: readonly Row[] = [
   { title: 'plain `set`, 64 at once', loops: 64, step: (library) => library.set('/value') },
-  { title: 'one free lock, taken and released', loops: 1, step: (library) => library.lock('/locks/one') },
-  { title: '64 free locks at once', loops: 64, step: (library, loop) => library.lock(`/locks/${loop}`) },
+  { title: 'one free lock, held for one turn', loops: 1, step: (library) => library.lock('/locks/one') },
+  { title: '64 free locks, each held for one turn', loops: 64, step: (library, loop) => library.lock(`/locks/${loop}`) },
   { title: 'the same, with a new name each time', loops: 64, step: (library) => library.lock(`/orders/${orders++}`) },
-  // A lease that outlasts a turn of the event loop also watches its node.
   {
     title: '64 free locks, each held for one `set`',
     loops: 64,
@@ -104,9 +107,9 @@ function cellsOf(runs: readonly Run[]): string[] {
 function ourLibrary(zk: ZooKeeper): Library {
   return {
     set: (name) => zk.set(name, VALUE),
-    async lock(name, work) {
+    async lock(name, work = nextTurn) {
       const lease = await new Lock(zk, name).acquire()
-      if (work !== undefined) await work()
+      await work()
       await lease.release()
     },
   }
@@ -118,10 +121,10 @@ function redisLibrary({ port, folder }: Peer): Library & Disposable {
   const redis = new Redis(port, '127.0.0.1')
   return {
     set: (name) => redis.set(name, VALUE),
-    async lock(name, work) {
+    async lock(name, work = nextTurn) {
       const mutex = new Mutex(redis, name)
       await mutex.acquire()
-      if (work !== undefined) await work()
+      await work()
       await mutex.release()
     },
     [Symbol.dispose]: () => redis.disconnect(),
