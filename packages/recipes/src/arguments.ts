@@ -94,7 +94,8 @@ export function reasonOf(thrown: unknown): string {
 /** An error's own text often says little, as with "fetch failed" or "AggregateError". */
 function withCauses(thrown: unknown, seen: Set<unknown>): string {
   const text = String(thrown)
-  if (text.startsWith('[object ')) return JSON.stringify(thrown)
+  // A cause may be a whole request, with its credentials.
+  if (text.startsWith('[object ')) return JSON.stringify(thrown, seen.size === 0 ? null : ['name', 'message', 'code', 'status'])
   seen.add(thrown)
   // The last two are those of a SuppressedError, which `using` throws.
   const { cause, errors, error, suppressed } = Object(thrown)

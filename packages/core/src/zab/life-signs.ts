@@ -124,14 +124,6 @@ export class LifeSigns<Link extends object> {
     for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendSign(link, false, false)
   }
 
-  /** Runs rare file calls that block. On a slow disk, the followers would take that silence for a failure. */
-  whileBlocked<T>(calls: () => T): T {
-    if (this.stage === 'signing') this.forbidFailover()
-    const result = calls()
-    if (this.stage === 'signing') this.sign()
-    return result
-  }
-
   /**
    * Sends signs of life at once. The new learner needs its first sign. Its arrival may also rule out early failover, and the
    * followers must learn that before the new learner serves clients.

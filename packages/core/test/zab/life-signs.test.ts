@@ -138,10 +138,3 @@ test('a winner signs only while its disk answers, and only for releases that acc
   }
   expect(pass(1)).toEqual([null, null, null])
 })
-
-test('a leader forbids early failover exactly while it blocks on purpose', () => {
-  const { signs, pass } = lead(['new', 'new'])
-  pass(1)
-  expect(signs.whileBlocked(() => pass(0))).toEqual([false, false])
-  expect(pass(0)).toEqual([true, true])
-})

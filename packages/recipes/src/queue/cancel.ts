@@ -8,6 +8,7 @@ import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
 import { keyMark, parseEntryName } from './entry-name.ts'
 import { readBacklog } from './queue-view.ts'
+import { withRemedy } from './room.ts'
 
 /** The result of a `put`, or all jobs with a key. */
 export type JobSelector = string | null | { readonly deduplicationKey: string }
@@ -63,7 +64,7 @@ async function remove(
       return 'deleted'
     } catch (error) {
       if (isZooKeeperError(error, 'NODE_EXISTS')) return 'claimed'
-      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw error
+      if (!(error instanceof TransactionError && error.code === 'NO_NODE')) throw withRemedy(error, path, 'cancel a job')
       if (error.failedIndex === 0) return 'missing'
       await ensureDirectory(zk, parentOf(claim), acl, signal)
     }

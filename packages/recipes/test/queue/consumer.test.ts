@@ -90,13 +90,13 @@ test('any thrown value becomes a reason of limited length, and a backoff of null
 test('a reason includes the causes, and a failed job decodes its data on demand', async () => {
   await using world = await World.start()
   const queue = new FifoQueue(await world.client(collect([])), PATH, TEXT)
-  const refusals = new AggregateError([new Error('refused'), { port: 1 }])
+  const refusals = new AggregateError([new Error('refused'), { code: 1, token: 'secret' }])
   const error = new TypeError('fetch failed', { cause: refusals })
   refusals.cause = error
   await queue.put('mail')
   await drain(queue, () => Promise.reject(error), { backoff: () => null })
   const [job] = await queue.failures()
-  expect([job?.reason, job?.decode()]).toEqual(['TypeError: fetch failed (AggregateError (Error: refused; {"port":1}))', 'mail'])
+  expect([job?.reason, job?.decode()]).toEqual(['TypeError: fetch failed (AggregateError (Error: refused; {"code":1}))', 'mail'])
 })
 
 test('a codec types and checks the jobs, and an entry that it cannot decode fails without reaching the handler', async () => {

@@ -12,7 +12,6 @@ import {
   type LeaderEffects,
   type LeaderTerm,
   type LearnerLineage,
-  LIFE_SIGN_INTERVAL_MS,
   type LifeSigns,
   type OwnLineageView,
   type QuorumVerifier,
@@ -435,7 +434,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
-      () => this.lifeSigns.whileBlocked(() => this.parts.epochs.tryWrite(replica.log.lastSyncMs < LIFE_SIGN_INTERVAL_MS)),
+      () => this.parts.epochs.tryWrite(!replica.log.isSlow),
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)
@@ -470,7 +469,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
 
   commitReconfig(zxid: number, config: QuorumVerifier, designatedLeader: number): void {
     this.parts.metrics.stateObserver?.committed(zxid)
-    this.lifeSigns.whileBlocked(() => store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid)))
+    store(this.parts, () => this.parts.membership.activate(config, designatedLeader, zxid))
     this.serving?.broadcast.commitReconfig(zxid, designatedLeader)
     this.serving?.commit(zxid)
     if (designatedLeader !== this.parts.serverId && this.phase.name === 'serving')
