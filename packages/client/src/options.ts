@@ -52,8 +52,8 @@ export interface ClientOptions {
    * default, so they wait through an outage. If a write times out, its error may have `mayHaveBeenApplied`.
    *
    * It does not cover waits for other clients, caches and maintained nodes, the recipes' own calls as in `process` and schedules,
-   * or `acknowledge`, `retry`, `fail`, `release` and `close`. It does cover the calls that your handlers make, unless they pass
-   * `deadlineMs: Infinity`.
+   * or `acknowledge`, `retry`, `fail`, `release` and `close`. In the handler of a job or a schedule, pass its `signal` to exempt
+   * a call. Elsewhere, pass `deadlineMs: Infinity`.
    */
   readonly recipeTimeoutMs?: number
   /**

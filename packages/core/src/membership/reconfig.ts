@@ -34,6 +34,8 @@ export type ReconfigPlan = { readonly next: QuorumVerifier } | { readonly next: 
 export interface ReconfigAuthority {
   /** Checks a request without changing any state. `zxid` becomes the version of the new configuration. */
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan
+  /** A member that cannot store the proposal exits, and the other disks are probably as full. This blocks, so check the ACL first. */
+  isDiskUnwritable(): boolean
   /** Records that the transaction for `next` is prepared. Further reconfigurations are refused until it is committed. */
   prepared(next: QuorumVerifier): void
 }
@@ -54,6 +56,10 @@ export class LeaderReconfigAuthority implements ReconfigAuthority {
 
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan {
     return planReconfig(request, zxid, this.state, this.lastSeen(), this.rules)
+  }
+
+  isDiskUnwritable(): boolean {
+    return this.state.isDiskUnwritable?.() === true
   }
 
   prepared(next: QuorumVerifier): void {
@@ -105,8 +111,6 @@ function planReconfig(
   )
   if (sound.length < membership.members.size && !next.containsQuorum(new Set(sound.map(({ id }) => id))))
     return refusal(ErrorCode.BAD_ARGUMENTS)
-  // A member that cannot store the proposal ends, and the other disks are probably as full.
-  if (state.isDiskUnwritable?.() === true) return refusal(ErrorCode.SYSTEM_ERROR)
   return state.isQuorumSynced(next) ? { next } : refusal(ErrorCode.NEW_CONFIG_NO_QUORUM)
 }
 

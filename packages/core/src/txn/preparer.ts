@@ -232,6 +232,7 @@ export class Preparer {
     const node = this.changes.findNode(CONFIG_PATH_AREA.view, 0, CONFIG_PATH.length)
     if (node === 0) return ErrorCode.NO_NODE
     if (!this.changes.isAllowed(node, Perm.write)) return ErrorCode.NO_AUTH
+    if (reconfigAuthority.isDiskUnwritable()) return ErrorCode.SYSTEM_ERROR
 
     const text = utf8Bytes(formatMembership(plan.next.membership))
     out.writeBuffer(CONFIG_PATH_AREA.bytes)

@@ -21,7 +21,6 @@ function request(fields: Partial<ReconfigRequest>): ReconfigRequest {
 
 interface Situation extends Partial<ReconfigRules> {
   readonly committed?: string
-  readonly isDiskUnwritable?: boolean
   readonly lastSeen?: string
   /** Voters that are up to date, the leader among them. */
   readonly synced?: readonly number[]
@@ -43,7 +42,6 @@ function authority(situation: Situation = {}): LeaderReconfigAuthority {
     {
       committed,
       lastSeen: situation.lastSeen === undefined ? committed : verifier(situation.lastSeen),
-      isDiskUnwritable: () => situation.isDiskUnwritable === true,
       isQuorumSynced: (next) => next.containsQuorum(synced),
     },
     { isStandaloneEnabled: true, isMultiAddressEnabled: false, ...situation },
@@ -208,8 +206,4 @@ test.each(['2888', '3888', 'localhost:3888', ';3888'])('clients at %s are refuse
 test('a committed clash does not block other changes', () => {
   const committed = `server.4=10.0.0.3:2888:3888\nserver.5=10.0.0.3:2888:3888\n${THREE}`
   expect(plan({ leavingServers: '5' }, { committed })).toContain('server.4=')
-})
-
-test('a leader with a full disk refuses a change', () => {
-  expect(plan({ leavingServers: '3' }, { isDiskUnwritable: true })).toBe(ErrorCode.SYSTEM_ERROR)
 })

@@ -104,3 +104,10 @@ test('reconfig fails with RECONFIGDISABLED if it is turned off, and with UNIMPLE
   const alone = new Workbench({}, { isReconfigEnabled: true })
   expect(prepare(alone, { leavingServers: '3' }).code).toBe(ErrorCode.UNIMPLEMENTED)
 })
+
+test('a leader with a full disk refuses a change, and tries its disk only for a caller with the permission', () => {
+  let tryCount = 0
+  const bench = leader({ reconfigAuthority: Object.assign(authority(), { isDiskUnwritable: () => ++tryCount > 0 }) })
+  expect([prepare(bench, { leavingServers: '3' }, false).code, tryCount]).toEqual([ErrorCode.NO_AUTH, 0])
+  expect(prepare(bench, { leavingServers: '3' }).code).toBe(ErrorCode.SYSTEM_ERROR)
+})

@@ -4,9 +4,12 @@
 import { type Acl, isZooKeeperError, retries, TransactionError, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { layouts } from '../arguments.ts'
 import { ensureDirectory, nameOf, parentOf } from '../line/directory.ts'
+import { unlessAborted } from '../session/cancellation.ts'
 import { Changes } from '../session/changes.ts'
 import { persevereAcrossSessions } from '../session/persevere.ts'
+import { type Backlog } from './backlog.ts'
 import { keyMark, parseEntryName } from './entry-name.ts'
+import { EntryWriter } from './entry-writer.ts'
 import { readBacklog } from './queue-view.ts'
 import { withRemedy } from './room.ts'
 
@@ -28,15 +31,20 @@ export async function cancelJobs(queue: Queue, jobs: JobSelector, signal: AbortS
     const forms = `the path that put has returned, below ${entries}, or { deduplicationKey }`
     throw new ZooKeeperError('BAD_ARGUMENTS', `cancel needs ${forms}, and got ${JSON.stringify(jobs)}`)
   }
-  const find = async (): Promise<readonly string[]> => {
+  const read = async (): Promise<Backlog> => {
     await persevereAcrossSessions(zk, signal, () => zk.sync(entries))
-    const backlog = await readBacklog(zk, entries, signal)
-    if (typeof jobs !== 'string') return backlog.withKey(keyMark(jobs.deduplicationKey))
-    return [...backlog.all()].filter(({ firstName }) => firstName === named?.firstName).map(({ name }) => name)
+    return await readBacklog(zk, entries, signal)
   }
+  const key = typeof jobs === 'string' ? '' : keyMark(jobs.deduplicationKey)
+  if (named === null) await unlessAborted(signal, EntryWriter.of(zk, queue.path).settled(key))
+  // Most jobs still have their first name, which saves reading the queue.
+  const wanted = named === null ? (await read()).withKey(key) : [named.name]
+  // A job that is put later with the same key must stay.
+  const firstNames = wanted.map((name) => parseEntryName(name)?.firstName)
+  const findAgain = async (): Promise<string[]> =>
+    [...(await read()).all()].filter(({ firstName }) => firstNames.includes(firstName)).map(({ name }) => name)
   return await Changes.reported(entries, async (changes) => {
-    // Most jobs still have their first name, which saves reading the queue.
-    for (let names = named === null ? await find() : [named.name]; ; names = await find()) {
+    for (let names = wanted; ; names = await findAgain()) {
       const outcomes = []
       for (const name of names) outcomes.push(await remove(queue, name, changes, signal))
       // A missing entry may have been renamed. If it is gone after a lost reply, it does not start again either.

@@ -92,6 +92,8 @@ export class EntryWriter {
   readonly #receipts: string
   readonly #line: WaitingLine
   readonly #pending: PendingEntry[] = []
+  /** The unsettled additions that have a key, also those whose callers have given up. */
+  readonly #keyed = new Map<Promise<unknown>, string>()
   /** The room below a hard count quota when it was last read. Null if unknown. */
   #room: number | null = null
   #isWriting = false
@@ -136,15 +138,24 @@ export class EntryWriter {
       this.#pending.push({ ...entry, prefix, signal, resolve, reject })
       if (!this.#isWriting) void this.#writePending()
     })
+    if (entry.key !== null) {
+      this.#keyed.set(adding, entry.key)
+      void Promise.allSettled([adding]).then(() => this.#keyed.delete(adding))
+    }
     try {
       return await unlessAborted(signal, adding)
     } catch (error) {
       if (!signal.aborted) throw error
       const index = this.#pending.findIndex((pending) => pending.prefix === prefix)
       if (index < 0) throw asUncertain(error, this.#entries)
-      this.#pending.splice(index, 1)
+      this.#pending.splice(index, 1)[0]?.resolve(null)
       throw error
     }
+  }
+
+  /** Resolves when no earlier call can still add an entry with this `keyMark`. */
+  settled(key: string): Promise<unknown> {
+    return Promise.allSettled([...this.#keyed].filter(([, other]) => other === key).map(([adding]) => adding))
   }
 
   /** Never rejects. Each entry's outcome goes to its own promise. */
@@ -207,14 +218,16 @@ export class EntryWriter {
   async #write(batch: readonly PendingEntry[]): Promise<(string | null)[]> {
     let isLost = false
     let plan: Plan | null = null
+    /** All callers have cancelled, and the batch was certainly not added. */
+    const isUnwanted = (): boolean => !isLost && batch.every((entry) => entry.signal.aborted)
     try {
       for (let failures = 1; ; failures += 1) {
-        // Stop retrying if all callers have cancelled and the batch was certainly not added.
-        if (!isLost && batch.every((entry) => entry.signal.aborted)) return []
+        if (isUnwanted()) return []
         const receipt = this.#receipt ?? (await this.#makeReceipt(batch))
         using waiter = this.#line.isCrowded && !isLost ? await this.#untilTurn(batch) : null
         // After a lost reply, the same transaction must be repeated.
         if (!isLost || plan === null) plan = await this.#plan(batch)
+        if (isUnwanted()) return []
         try {
           const committing = plan.added.length === 0 ? [] : this.#commit(plan, receipt)
           waiter?.leave()

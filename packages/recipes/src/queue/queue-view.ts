@@ -28,8 +28,15 @@ const UNUSED_MS = 120_000
 /** A view drops its watch when it has this many more events than entries, because a new list then costs less. */
 const EVENTS_SPARE = 1_000
 
+interface Listing {
+  readonly result: Promise<Backlog>
+  next?: Promise<Backlog>
+}
+
 /** The views of long queues, by client and by path on the server. */
 const viewsOfClient = new WeakMap<ZooKeeper, Map<string, QueueView>>()
+/** The lists in progress. Callers that arrive meanwhile share one more read, because a list for each could take the session's time. */
+const listsOfClient = new WeakMap<ZooKeeper, Map<string, Listing>>()
 /** Servers before 3.6 close the connection when asked for a persistent watch, so each client asks only once. */
 const clientsWithoutWatches = new WeakSet<ZooKeeper>()
 
@@ -40,7 +47,20 @@ const AT_THE_REPLY = { retry: retries.none }
 export async function readBacklog(zk: ZooKeeper, directory: string, signal: AbortSignal | null): Promise<Backlog> {
   const view = viewOf(zk, directory)
   if (view !== undefined) return await unlessAborted(signal, view.read())
-  return backlogOf(zk, directory, await listDirectory(zk, directory, signal))
+  const lists = listsOfClient.get(rootOf(zk)) ?? new Map<string, Listing>()
+  listsOfClient.set(rootOf(zk), lists)
+  const key = zk.chroot + directory
+  const running = lists.get(key)
+  if (running !== undefined) {
+    // That list may be older than this call.
+    running.next ??= Promise.allSettled([running.result]).then(() => readBacklog(zk, directory, null))
+    return await unlessAborted(signal, running.next)
+  }
+  const result = listDirectory(zk, directory, signal)
+    .then((names) => backlogOf(zk, directory, names))
+    .finally(() => lists.delete(key))
+  lists.set(key, { result })
+  return await result
 }
 
 /** Like `readBacklog`, with a promise that settles when the entries may have changed. Null if the directory is missing. */

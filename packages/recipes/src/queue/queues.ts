@@ -156,8 +156,8 @@ abstract class Queue<T> implements TakeSide {
    * Deletes a job by the path that `put` returned, also after retries, or all jobs with a key. A job that a consumer has claimed stays.
    *
    * True means that the jobs will not start again. False means that one is running, or that none was in the queue: finished and
-   * failed jobs are not. After a lost reply, a job that has left the queue meanwhile counts as cancelled. The call needs a
-   * consumer's permissions, and room for a claim. With a key, or if the path is outdated, it reads the queue as `take` does.
+   * failed jobs are not. After a lost reply, any job that is not in the queue counts as cancelled. The call needs a
+   * consumer's permissions and option `acl`, and room for a claim. With a key, or if the path is outdated, it reads the queue as `take` does.
    */
   cancel(jobs: JobSelector, options?: PollOptions): Promise<boolean> {
     return this.#entries.cancel(jobs, options)

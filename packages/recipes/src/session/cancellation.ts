@@ -203,12 +203,17 @@ export async function within<T>(
   return await task(cancellation.signal)
 }
 
-/** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless another recipe's call has made it. */
+/** The signals that the handlers of jobs have got. A short outage must not cost a job its attempt. */
+export const jobSignals: WeakSet<AbortSignal> = new WeakSet()
+
+/** Adds the client's `recipeTimeoutMs` to a call that waits only for servers, unless it belongs to another recipe's call or a job. */
 export function withDefaultDeadline(zk: ZooKeeper, options: WaitOptions | undefined): WaitOptions | undefined {
   const recipeTimeoutMs = internalChecks.hooksOf(zk)?.recipeTimeoutMs
   if (!recipeTimeoutMs || options?.deadlineMs !== undefined) return options
   const signal = options?.signal
-  return signal && bySignal.has(signal) ? options : { ...(signal && { signal }), deadlineMs: recipeTimeoutMs }
+  return signal && (bySignal.has(signal) || jobSignals.has(signal))
+    ? options
+    : { ...(signal && { signal }), deadlineMs: recipeTimeoutMs }
 }
 
 /** Like `within`, for a call that waits only for servers. */

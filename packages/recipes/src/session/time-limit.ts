@@ -3,7 +3,7 @@
 import { afterDeadline, type TimerHandle, whenAborted, type ZooKeeper, ZooKeeperError } from '@tskeeper/client'
 import { type Rule, rules } from '../arguments.ts'
 import { eitherSignal, isConsequence } from '../lock/loss-signal.ts'
-import { cancellationOf, unlessAborted } from './cancellation.ts'
+import { cancellationOf, jobSignals, unlessAborted } from './cancellation.ts'
 
 /** The time that a handler gets to clean up after its time limit. */
 const GRACE_MS = 2_000
@@ -27,6 +27,7 @@ export async function runLimited(
   )
   using ending = eitherSignal(lease, limit?.signal ?? lease)
   const { signal } = ending
+  jobSignals.add(signal)
   using patience = limit && patienceAfter(zk, limit.signal)
   try {
     await unlessAborted(patience?.signal ?? null, Promise.resolve(handler(signal)))

@@ -484,3 +484,17 @@ test('a delayed put and its cancel survive lost replies', async () => {
   const [, isCancelled] = await Promise.all([world.proxy.loseReplyTo(Opcode.multi), queue.cancel(path)])
   expect([isCancelled, await queue.size()]).toEqual([true, 1])
 })
+
+test('concurrent cancels share their lists, and none overtakes an earlier put with its key', async () => {
+  await using world = await World.start()
+  const zk = await world.client()
+  const queue = new FifoQueue(zk, PATH)
+  const keys = Array.from({ length: 30 }, (_, index) => ({ deduplicationKey: `${index}` }))
+  const lists = vi.spyOn(zk, 'children')
+  const puts = keys.map((key) => queue.put('job', key))
+  expect(await Promise.all(keys.map((key) => queue.cancel(key)))).toEqual(keys.map(() => true))
+  await Promise.all(puts)
+  lists.mockClear()
+  expect(await Promise.all(keys.map(() => queue.size()))).toEqual(keys.map(() => 0))
+  expect(lists).toHaveBeenCalledTimes(2)
+})

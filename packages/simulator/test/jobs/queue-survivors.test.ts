@@ -259,7 +259,7 @@ test("recipeTimeoutMs ends a program's calls in an outage, but a job that finish
     const queue = new FifoQueue(zk, '/jobs')
     for (const path of ['/jobs', '/other']) await new FifoQueue(zk, path).put('job')
     const stop = new AbortController()
-    const handler = async (): Promise<void> => {
+    const handler = async (_: unknown, { signal }: JobContext): Promise<void> => {
       for (const node of site.nodes) node.machine.pause()
       for (const node of site.nodes) site.world.after(2_500, () => node.machine.resume())
       const calls = [
@@ -272,6 +272,8 @@ test("recipeTimeoutMs ends a program's calls in an outage, but a job that finish
       ]
       for (const [index, call] of calls.entries())
         void call.then(String, (error) => `${error.code} ${error.mayHaveBeenApplied}`).then((text) => (events[index] = text))
+      // Without the exemption, this would reject before the claim ends.
+      void new FifoQueue(zk, '/empty').size({ signal }).catch((error) => error.code === 'TIMEOUT' && site.world.fail(error))
       stop.abort()
     }
     await queue.process(handler, { signal: stop.signal })
