@@ -12,8 +12,8 @@ import { expect, type FaultCase, type FaultSuite } from './suite.ts'
 const OTHER_PAGES: Readonly<Record<string, string>> = {
   'Back up': 'backup.md',
   Restore: 'backup.md',
-  "Copy a server's files": 'backup.md',
-  'One server becomes three': 'ensemble.md',
+  'Copy a data directory': 'backup.md',
+  'Convert a standalone server to an ensemble': 'ensemble.md',
   'Add a member': 'runbook.md',
 }
 
@@ -23,7 +23,7 @@ const RECONFIGURABLE = { reconfigEnabled: 'true', skipACL: 'yes' }
 type Scenario = (lab: RecoveryLab, blocks: readonly string[]) => Promise<void>
 
 const scenarios: Readonly<Record<string, Scenario>> = {
-  'A disk is lost or new': async (lab, [start = '', decide = '']) => {
+  'Replace a failed disk': async (lab, [start = '', decide = '']) => {
     await lab.startEnsemble()
     await lab.create(1, '/kept')
     await lab.run('# zk3\nzkServer.sh stop')
@@ -43,7 +43,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.whenServing([1, 2, 3])
   },
 
-  'Files are damaged': async (lab, [accept = '']) => {
+  'Corrupt snapshot or transaction log': async (lab, [accept = '']) => {
     lab.writeAlone(1, 'zoo.cfg')
     await lab.run('# zk1\nzkServer.sh start')
     await lab.whenServing([1])
@@ -75,7 +75,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect(await lab.has(1, '/late'), 'the saved tree lacks a write')
   },
 
-  "Copy a server's files": async (lab, [copy = '']) => {
+  'Copy a data directory': async (lab, [copy = '']) => {
     lab.writeAlone(1, 'zoo.cfg')
     await lab.run('# zk1\nzkServer.sh start')
     await lab.whenServing([1])
@@ -89,7 +89,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect((await lab.has(1, '/early')) && !(await lab.has(1, '/late')), 'the server does not serve the copy')
   },
 
-  'A disk of another history': async (lab, [takeOver = '']) => {
+  'Diverged log or wrong cluster': async (lab, [takeOver = '']) => {
     await lab.startEnsemble()
     await lab.create(1, '/other')
     // The other installation has had more leaders.
@@ -126,7 +126,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
       expect((await lab.has(id, '/kept')) && !(await lab.has(id, '/later')), `server ${id} does not hold the backup`)
   },
 
-  'Writes are missed': async (lab, [bringBack = '']) => {
+  'Recover missing writes': async (lab, [bringBack = '']) => {
     await lab.startEnsemble()
     await runOnFirst(lab, 'Back up')
     await lab.create(1, '/orders')
@@ -138,7 +138,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect(await lab.has(2, '/orders/1'), 'the writes that were set aside were not recovered')
   },
 
-  'All is lost but one disk': async (lab, [create = '', rescue = '']) => {
+  'Disaster recovery from one surviving server': async (lab, [create = '', rescue = '']) => {
     await lab.startEnsemble()
     await lab.create(1, '/kept')
     await lab.sync(3)
@@ -152,7 +152,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     for (const id of [1, 2, 3]) expect(await lab.has(id, '/kept'), `server ${id} does not hold the rescued data`)
   },
 
-  'One server becomes three': async (lab, [grow = '']) => {
+  'Convert a standalone server to an ensemble': async (lab, [grow = '']) => {
     lab.writeConfig(1, 'zoo.cfg.three', [1, 2, 3])
     lab.writeAlone(1, 'zoo.cfg')
     await lab.run('# zk1\nzkServer.sh start')
@@ -179,7 +179,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.run('# zk1\nzkServer.sh stop second.cfg')
   },
 
-  'A forgotten dataLogDir': async (lab, [putBack = '']) => {
+  'Missing dataLogDir': async (lab, [putBack = '']) => {
     lab.writeAlone(1, 'zoo.cfg', { dataLogDir: lab.path(1, '/var/lib/txnlog') })
     await lab.run('# zk1\nzkServer.sh start')
     await lab.whenServing([1])
@@ -192,7 +192,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect(await lab.has(1, '/kept'), 'the server does not have its logs')
   },
 
-  'Members with different limits': async (lab, [raise = '']) => {
+  'Mismatched jute.maxbuffer': async (lab, [raise = '']) => {
     lab.writeConfig(3, 'zoo.cfg', [1, 2, 3], { 'jute.maxbuffer': 100_000 })
     await lab.startEnsemble()
     const large = 'x'.repeat(300_000)
@@ -202,7 +202,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     expect(await lab.accepts(1, '/large', large), 'the write is still refused')
   },
 
-  'A port that is taken': async (lab, [look = '']) => {
+  'Quorum port already in use': async (lab, [look = '']) => {
     const other = createServer((socket) => socket.destroy())
     await new Promise<void>((resolve) => other.listen(lab.quorumPort(3), '127.0.0.1', resolve))
     // The highest id wins the election of an ensemble without data.
@@ -216,7 +216,7 @@ const scenarios: Readonly<Record<string, Scenario>> = {
     await lab.untilLog(3, /The port for learners can be bound again/)
   },
 
-  'An empty list of members': async (lab, [fill = '']) => {
+  'Empty member list': async (lab, [fill = '']) => {
     for (const id of [1, 2, 3]) lab.writeConfig(id, 'zoo.cfg', [1, 2, 3], RECONFIGURABLE)
     await lab.startEnsemble()
     await lab.run('# zk3\nzkServer.sh stop')
@@ -286,7 +286,7 @@ export const recoverySuite: FaultSuite = {
       name: 'every procedure in recovery.md has a test case',
       only: 'ours',
       async run() {
-        const headings = [...sectionsOf('recovery.md').keys()].filter((name) => name !== 'History that was set aside')
+        const headings = [...sectionsOf('recovery.md').keys()].filter((name) => name !== 'Quarantined files in set-aside')
         const untried = headings.filter((heading) => scenarios[heading] === undefined)
         expect(untried.length === 0, `there is no case for ${untried.join(', ')}`)
         return `${headings.length} procedures`

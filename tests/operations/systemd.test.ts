@@ -1,8 +1,8 @@
 // Checks the unit files with systemd's tools, and the server's readiness notification.
 
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -41,6 +41,27 @@ test('systemd accepts the units, and rates their exposure as low', () => {
       const security = ['security', '--offline=true', '--threshold=25', '--no-pager', join(folder, name)]
       expect(execFileSync('systemd-analyze', security, { encoding: 'utf8' })).toContain('Overall exposure level')
     }
+  } finally {
+    rmSync(folder, { recursive: true, force: true })
+  }
+})
+
+test("systemd accepts the migration guide's override", () => {
+  const folder = mkdtempSync(join(tmpdir(), 'tskeeper-override-'))
+  try {
+    const page = readFileSync(join(REPOSITORY, 'docs/operating/migration.md'), 'utf8')
+    const override = /^```ini\n([^`]+)/m.exec(page)?.[1] ?? ''
+    expect(override).toContain('[Service]')
+    const unit = join(folder, 'tskeeper.service')
+    const text = readFileSync(join(REPOSITORY, 'conf/systemd/tskeeper.service'), 'utf8')
+    writeFileSync(unit, text.replaceAll('/opt/tskeeper/', REPOSITORY))
+    mkdirSync(`${unit}.d`)
+    const verify = (lines: string): unknown => {
+      writeFileSync(join(`${unit}.d`, 'override.conf'), lines)
+      return spawnSync('systemd-analyze', ['verify', '--man=no', unit], { encoding: 'utf8' })
+    }
+    expect(verify(override)).toMatchObject({ status: 0, stderr: expect.not.stringContaining('override.conf') })
+    expect(verify(`${override}Misspelt=1\n`)).toMatchObject({ stderr: expect.stringContaining('override.conf') })
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

@@ -50,7 +50,7 @@ export async function look(start: Start, known: Membership | null, connector: Co
   if (list === null) {
     throw new CommandError(
       standing.hasQuorum
-        ? 'The server is standalone, or does not list its members. See "One server becomes three" in docs/operating/ensemble.md'
+        ? 'The server is standalone, or does not list its members. See "Convert a standalone server to an ensemble" in docs/operating/ensemble.md'
         : members.map((facts) => `${capital(facts.name)}: ${whyNot(facts)}`).join('\n'),
     )
   }

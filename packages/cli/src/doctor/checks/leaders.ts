@@ -6,7 +6,8 @@ import type { Finding } from '../finding.ts'
 const SEPARATE = {
   severity: 'warning',
   meaning: 'They are no ensemble. Clients that name them all see different data, and can hold the same lock twice.',
-  remedy: 'If they should be one, choose the data to keep, and see "One server becomes three" in docs/operating/ensemble.md.',
+  remedy:
+    'If they should be one, choose the data to keep, and see "Convert a standalone server to an ensemble" in docs/operating/ensemble.md.',
 } as const
 
 /** Reports members that follow different leaders, and servers that have formed no ensemble. */

@@ -13,7 +13,7 @@ export function checkSetAside(facts: EnsembleFacts): readonly Finding[] {
             meaning:
               'A leader, a backup or an operator replaced this data. No writes are lost if the replacement was intended, or if this follower was only behind the leader.',
             remedy:
-              'Read the README.txt in the folder. If writes are missing, see "Writes are missed" in docs/operating/recovery.md. If not, remove the folder.',
+              'Read the README.txt in the folder. If writes are missing, see "Recover missing writes" in docs/operating/recovery.md. If not, remove the folder.',
           },
         ],
   )
@@ -28,7 +28,7 @@ export function checkRepairs(facts: EnsembleFacts): readonly Finding[] {
         problem: `${capital(name)} has found damage on its disk: ${repair}`,
         meaning: 'The server repairs that from its memory or from its leader. This warning ends after a day, or at a restart.',
         remedy:
-          'Find the cause: a job that deletes files in version-2, or a failing disk. See "Files are damaged" in docs/operating/recovery.md.',
+          'Find the cause: a job that deletes files in version-2, or a failing disk. See "Corrupt snapshot or transaction log" in docs/operating/recovery.md.',
       }),
     ),
   )

@@ -48,18 +48,13 @@ export const basicSettings: ConfigSection = {
         importance: 'must',
       },
     ),
-    setting('secureClientPort', 'port', 'TCP port for clients that speak TLS; see [tls.md](tls.md).'),
+    setting('secureClientPort', 'port', 'TCP port for [TLS](tls.md) clients.'),
     setting('secureClientPortAddress', 'address', 'Address to which `secureClientPort` is bound.', { default: '0.0.0.0' }),
-    setting(
-      'clientPortListenBacklog',
-      'integer',
-      "Length of the queue of connections not yet accepted; -1 is the system's default.",
-      {
-        default: '-1',
-        unit: 'connections',
-        importance: 'rare',
-      },
-    ),
+    setting('clientPortListenBacklog', 'integer', "Length of the accept queue; -1 is the system's default.", {
+      default: '-1',
+      unit: 'connections',
+      importance: 'rare',
+    }),
     setting('maxClientCnxns', 'integer', 'Maximum number of connections from one client address; 0 means no limit.', {
       default: '60',
       unit: 'connections',
@@ -90,7 +85,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'autopurge.purgeInterval',
       'hours',
-      'Time between two purges of old snapshots and logs, in hours or with a unit, as in `30m`. The first purge is at the start. 0 or less turns purging off.',
+      'Interval between purges of old snapshots and logs, in hours or with a unit, as in `30m`. The first purge runs at startup. 0 or less turns purging off.',
       {
         default: '0',
         unit: 'hours',
@@ -100,7 +95,7 @@ export const basicSettings: ConfigSection = {
     setting(
       'autopurge.setAsideRetainDays',
       'integer',
-      'Days for which purging keeps [history that was set aside](recovery.md#history-that-was-set-aside). If the disk is full, the server deletes the oldest folder sooner, even if purging is off.',
+      'Days for which purging keeps [quarantined files](recovery.md#quarantined-files-in-set-aside). If the disk is full, the server deletes the oldest folder sooner, even if purging is off.',
       {
         default: String(SET_ASIDE_RETAIN_DAYS),
         unit: 'days',
@@ -208,13 +203,13 @@ export const basicSettings: ConfigSection = {
     setting(
       'acceptLoss',
       'text',
-      "Continue with [incomplete data](recovery.md#files-are-damaged). The value is the one in the server's message, such as `0x5-0x3c`, and accepts no other loss. Separate several with commas. This setting is specific to tskeeper.",
+      "Continue with [incomplete data](recovery.md#corrupt-snapshot-or-transaction-log). The value is the one in the server's message, such as `0x5-0x3c`, and accepts no other loss. Separate several with commas. This setting is specific to tskeeper.",
       { property: true, defaultNote: 'no loss is accepted' },
     ),
     setting(
       'awaitRestore',
       'boolean',
-      "Admit no client until the first [restore](archive.md#the-drill-all-voters-are-lost). It has no effect on a tree that has been restored, or has ever held clients' data. `tskeeper init --from` sets it. This setting is specific to tskeeper.",
+      "Reject clients until the first [restore](archive.md#disaster-recovery-after-losing-all-voters). It has no effect on a tree that has been restored, or has ever held clients' data. `tskeeper init --from` sets it. This setting is specific to tskeeper.",
       { property: true, default: 'false' },
     ),
     setting('serializeLastProcessedZxid.enabled', 'boolean', 'Write the last zxid into each snapshot.', {

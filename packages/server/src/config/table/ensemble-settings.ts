@@ -10,7 +10,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'server.*',
       'pattern',
-      'A member: `server.<id>=<host>:<quorumPort>:<electionPort>[:participant|observer][;[<clientHost>:]<clientPort>[;[<clientHost>:]<secureClientPort>]]`. More than one voting member make an ensemble.',
+      'A member: `server.<id>=<host>:<quorumPort>:<electionPort>[:participant|observer][;[<clientHost>:]<clientPort>[;[<clientHost>:]<secureClientPort>]]`. Two or more voters form an ensemble.',
       { ...ensemble, importance: 'must' },
     ),
     setting('group.*', 'pattern', 'A group of members for hierarchical quorums: `group.<number>=<id>[:<id>]...`.', ensemble),
@@ -61,7 +61,7 @@ export const ensembleSettings: ConfigSection = {
       defaultNote: '`initLimit`',
       unit: 'ticks',
     }),
-    setting('electionAlg', 'integer', 'The algorithm of the election. Only 3, fast leader election over TCP, exists.', {
+    setting('electionAlg', 'integer', 'Election algorithm. Only 3, fast leader election over TCP, exists.', {
       ...ensemble,
       default: '3',
       importance: 'must',
@@ -79,7 +79,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'archive',
       'boolean',
-      'This observer is an [archive](archive.md): it serves no clients, never votes, and follows no other history. This setting is specific to tskeeper.',
+      'This observer is an [archive](archive.md): it serves no clients, never votes, and refuses a leader whose log has diverged. This setting is specific to tskeeper.',
       { ...ensemble, default: 'false' },
     ),
     setting('standaloneEnabled', 'boolean', 'With `false`, a single voting member runs as an ensemble.', {
@@ -92,7 +92,7 @@ export const ensembleSettings: ConfigSection = {
       'Allow the `reconfig` command, for the superuser and clients with WRITE on `/zookeeper/config`. Set it on all members.',
       { default: 'false', importance: 'must' },
     ),
-    setting('dynamicConfigFile', 'path', 'File with the lines that describe the members. The servers rewrite it themselves.', {
+    setting('dynamicConfigFile', 'path', 'File with the member list. The servers rewrite it themselves.', {
       ...ensemble,
       importance: 'must',
     }),
@@ -113,7 +113,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'keepConnections',
       'boolean',
-      'Whether client connections [outlive a change of leader](ensemble.md#changes-of-leader). With `false`, every election closes them, and a leader does not log that a client has resumed its session.',
+      'Whether client connections [survive a failover](ensemble.md#failover-and-leader-transfer). With `false`, every election closes them, and a leader does not log that a client has resumed its session.',
       { ...rare, property: true, default: 'true' },
     ),
     setting('leaderServes', 'yes-no', 'Whether the leader accepts clients.', { ...ensemble, property: true, default: 'yes' }),
@@ -146,21 +146,16 @@ export const ensembleSettings: ConfigSection = {
         unit: 'attempts',
       },
     ),
-    setting(
-      'fastleader.minNotificationInterval',
-      'integer',
-      'Shortest time after which a server sends its vote again in an election.',
-      {
-        ...ensemble,
-        property: true,
-        default: '200',
-        unit: 'ms',
-      },
-    ),
+    setting('fastleader.minNotificationInterval', 'integer', 'Shortest interval for resending a vote.', {
+      ...ensemble,
+      property: true,
+      default: '200',
+      unit: 'ms',
+    }),
     setting(
       'fastleader.maxNotificationInterval',
       'integer',
-      'Longest time after which a server sends its vote again in an election. A longer one delays the election after a network failure. The default is at least `fastleader.minNotificationInterval`.',
+      'Longest interval for resending a vote. A longer one delays the election after a network failure. The default is at least `fastleader.minNotificationInterval`.',
       {
         ...ensemble,
         property: true,
@@ -207,19 +202,19 @@ export const ensembleSettings: ConfigSection = {
       ['leader.nodelay', 'follower.nodelay'],
       'Send small packets between peers at once (TCP_NODELAY).',
     ).map((entry) => ({ ...entry, property: entry.key })),
-    setting('leaderConnectDelayDuringRetryMs', 'integer', 'Pause of a follower between two attempts to reach the leader.', {
+    setting('leaderConnectDelayDuringRetryMs', 'integer', 'Delay between attempts to reach the leader.', {
       ...rare,
       property: true,
       default: '100',
       unit: 'ms',
     }),
-    setting('observer.reconnectDelayMs', 'integer', 'Maximum of the random pause before an observer connects.', {
+    setting('observer.reconnectDelayMs', 'integer', 'Maximum random delay before an observer connects.', {
       ...rare,
       property: true,
       default: '0',
       unit: 'ms',
     }),
-    setting('observer.election.DelayMs', 'integer', 'Maximum of the random pause before an observer looks for a leader again.', {
+    setting('observer.election.DelayMs', 'integer', 'Maximum random delay before an observer looks for a leader again.', {
       ...rare,
       property: true,
       default: '200',

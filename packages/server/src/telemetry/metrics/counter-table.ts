@@ -115,11 +115,11 @@ export const COUNTERS: readonly CounterDefinition[] = [
     'client connections closed because the server had no leader',
     (m) => m.connections.closedWhileNotServing,
   ),
-  counter('connections_kept', 'ensemble', 'client connections that outlived a change of leader', (m) => m.connections.kept),
+  counter('connections_kept', 'ensemble', 'client connections that survived a failover', (m) => m.connections.kept),
   counter(
     'connections_not_kept',
     'ensemble',
-    'client connections closed at a change of leader; the log has the reasons',
+    'client connections closed during a failover; the log has the reasons',
     (m) => m.connections.notKept,
   ),
   counter('bytes_received_count', 'every server', 'bytes received from clients', (m) => m.connections.bytesReceived),
@@ -140,7 +140,7 @@ export const COUNTERS: readonly CounterDefinition[] = [
   counter(
     'disk_repairs_count',
     'every server',
-    'damaged or missing files that the server has found, and repairs from its memory or from its leader',
+    'corrupt or missing files detected, which the server repairs from memory or its leader',
     (m) => m.failures.diskRepairs,
   ),
   counter(
@@ -170,7 +170,7 @@ export const COUNTERS: readonly CounterDefinition[] = [
   counter(
     'stale_requests',
     'every server',
-    'throttled requests that became stale: their connection closed, or they waited longer than the session time-out',
+    'throttled requests that became stale: their connection closed, or they waited longer than the session timeout',
     (m) => m.throttle.staleRequests,
   ),
   counter(

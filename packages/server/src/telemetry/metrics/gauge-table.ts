@@ -30,17 +30,17 @@ export const GAUGES: readonly GaugeDefinition[] = [
   doubleGauge(
     'avg_latency',
     'every server',
-    'average request latency since the start or `srst`, ms',
+    'average request latency since startup or `srst`, ms',
     (m) => m.requests.latency.averageMs,
   ),
-  gauge('min_latency', 'every server', 'smallest request latency since the start or `srst`, ms', (m) =>
+  gauge('min_latency', 'every server', 'smallest request latency since startup or `srst`, ms', (m) =>
     Math.floor(m.requests.latency.minimumMs),
   ),
-  gauge('max_latency', 'every server', 'largest request latency since the start or `srst`, ms', (m) =>
+  gauge('max_latency', 'every server', 'largest request latency since startup or `srst`, ms', (m) =>
     Math.ceil(m.requests.latency.maxMs),
   ),
-  gauge('packets_received', 'every server', 'packets received since the start or `srst`', (m) => m.connections.packetsReceived),
-  gauge('packets_sent', 'every server', 'packets sent since the start or `srst`', (m) => m.connections.packetsSent),
+  gauge('packets_received', 'every server', 'packets received since startup or `srst`', (m) => m.connections.packetsReceived),
+  gauge('packets_sent', 'every server', 'packets sent since startup or `srst`', (m) => m.connections.packetsSent),
   gauge('num_alive_connections', 'every server', 'open client connections', (_, r) => r.aliveConnectionCount),
   gauge('outstanding_requests', 'every server', 'requests admitted and not yet answered', (_, r) => r.outstandingRequestCount),
   gauge(
@@ -97,7 +97,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
     'probability that the connection throttle refuses the next connection, 0 to 1',
     (m) => m.connections.dropProbability,
   ),
-  gauge('auth_failed_count', 'every server', 'logins and credentials that the server refused', (m) => m.security.authFailures),
+  gauge('auth_failed_count', 'every server', 'failed authentication attempts', (m) => m.security.authFailures),
   gauge(
     'last_client_response_size',
     'every server',
@@ -107,13 +107,13 @@ export const GAUGES: readonly GaugeDefinition[] = [
   gauge(
     'min_client_response_size',
     'every server',
-    'size of the smallest reply since the start or `srst`, bytes',
+    'size of the smallest reply since startup or `srst`, bytes',
     (m) => m.requests.responseSizes.minBytes,
   ),
   gauge(
     'max_client_response_size',
     'every server',
-    'size of the largest reply since the start or `srst`, bytes',
+    'size of the largest reply since startup or `srst`, bytes',
     (m) => m.requests.responseSizes.maxBytes,
   ),
   gauge(
@@ -131,7 +131,7 @@ export const GAUGES: readonly GaugeDefinition[] = [
   gauge(
     'failed_side_jobs',
     'machine',
-    'side jobs, such as snapshots, whose last run has failed; `tskeeper doctor` names them',
+    'background tasks, such as snapshots, whose last run failed; `tskeeper doctor` names them',
     (m) => m.sideJobs.failures.size,
   ),
   gauge('outstanding_tls_handshake', 'TLS', 'TLS handshakes in progress', (m) => m.security.tlsHandshakesOutstanding),
@@ -163,10 +163,10 @@ export const GAUGES: readonly GaugeDefinition[] = [
   gauge('last_proposal_size', 'leader', 'size of the last proposal, bytes; -1 before the first', (m, r) =>
     r.leader === null ? null : m.quorum.proposalSizes.lastBytes,
   ),
-  gauge('min_proposal_size', 'leader', 'size of the smallest proposal since the start or `srst`, bytes', (m, r) =>
+  gauge('min_proposal_size', 'leader', 'size of the smallest proposal since startup or `srst`, bytes', (m, r) =>
     r.leader === null ? null : m.quorum.proposalSizes.minBytes,
   ),
-  gauge('max_proposal_size', 'leader', 'size of the largest proposal since the start or `srst`, bytes', (m, r) =>
+  gauge('max_proposal_size', 'leader', 'size of the largest proposal since startup or `srst`, bytes', (m, r) =>
     r.leader === null ? null : m.quorum.proposalSizes.maxBytes,
   ),
   gauge(

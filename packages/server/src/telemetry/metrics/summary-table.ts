@@ -28,7 +28,7 @@ function never(level: SummaryLevel, name: string, reason: string): SummaryDefini
 
 /** Summaries without percentiles. */
 export const BASIC_SUMMARIES: readonly SummaryDefinition[] = [
-  basic('fsynctime', 'every server', 'duration of a sync of the transaction log, ms', (m) => m.log.syncTimeMs),
+  basic('fsynctime', 'every server', 'transaction log fsync time, ms', (m) => m.log.syncTimeMs),
   basic(
     'snapshottime',
     'every server',
@@ -39,27 +39,22 @@ export const BASIC_SUMMARIES: readonly SummaryDefinition[] = [
   basic(
     'dbinittime',
     'every server',
-    'duration of loading snapshot and log at the start, ms',
+    'duration of loading snapshot and log at startup, ms',
     (m) => m.snapshots.databaseInitTimeMs,
   ),
   basic(
     'startup_snap_load_time',
     'every server',
-    'duration of loading the snapshot at the start, ms',
+    'duration of loading the snapshot at startup, ms',
     (m) => m.snapshots.startupSnapshotLoadTimeMs,
   ),
   basic(
     'startup_txns_load_time',
     'every server',
-    'duration of replaying the log at the start, ms',
+    'duration of replaying the log at startup, ms',
     (m) => m.snapshots.startupTxnsLoadTimeMs,
   ),
-  basic(
-    'startup_txns_loaded',
-    'every server',
-    'transactions that the server replayed at its start',
-    (m) => m.snapshots.startupTxnsLoaded,
-  ),
+  basic('startup_txns_loaded', 'every server', 'transactions replayed at startup', (m) => m.snapshots.startupTxnsLoaded),
   basic(
     'prep_process_time',
     'every server',

@@ -17,7 +17,7 @@ const SLICE_WORK = 8192
 export const openNodes: Command = {
   name: NAME,
   aliases: [],
-  summary: 'counts the [open nodes below protected ones](security.md#a-closed-subtree-for-each-program), and names up to 100',
+  summary: 'counts the [open nodes below protected ones](security.md#protect-a-subtree-with-inherited-acls), and names up to 100',
   isAlwaysReady: false,
   takesPost: false,
   async answer(context, _request, access): Promise<HttpResponse> {
