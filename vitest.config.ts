@@ -1,4 +1,4 @@
-// Each project is one suite. Without `--project`, Vitest runs the groups of `npm test`. CONTRIBUTING.md describes the others.
+// Each project is one suite. Without `--project`, Vitest runs the groups of `npm test`. docs/internals/checks.md describes the others.
 
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'

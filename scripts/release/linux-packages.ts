@@ -2,7 +2,7 @@
 //
 //   npm run release:linux
 //
-// Needs the program nfpm: see CONTRIBUTING.md.
+// Needs the program nfpm: see docs/internals/checks.md.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'

@@ -17,6 +17,7 @@ export interface Rendered {
 export function renderChart(...words: string[]): Rendered {
   const args = ['template', 'tskeeper', CHART, '--namespace', 'default', ...words]
   const { status, stdout, stderr, error } = spawnSync('helm', args, { cwd: REPOSITORY, encoding: 'utf8' })
-  if (error !== undefined) throw new Error('there is no helm on the PATH: CONTRIBUTING.md says how to get it', { cause: error })
+  if (error !== undefined)
+    throw new Error('there is no helm on the PATH: docs/internals/checks.md says how to get it', { cause: error })
   return { exitCode: status, manifests: stdout, error: stderr }
 }

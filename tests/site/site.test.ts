@@ -123,7 +123,7 @@ describe.each([
     })
     expect(cutOff).toEqual([])
     await page.locator('.VPSidebar a[href$="/recipes.html"]').first().click()
-    await page.waitForSelector('h2#take-a-lock')
+    await page.waitForSelector('h2#distributed-locks')
     await save('page')
     expect(page.url()).toBe(`${home}docs/using/recipes.html`)
   })

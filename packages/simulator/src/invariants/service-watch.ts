@@ -130,7 +130,7 @@ export class ServiceWatch {
   }
 
   /**
-   * A limit that docs/using/guarantees.md states. While the leader was partitioned, one of these servers won with the vote of a new
+   * A limit that guarantee-limits.md states. While the leader was partitioned, one of these servers won with the vote of a new
    * disk, which counts only once all voters are present. The leader never comes: it still leads, because it counts that member as
    * joining. Nothing tells either of them about the other.
    */
