@@ -22,7 +22,7 @@ function testSection(heading: string, body: (run: Run, zk: ZooKeeper) => Promise
     const untested = new Set(rows)
     await using server = await startServer()
     // Without a logger, the jobs that fail on purpose would print warnings.
-    const logger = { debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
+    const logger = { trace: vi.fn(), debug: vi.fn(), info: vi.fn(), warn: vi.fn(), error: vi.fn() }
     await using zk = await connect(server.connectString, { logger })
     await body((theirs, names) => {
       const row = rows.find(({ cell }) => cell.includes(theirs))
