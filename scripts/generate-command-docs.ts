@@ -46,7 +46,7 @@ async function programBlocks(): Promise<string[]> {
     ['| command | purpose |', '|---|---|', ...index].join('\n'),
     ...sections,
     '## Shared options',
-    '### Login and TLS',
+    '### Authentication and TLS',
     ...table(rowsOf(Object.entries(ACCESS_OPTIONS))),
     '### Source of the history',
     ...table(rowsOf(SOURCES)),
@@ -88,7 +88,7 @@ function syntaxBlocks({ command, operands, description, options }: Syntax): stri
   const all = Object.entries(options)
   const own = all.filter(([, option]) => !SHARED.includes(option))
   const shared = [
-    ...(all.some(([, option]) => option === ACCESS_OPTIONS.ca) ? ['[login and TLS](#login-and-tls)'] : []),
+    ...(all.some(([, option]) => option === ACCESS_OPTIONS.ca) ? ['[authentication and TLS](#authentication-and-tls)'] : []),
     ...(all.some(([, option]) => option === PLACE_OPTIONS.data) ? ['[the source of the history](#source-of-the-history)'] : []),
   ]
   const required = all.filter(([, { isRequired }]) => isRequired).map(([name, { value }]) => `--${name} ${value}`)

@@ -33,7 +33,7 @@ test('the reference has every flag of the public surface that the help shows', (
   const flags = [...surface.matchAll(/^command (\S+) (-\S+)$/gm)].filter(([, , flag]) => flag !== '-h')
   const missing = flags.filter(([, name, flag]) => {
     const own = sectionOf(name ?? '')
-    const shared = ['Login and TLS', 'Source of the history'].filter((title) => own.includes(`(#${anchorOf(title)})`))
+    const shared = ['Authentication and TLS', 'Source of the history'].filter((title) => own.includes(`(#${anchorOf(title)})`))
     return !new RegExp(`(?<![\\w-])${flag}(?![\\w-])`).test(own + shared.map(sectionOf).join(''))
   })
   expect(flags.length).toBeGreaterThan(200)

@@ -36,19 +36,19 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
     ['delete [-v version] path [--json]', 'delete a node that has no children', forScripts('delete')],
     [
       'watch [-R] [-n count] path [--json]',
-      'print a node or a subtree and then its changes, or with -- command... run that for them',
+      'print a node or a subtree and then its changes, or run a command on each change',
       forScripts('watch'),
     ],
   ],
   'Coordinate programs': [
     [
       'lock path [--server host:port,...] -- command...',
-      'run a command under a lock, on one machine at a time',
+      'run a command under a distributed lock, on one machine at a time',
       async () => (await import('./lock/lock-command.ts')).runLock,
     ],
     [
       'locks [path] [--json]',
-      'show who holds the locks below a path, who leads, and who waits',
+      'list the lock holders, leaders and waiters below a path',
       async () => (await import('./recipes/locks-command.ts')).runLocks,
     ],
     [
@@ -57,7 +57,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
       async () => (await import('./recipes/queue-command.ts')).runQueue,
     ],
   ],
-  'Look into the past': [
+  'Query the history': [
     [
       'history path [-R] [--since 14:00] [--until 15:00] [--data directory]',
       'list every change of a node, with its time and author',
@@ -105,7 +105,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
     ],
     [
       'member add|replace|remove id [host] [--config zoo.cfg]',
-      'add, replace or remove a member, without risking the quorum or the logins',
+      'add, replace or remove a member, without risking the quorum or authentication',
       async () => (await import('./member/member-command.ts')).runMember,
     ],
     [
@@ -262,7 +262,7 @@ function refuse(name: string, environment: Environment): number {
 }
 
 const VARIABLES_HELP =
-  "TSKEEPER_SERVER=host:port names a member for all commands, and TSKEEPER_AUTH='digest user:password' is your login.\n" +
+  "TSKEEPER_SERVER=host:port names a member for all commands, and TSKEEPER_AUTH='digest user:password' authenticates you.\n" +
   'For TLS, TSKEEPER_CA, TSKEEPER_CERT and TSKEEPER_KEY name PEM files, or hold their text.\n'
 
 function helpText(manual: string | null): string {

@@ -27,7 +27,7 @@ const SYNTAX = {
   command: 'tskeeper backup',
   operands: 'FILE|DIRECTORY|- [HOST:PORT]',
   description:
-    'Takes a backup from a member that is up to date, checks it by reading it back, and only then gives it its name. ' +
+    'Takes a backup from a member that is up to date, verifies it by reading it back, and only then gives it its final name. ' +
     'In a directory, the name is backup-TIME.snap. A failed backup changes no file. ' +
     'With -, the backup is checked in a temporary file and then written to stdout, and all text goes to stderr.\n' +
     'It needs all permissions on the node /. Restore it with tskeeper restore.',

@@ -32,13 +32,13 @@ const SYNTAX = {
   options: {
     at: { value: 'MOMENT', help: "restore a directory's state at this moment (default: its latest state)" },
     ...SERVER_OPTIONS,
-    server: { ...SERVER_OPTIONS.admin, help: 'here another name of --admin' },
+    server: { ...SERVER_OPTIONS.admin, help: 'an alias of --admin in this command' },
     logs: { value: 'DIRECTORY', help: 'the dataLogDir of a directory, or the logs that continue a file' },
-    'end-sessions': { help: 'end all sessions of the backup (default: those whose ephemeral nodes have changed since)' },
-    'keep-sessions': { help: 'end none of them, although their programs may then be wrong about their locks' },
+    'end-sessions': { help: 'close all sessions in the backup (default: those whose ephemeral nodes have changed since)' },
+    'keep-sessions': { help: 'keep all sessions, although clients may then rely on locks that they no longer hold' },
     'skip-epochs': {
       value: 'COUNT',
-      help: `continue this many epochs after the backup's (default: ${SKIPPED_EPOCHS} if the servers do not continue its history)`,
+      help: `continue this many epochs after the backup's (default: ${SKIPPED_EPOCHS} if the servers are a new cluster, or their log has diverged)`,
     },
     yes: { short: 'y', help: 'do not ask for confirmation' },
     json: { help: 'print the result as JSON, and all other text to stderr' },

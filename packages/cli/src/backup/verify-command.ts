@@ -22,12 +22,12 @@ const SYNTAX = {
   description:
     "Replays a data directory of Apache's server or tskeeper from its oldest snapshot, compares the tree with the digests in the logs, " +
     'and says whether a server would start with it. It writes nothing and opens no connection, so the server may be running.\n' +
-    'The exit code is 0 without a finding, 1 with one, and 2 if the files could not be checked.',
+    'Exit code: 0 if no problem was found, 1 if one was, 2 if the files could not be checked.',
   options: {
     logs: { value: 'DIRECTORY', help: 'the dataLogDir or its copy, if it differs from the data directory' },
     config: {
       value: 'FILE',
-      help: 'the zoo.cfg for the trial start, to which the -D flags in JVMFLAGS and SERVER_JVMFLAGS are added (default: the settings that the data need)',
+      help: 'the zoo.cfg for the trial start, to which the -D flags in JVMFLAGS and SERVER_JVMFLAGS are added (default: the settings that the data needs)',
     },
     json: { help: 'print the result as JSON' },
   },

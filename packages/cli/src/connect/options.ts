@@ -17,9 +17,9 @@ export const ACCESS_OPTIONS = {
   auth: {
     value: 'LOGIN',
     multiple: true,
-    help: "your login, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
+    help: "your credentials, such as 'digest user:password' (default: TSKEEPER_AUTH, which other users of the machine cannot see)",
   },
-  ca: { value: 'FILE', help: "use TLS, and trust this authority of the servers' certificates (default: TSKEEPER_CA)" },
+  ca: { value: 'FILE', help: 'use TLS, and verify the servers with this CA certificate (default: TSKEEPER_CA)' },
   cert: { value: 'FILE', help: 'use TLS, and present this certificate, in PEM (default: TSKEEPER_CERT)' },
   key: { value: 'FILE', help: "the certificate's private key, in PEM (default: TSKEEPER_KEY, or else the file of --cert)" },
   'client-configuration': { value: 'FILE', help: 'a properties file with zookeeper.client.secure and zookeeper.ssl.*' },

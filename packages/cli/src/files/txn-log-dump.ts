@@ -10,7 +10,7 @@ import { transactionJson, transactionText } from './transaction-text.ts'
 const USAGE = `usage: TxnLogToolkit [-dh] <txn_log_file_name>
  -d,--dump   Dump mode. Dump all entries of the log file. (this is the default)
  -h,--help   Print help message
-There is no repair mode: the server recovers a torn or damaged log at startup, and logs what it does.
+There is no repair mode: the server recovers a torn or corrupt log at startup, and logs what it does.
 `
 
 /** Apache's tool also takes joined letters, and long names with one dash. Its `-v` and `-y` change nothing in a dump. */

@@ -24,7 +24,7 @@ const SYNTAX = {
   command: 'tskeeper init',
   operands: 'DIRECTORY',
   description:
-    'Writes the files of a new ensemble: a folder server-N for each member, the login of the super user in admin.env, and console-password. It never overwrites a file.\nOnly the super user may back up, restore, reconfigure, and create nodes directly below /.',
+    'Writes the files of a new ensemble: a folder server-N for each member, the credentials of the super user in admin.env, and console-password. It never overwrites a file.\nOnly the super user may back up, restore, reconfigure, and create nodes directly below /.',
   options: {
     members: {
       value: 'HOST,...',
@@ -34,7 +34,7 @@ const SYNTAX = {
     },
     from: {
       value: 'CONFIG',
-      help: 'replace a lost ensemble: keep the settings and ports in the zoo.cfg of its archive or a member, also those from -D flags, and admit no client until tskeeper restore has run. If it had only a TLS port, CLIENTPORT is that port',
+      help: 'for disaster recovery of a lost ensemble: keep the settings and ports in the zoo.cfg of its archive or a member, including those from -D flags, and refuse clients until tskeeper restore has run. If it had only a TLS port, CLIENTPORT is that port',
     },
     'data-dir': {
       value: 'DIRECTORY',

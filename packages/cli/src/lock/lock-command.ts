@@ -54,9 +54,9 @@ const SYNTAX = {
   command: 'tskeeper lock',
   operands: 'PATH',
   description: `Runs a command while it holds the lock at PATH. The command comes last, after two dashes: tskeeper lock /app/report -- ./report.sh
-The command gets the signals, input and output. The variable TSKEEPER_FENCING_TOKEN has a number that grows with each holder.
+Signals, input and output are passed through. TSKEEPER_FENCING_TOKEN holds the fencing token, which increases with each holder.
 If no server confirms the lock, the command's process group gets SIGTERM after 3/4 of the session timeout, and SIGKILL after 7/8.
-Exit code: that of the command; 75 if the lock was not obtained or the period has had its run, 76 if it was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
+Exit code: that of the command; 75 if the lock was not acquired or the command has already run in this period, 76 if the lock was lost, 125 for other errors, 126 if the command cannot be run, 127 if it is not found, 128 + N for signal N.`,
   options: {
     wait: {
       value: 'TIME',

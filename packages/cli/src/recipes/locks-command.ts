@@ -23,8 +23,8 @@ const REQUEST_TIMEOUT_MS = 30_000
 const SYNTAX = {
   command: 'tskeeper locks',
   operands: '[PATH]',
-  description: `Lists the locks, elections, semaphores and shards at and below PATH (default: /), with their holders. If PATH is one of them, lists its whole line.
-It knows the nodes of tskeeper's recipes, Curator, kazoo and go-zookeeper, and changes nothing. It exits with 0 if it could look.`,
+  description: `Lists the locks, elections, semaphores and shards at and below PATH (default: /), with their holders. If PATH is one of them, lists its whole wait queue.
+It recognises the nodes of tskeeper's recipes, Curator, kazoo and go-zookeeper, and changes nothing. It exits with 0 if the search could run, whatever it found.`,
   options: {
     limit: {
       value: 'NODES',

@@ -32,12 +32,12 @@ const SYNTAX = {
   command: 'tskeeper queue',
   operands: 'PATH',
   description: `Counts the waiting, running, delayed and failed jobs of the queue at PATH, and lists the ${LISTED_MAX} oldest failed ones with their reasons.
-It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers' sessions. If PATH is no queue, it names the queues below it.
+It also lists the ${RUNNING_MAX} jobs that have been running longest, with their workers' sessions. If PATH is not a queue, it lists the queues below it.
 JOB is the id or the path of a failed job, or the word all.
 In a PriorityQueue whose priorities are timestamps, jobs with a future one are counted as delayed instead of waiting.`,
   options: {
     failed: { help: 'list all failed jobs' },
-    requeue: { value: 'JOB', multiple: true, help: 'put a failed job back at its old place, with all its attempts' },
+    requeue: { value: 'JOB', multiple: true, help: 'retry a failed job at its original position, with its attempts reset' },
     discard: { value: 'JOB', multiple: true, help: 'delete a failed job' },
     yes: { short: 'y', help: 'do not ask before --discard all' },
     json: { help: 'print one JSON object' },

@@ -20,7 +20,7 @@ import { locatePidFile, readServerPid } from './pid-file.ts'
 const OPTIONS = {
   configfile: { value: 'FILE', help: 'the configuration file that names the directories' },
   myid: { value: 'N', help: "this server's id in its ensemble, for the file myid" },
-  force: { help: 'set existing data aside' },
+  force: { help: 'quarantine existing data in the folder set-aside' },
 } as const
 
 const RUNNING = 'The server is running: stop it before its data are removed'

@@ -29,7 +29,7 @@ export interface Builtin extends Omit<ShellCommand, 'run' | 'options'> {
 const quit: Builtin = {
   name: 'quit',
   synopsis: '',
-  purpose: 'Ends the session and the shell, with the exit code of the last command.',
+  purpose: 'Closes the session and exits the shell, with the exit code of the last command.',
   wordsMin: 0,
   needsSession: false,
   run: async (_call, shell) => {
@@ -42,7 +42,7 @@ export const builtins: readonly Builtin[] = [
   {
     name: 'close',
     synopsis: '',
-    purpose: 'Ends the session. The shell keeps running, and `connect` starts a new session.',
+    purpose: 'Closes the session. The shell keeps running, and `connect` starts a new session.',
     wordsMin: 0,
     needsSession: true,
     run: async (_call, shell) => {
@@ -53,7 +53,7 @@ export const builtins: readonly Builtin[] = [
   {
     name: 'connect',
     synopsis: 'host:port',
-    purpose: 'Ends the session and begins a new one, with the same servers unless others are named.',
+    purpose: 'Closes the session and opens a new one, with the same servers unless others are named.',
     wordsMin: 0,
     needsSession: false,
     run: async (call, shell) => {

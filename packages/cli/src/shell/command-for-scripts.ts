@@ -28,7 +28,7 @@ const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
   create: {
     ...createCommand,
     synopsis: '[-s] [-c] [-t ttl] [-p] path [data|-] [acl]',
-    purpose: `${createCommand.purpose} Prints the path. The data - stands for standard input.`,
+    purpose: `${createCommand.purpose} Prints the path. With - as the data, reads standard input.`,
     options: createCommand.options.filter(({ name }) => name !== 'e'),
   },
   set: {
@@ -41,7 +41,7 @@ const COMMANDS: Readonly<Record<Name, NodeCommand>> = {
     ...watchCommand,
     synopsis: `${watchCommand.synopsis} [-- command...]`,
     purpose: `${watchCommand.purpose}
-A command comes last, after two dashes, and runs instead: at the start and after changes, one run at a time, and always for the last state. Its standard input is the data, or with -R or --json one line of JSON for each node. TSKEEPER_WATCH_EXISTS is true or false. With -n, the exit code is that of the last run.`,
+To run a command instead, put it last, after two dashes. It runs at the start and after changes, one run at a time, and always with the latest state. Its standard input is the data, or with -R or --json one line of JSON for each node. TSKEEPER_WATCH_EXISTS is true or false. With -n, the exit code is that of the last run.`,
     run: async (call, context) =>
       call.words.length > 1
         ? (await import('./commands/watch-run.ts')).watchAndRun(call, context)
@@ -70,7 +70,7 @@ const EXIT_CODES: Readonly<Record<string, number>> = {
 }
 const EXIT_UNKNOWN_OUTCOME = 76
 const EXIT_HELP =
-  'Exit code: 2 for invalid arguments, 3 if the node or its parent is missing, 4 if it exists or has children, 5 for another version, 6 without permission, 75 without a session, 76 if the change may have been made, 1 for other errors.'
+  'Exit code: 2 for invalid arguments, 3 if the node or its parent is missing, 4 if it exists or has children, 5 for a version mismatch, 6 if permission is denied, 75 if there is no session, 76 if the change may have been made, 1 for other errors.'
 
 export async function runForScript(name: Name, args: readonly string[], environment: Environment): Promise<number> {
   const command = COMMANDS[name]

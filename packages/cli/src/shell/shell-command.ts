@@ -34,10 +34,10 @@ Runs the command and exits with its exit code. Without a command, reads commands
   -r                     allow connecting to a read-only server
   -waitforconnection     wait for a connection before running any command
   -client-configuration  a properties file with zookeeper.client.secure and zookeeper.ssl.*
-  --ca                   use TLS, and trust this authority of the servers' certificates (default: TSKEEPER_CA)
+  --ca                   use TLS, and verify the servers with this CA certificate (default: TSKEEPER_CA)
   --cert, --key          use TLS, and present this certificate with this key, in PEM (default: TSKEEPER_CERT, TSKEEPER_KEY)
   --require-tls          fail instead of connecting without TLS
-  --auth                 a login, such as 'digest user:password'. May be repeated (default: TSKEEPER_AUTH, which other users
+  --auth                 credentials, such as 'digest user:password'. May be repeated (default: TSKEEPER_AUTH, which other users
                          of the machine cannot see)
   --json                 print results and events as JSON, one value per line. It can also follow an individual command
   --prompt               print the prompt even if the input is not a terminal

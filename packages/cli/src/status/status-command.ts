@@ -34,7 +34,7 @@ const SYNTAX = {
     ...SERVER_OPTIONS,
     auth: {
       ...SERVER_OPTIONS.auth,
-      help: "a login, if Apache's servers demand one to list their members (default: TSKEEPER_AUTH)",
+      help: "credentials, if Apache's servers require authentication to list their members (default: TSKEEPER_AUTH)",
     },
   },
 } as const

@@ -6,7 +6,7 @@ export const watchCommand: NodeCommand = {
   name: 'watch',
   synopsis: '[-R] [-n count] path',
   purpose:
-    'Shows a node, or with -R everything at and below it, and then its changes, until Ctrl-C. Of several quick changes it may show only the last.',
+    'Shows a node, or with -R everything at and below it, and then its changes, until Ctrl-C. If changes come in quick succession, it may show only the last.',
   options: [
     { name: 'R', help: 'watches the whole subtree' },
     { name: 'n', value: 'count', help: 'exits after this many changes' },
