@@ -1,4 +1,4 @@
-// Compares our server with Apache's on slow disks and long links. docs/internals/benchmarks.md describes the method.
+// Compares our server with Apache's on slow disks and long links. packages/bench/results/links.md describes the method.
 
 import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
