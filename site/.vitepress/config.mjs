@@ -1,11 +1,25 @@
 // The settings of VitePress. scripts/build-site.ts writes the pages and site.json.
 
 import { readFileSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import { anchorOf } from '../../scripts/manual.ts'
 
 const { base, outDir, sidebar } = JSON.parse(readFileSync(new URL('../pages/site.json', import.meta.url), 'utf8'))
 
-/** A table with many columns and long texts fits no window. So its cells get their headings, and the style shows each row as a block. */
+/** Whether the columns fit side by side on a phone, which has about 42 characters. Prose needs more than its longest word. */
+function fitsPhone(columns, texts) {
+  const widths = Array(columns).fill(0)
+  for (const [index, text] of texts.entries()) {
+    const longestWord = Math.max(...text.split(' ').map(({ length }) => length))
+    widths[index % columns] = Math.max(widths[index % columns], longestWord, Math.min(text.length / 5, 18))
+  }
+  return widths.reduce((total, width) => total + width + 3, 0) <= 42
+}
+
+/**
+ * Gives the cells of a wide table their headings, so that the style can show each row as a block: in every window if the table has
+ * many columns and long texts (`data-heading`), and otherwise only on a phone (`data-label`).
+ */
 function markRecords({ tokens }) {
   for (const [start, table] of tokens.entries()) {
     if (table.type !== 'table_open') continue
@@ -13,8 +27,11 @@ function markRecords({ tokens }) {
     const cellsOf = (type) =>
       tokens.slice(start, end).flatMap((cell, at) => (cell.type === type ? { cell, text: tokens[start + at + 1].content } : []))
     const [headings, cells] = [cellsOf('th_open'), cellsOf('td_open')]
-    if (headings.length < 5 || !cells.some(({ text }) => text.length > 150)) continue
-    for (const [index, { cell }] of cells.entries()) cell.attrSet('data-heading', headings[index % headings.length].text)
+    const isRecords = headings.length >= 5 && cells.some(({ text }) => text.length > 150)
+    const texts = [...headings, ...cells].map(({ text }) => text.replaceAll(/\]\([^)]*\)|[`*[]/g, ''))
+    if (!isRecords && fitsPhone(headings.length, texts)) continue
+    const attribute = isRecords ? 'data-heading' : 'data-label'
+    for (const [index, { cell }] of cells.entries()) cell.attrSet(attribute, texts[index % headings.length])
   }
 }
 
@@ -42,8 +59,11 @@ export default {
       }
     },
   },
-  // The largest file is the index of the search, which is loaded only for a search.
-  vite: { build: { chunkSizeWarningLimit: 2000 } },
+  vite: {
+    // The largest file is the index of the search, which is loaded only for a search.
+    build: { chunkSizeWarningLimit: 2000 },
+    resolve: { alias: { minisearch: fileURLToPath(new URL('../search/search.ts', import.meta.url)) } },
+  },
   themeConfig: {
     logo: { src: '/icon.svg', alt: '' },
     nav: [
@@ -53,6 +73,10 @@ export default {
     ],
     sidebar,
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true } },
+    search: {
+      provider: 'local',
+      // VitePress only stores the sections. search/search.ts indexes and ranks them in the browser.
+      options: { detailedView: true, miniSearch: { options: { fields: [], storeFields: ['title', 'titles', 'text'] } } },
+    },
   },
 }

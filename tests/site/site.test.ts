@@ -9,6 +9,7 @@ import { extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { QUESTIONS } from './questions.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const SITE = join(ROOT, 'release', 'site')
@@ -77,6 +78,29 @@ test('every link leads to a file and an element of the site, and only links lead
     })
   })
   expect(wrong).toEqual([])
+})
+
+test('for 27 of 30 common questions, the right page is among the first three hits', async () => {
+  const page = await browser.newPage()
+  await page.goto(home)
+  await page.waitForFunction(() => '__vue_app__' in (document.querySelector('#app') ?? {}))
+  await page.getByRole('button', { name: 'Search' }).click()
+  // Rendering the excerpts would take most of the time.
+  await page.getByTitle('Display detailed list').click()
+  const [input, results] = [page.locator('#localsearch-input'), page.locator('.VPLocalSearchBox a.result')]
+  const misses: string[] = []
+  for (const [question, answers] of Object.entries(QUESTIONS)) {
+    await input.fill('')
+    await results.first().waitFor({ state: 'detached' })
+    await input.fill(question)
+    await results.first().waitFor()
+    const hits = await results.evaluateAll((links: HTMLAnchorElement[]) => links.slice(0, 3).map(({ pathname }) => pathname))
+    const wanted = answers.map((answer) => (answer === 'README' ? BASE : `${BASE}docs/${answer}.html`))
+    if (!hits.some((hit) => wanted.includes(hit))) misses.push(`${question}: ${hits.join(' ')}`)
+  }
+  await page.close()
+  expect(Object.keys(QUESTIONS)).toHaveLength(30)
+  expect(misses.length, misses.join('\n')).toBeLessThanOrEqual(3)
 })
 
 describe.each([
@@ -157,10 +181,17 @@ describe.each([
     await page.waitForURL(`${home}docs/`)
   })
 
-  test('no page of the manual is wider than the window, reports an error or loads from another host', async () => {
+  test('no page of the manual is wider than the window, cuts off a table, lacks a picture, reports an error or loads from another host', async () => {
     for (const path of pages().filter((one) => /^docs\/|^[A-Z]+\.html$/.test(one))) {
       await open(path)
       expect(await page.evaluate(() => document.documentElement.scrollWidth), path).toBeLessThanOrEqual(width)
+      const faulty = await page.evaluate(() =>
+        [
+          ...[...document.querySelectorAll('table')].filter((table) => table.scrollWidth > table.clientWidth + 1),
+          ...[...document.images].filter((image) => image.complete && image.naturalWidth === 0),
+        ].map(({ outerHTML }) => outerHTML.slice(0, 120)),
+      )
+      complaints.push(...faulty.map((element) => `${path}: ${element}`))
     }
     expect(complaints).toEqual([])
   })
