@@ -27,7 +27,7 @@ function markRecords({ tokens }) {
     const cellsOf = (type) =>
       tokens.slice(start, end).flatMap((cell, at) => (cell.type === type ? { cell, text: tokens[start + at + 1].content } : []))
     const [headings, cells] = [cellsOf('th_open'), cellsOf('td_open')]
-    const isRecords = headings.length >= 5 && cells.some(({ text }) => text.length > 150)
+    const isRecords = headings.length >= 5 && cells.some(({ text }) => text.length > 100)
     const texts = [...headings, ...cells].map(({ text }) => text.replaceAll(/\]\([^)]*\)|[`*[]/g, ''))
     if (!isRecords && fitsPhone(headings.length, texts)) continue
     const attribute = isRecords ? 'data-heading' : 'data-label'

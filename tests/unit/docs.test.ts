@@ -42,11 +42,11 @@ test.each(Object.entries(USES))('%s has an example that is explained, and run by
 test('the figures on the benchmarks page match the recorded results', () => {
   const read = (path: string): string => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8')
   // The later chapters have figures of other programs than the comparison.
-  const [compared = ''] = read('docs/internals/benchmarks.md').split('\n## At size\n')
+  const [compared = ''] = read('docs/internals/benchmarks.md').split('\n## Scalability\n')
   const [single = '', ensemble = '', failover = '', etcd = '', large = ''] = compared
     .replaceAll('`', '')
     .replaceAll('| pause of 2 s |', '| pause |')
-    .split(/\n(?:An ensemble of three:|## Changes of leader|## Linearizable reads|## Large ensembles)\n/)
+    .split(/\n(?:An ensemble of three:|## Failover|## Linearizable reads|## Large ensembles)\n/)
   const rows = (text: string): string[][] =>
     [...text.matchAll(/^\| (.+) \| ([\d.,]+) \| ([\d.,]+) \| ([\d.]+) \|$/gm)].map((row) => row.slice(1))
   for (const [text, results] of [
