@@ -30,6 +30,13 @@ transaction, atomic, atomically > multi
 optimistic, compare and swap, cas > version
 recursive, recursively, subtree
 delete, remove
+decommission, retire, shrink > remove
+expand, scale out > add
+forgot, forgotten
+superuser, super user
+admin, root > superuser
+validate, integrity > verify
+trigger, fire
 disappear, vanish, gone > deleted, missing, lost
 purge, clean up, cleanup, autopurge, prune, retention
 undo, undelete, revert

@@ -77,10 +77,11 @@ async function startOn(format: string, more: Readonly<Record<string, string>> = 
 }
 
 for (const format of FORMATS) {
-  test.each(['alone', 'member-1', 'member-2', 'member-3'])(`verify finds equal digests in %s of ${format}`, async (name) => {
+  test.each(['alone', 'member-1', 'member-2', 'member-3'])(`verify has no finding in %s of ${format}`, async (name) => {
     const environment = new FakeEnvironment()
     const code = await runCommand(['verify', join(GOLDEN, format, name)], environment)
-    expect([code, environment.stdout]).toEqual([0, expect.stringContaining('all equal')])
+    const hasOnlySnapshot = name === 'member-3' && ['0.1.0', '0.2.0'].includes(format)
+    expect([code, environment.stdout]).toEqual([0, expect.stringContaining(hasOnlySnapshot ? ' 0 compared\n' : 'all equal')])
   })
 
   test(`a standalone server opens a directory of ${format} and accepts writes`, async () => {

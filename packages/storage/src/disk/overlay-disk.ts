@@ -98,6 +98,6 @@ export class OverlayDisk implements Disk {
   syncDirectory(): void {}
 
   syncDirectoryLater(_path: string, done: (error: null) => void): void {
-    queueMicrotask(() => done(null))
+    void Promise.resolve(null).then(done)
   }
 }
