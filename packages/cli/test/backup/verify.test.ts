@@ -3,7 +3,7 @@
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { beginBackup, beginSnapshot, SeededRandom } from '@tskeeper/core'
+import { beginBackup, beginSnapshot, SeededRandom } from '../../../core/src/index.ts'
 import { newDatabase } from '@tskeeper/history/past-tree'
 import { epochOf, epochStart, hexText } from '@tskeeper/protocol/basics'
 import { ByteWriter, OPEN_ACL, Op, type Transaction, type TxnBody, writeTransaction } from '@tskeeper/protocol/server'
