@@ -177,9 +177,21 @@ async function connectToSocket(handler: ConnectionHandler): Promise<[NetworkConn
   return [connection, socket]
 }
 
-test('the array of a write that the kernel takes only in part stays in use until onDrain', async () => {
+/** Hides the socket's native handle from the connection, as in a runtime that has none. */
+function hideHandle(connection: NetworkConnection): void {
+  const owner = connection as unknown as { socket: Socket }
+  owner.socket = new Proxy(owner.socket, {
+    get(socket, key) {
+      const value = key === '_handle' ? undefined : Reflect.get(socket, key)
+      return typeof value === 'function' ? value.bind(socket) : value
+    },
+  })
+}
+
+test.each(['handle', 'stream'])('an array that a %s writes only in part stays in use until onDrain', async (way) => {
   const near = new Receiver()
   const [connection, socket] = await connectToSocket(near)
+  if (way === 'stream') hideHandle(connection)
   const bytes = new Uint8Array(32 * 1024 * 1024)
   let drainCount = 0
   near.onDrain = () => {
