@@ -69,7 +69,10 @@ export class MembershipStore {
   start(isInline: boolean): void {
     const { disk, configPath, dataDir } = this.parts
     // A killed process may have left a rename only in the page cache.
-    for (const directory of [directoryOf(configPath), dataDir]) runNow(failureOf(ask(disk, 'syncDirectory', directory)))
+    const sync = ask(disk, 'syncDirectory', directoryOf(configPath))
+    // The member will acknowledge the proposal that it has read without storing it again, so a failed sync counts as a failed write.
+    runNow(failureOf(this.next === null || this.record !== null ? sync : this.store({ next: this.next }, sync)))
+    runNow(failureOf(ask(disk, 'syncDirectory', dataDir)))
     this.needsBackup = isInline
     // A failure is reported later, when the main file has to be rewritten.
     runNow(failureOf(this.backUp()))
