@@ -11,6 +11,8 @@ export interface ExpectedFailure {
   readonly test: string
   /** The message that the reason explains. A failure with another message is a regression. */
   readonly message: RegExp
+  /** The test accepts only one of several orders that are correct today. */
+  readonly mayPass?: true
 }
 
 interface KnownFailure {
@@ -49,6 +51,29 @@ const NO_CLOCK = /Cannot read properties of undefined \(reading 'monotonicMs'\)/
 const MORE_FIELDS = /expected \{ (hosts: .*), service: null, (chroot: '.*') \} to deeply equal \{ \1, \2 \}/
 
 export const KNOWN_FAILURES: readonly KnownFailure[] = [
+  {
+    versions: ['0.4.0', '0.5.0', '0.6.0'],
+    reason: 'A corrected result: a job with `delayMs` ran at once. Since 0.7.0 every queue honours the delay, so nothing warns.',
+    tests: within('packages/recipes/test/arguments.test.ts:', {
+      'a call that an earlier release accepted works, and its warning says: only a DelayQueue has it':
+        /expected \[\] to deeply equal \[ StringContaining "only a DelayQueue has it" \]/,
+    }),
+  },
+  {
+    versions: ['0.5.0', '0.6.0'],
+    reason: 'Since 0.7.0, new jobs run beside an interrupted one, because one rolling deploy could otherwise stop a queue.',
+    tests: [
+      {
+        test: 'packages/recipes/test/queue/consumer.test.ts: after a crash the suspects run alone, *',
+        message: /expected \[ 'a\+crash\+b\+c', .*\bd\b.* \] to deeply equal/,
+        mayPass: true,
+      },
+      {
+        test: 'packages/recipes/test/queue/consumer.test.ts: a suspect waits for a running job only *, waits: true }',
+        message: /expected \[ 'slow', 'suspect' \] to deeply equal \[ 'slow' \]/,
+      },
+    ],
+  },
   {
     versions: ['0.3.0', '0.4.0'],
     reason: 'It expects `status` to advise a plain port beside the TLS port. Only that line of advice is gone.',
