@@ -10,6 +10,8 @@ export function isFullDisk(error: unknown): boolean {
 }
 
 export class FullDisk {
+  /** How often space has been freed. */
+  freedCount = 0
   private readonly callbacks = new Map<string, () => boolean>()
   private isMakingRoom = false
 
@@ -17,14 +19,19 @@ export class FullDisk {
     this.callbacks.set(directory, makeRoom)
   }
 
-  /** Tries to free space after an operation on `path` failed with `error`. Returns true if the operation should be retried. */
-  makeRoomFor(path: string, error: unknown): boolean {
+  /**
+   * Tries to free space after an operation on `path` failed with `error`. Returns true if the operation should be retried. Background
+   * operations can fail together, so each passes the `freedCount` of its start, and only the first one deletes files.
+   */
+  makeRoomFor(path: string, error: unknown, freedCount: number = this.freedCount): boolean {
     // A callback may itself run out of space; do not recurse.
     if (!isFullDisk(error) || this.isMakingRoom) return false
+    if (freedCount !== this.freedCount) return true
     this.isMakingRoom = true
     try {
-      for (const [directory, makeRoom] of this.callbacks) if (path.startsWith(`${directory}/`) && makeRoom()) return true
-      return false
+      const isFreed = [...this.callbacks].some(([directory, makeRoom]) => path.startsWith(`${directory}/`) && makeRoom())
+      if (isFreed) this.freedCount++
+      return isFreed
     } finally {
       this.isMakingRoom = false
     }

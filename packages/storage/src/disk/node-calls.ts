@@ -35,10 +35,11 @@ export function system<T = void>(name: Name, path: string, ...given: readonly un
 /** Turns the job's failure into a `DiskError`. With `full`, it first frees space and tries again. */
 export function* attempt<T>(operation: string, path: string, job: () => DiskJob<T>, full?: FullDisk): DiskJob<T> {
   for (;;) {
+    const freedCount = full?.freedCount
     try {
       return yield* job()
     } catch (error) {
-      if (full?.makeRoomFor(path, error) !== true) throw new DiskError(operation, path, error)
+      if (full?.makeRoomFor(path, error, freedCount) !== true) throw new DiskError(operation, path, error)
     }
   }
 }

@@ -109,10 +109,11 @@ export class NodeDiskFile implements DiskFile {
   writeLater(bytes: Uint8Array, offset: number, length: number, position: number, done: (error: Error | null) => void): void {
     const { descriptor } = this
     stalls.countWrite()
+    const { freedCount } = this.full
     const pending = this.beginOperation('write')
     write(descriptor, bytes, offset, length, position, (error, written) => {
       this.endOperation(pending)
-      if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error)) {
+      if (error !== null && !this.isClosed && this.full.makeRoomFor(this.path, error, freedCount)) {
         this.writeLater(bytes, offset, length, position, done)
       } else if (error !== null) done(new DiskError('write', this.path, error))
       else if (written === length) done(null)

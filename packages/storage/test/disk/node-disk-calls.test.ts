@@ -222,6 +222,19 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
     })
   })
 
+  test('background calls that find the disk full together free space once, and all succeed', async () => {
+    let freedCount = 0
+    disk.whenFull(directory, () => ++freedCount === 1)
+    for (const operation of ['write', 'write', 'open'] as const) files.fail(operation, 'ENOSPC')
+    const open = (done: Done): void =>
+      disk.later('open', [`${path}2`, 'create'], (error, opened) => {
+        if (error === null) (opened as DiskFile).close()
+        done(error)
+      })
+    expect(await Promise.all([WRITES.writeLater(), WRITES.writeLater(), later(open)])).toEqual([null, null, null])
+    expect(freedCount).toBe(1)
+  })
+
   test('a short asynchronous write fails if the file was closed meanwhile', async () => {
     files.bytesMax = 3
     const written = WRITES.writeLater()
