@@ -5,8 +5,9 @@ import { ask, type DiskJob, orNull, runNow } from '@tskeeper/storage/disk/disk-j
 import type { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
 
-/** The size costs a call for each file. */
-const TICKS_PER_SIZE = 10
+/** The size costs a call for each file, and a server that never purges has thousands. So the pause grows with their number. */
+const TICKS_PER_SIZE_MIN = 10
+const FILES_PER_TICK = 20
 
 /** The latest result of a job. The first run blocks. */
 class Reading {
@@ -45,21 +46,26 @@ export class DiskUsage {
   readonly size: Reading
   readonly free: Reading
   private tickCount = 0
+  private fileCount = 0
 
   constructor(disk: Disk, directory: string, queue: DiskQueue) {
-    this.size = new Reading(queue, () => sizeOf(disk, directory))
+    this.size = new Reading(queue, () => this.sizeOf(disk, directory))
     this.free = new Reading(queue, () => ask(disk, 'freeBytes', directoryOf(directory)))
   }
 
   /** Call about once a second. */
   tick(): void {
     this.free.refresh()
-    if (++this.tickCount % TICKS_PER_SIZE === 0) this.size.refresh()
+    if (++this.tickCount < Math.max(TICKS_PER_SIZE_MIN, this.fileCount / FILES_PER_TICK)) return
+    this.tickCount = 0
+    this.size.refresh()
   }
-}
 
-function* sizeOf(disk: Disk, directory: string): DiskJob<number> {
-  let bytes = 0
-  for (const name of yield* ask(disk, 'list', directory)) bytes += (yield* orNull(ask(disk, 'size', `${directory}/${name}`))) ?? 0
-  return bytes
+  private *sizeOf(disk: Disk, directory: string): DiskJob<number> {
+    const names = yield* ask(disk, 'list', directory)
+    this.fileCount = names.length
+    let bytes = 0
+    for (const name of names) bytes += (yield* orNull(ask(disk, 'size', `${directory}/${name}`))) ?? 0
+    return bytes
+  }
 }
