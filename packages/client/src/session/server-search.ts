@@ -90,8 +90,9 @@ export class ServerSearch {
     this.goOnAfter(attemptPauseMs(this.#hosts.roundsFailed, wasEstablished, sessionTimeoutMs, runtime.random))
   }
 
-  /** Tries the next server after a pause. */
+  /** Tries the next server after a pause, which replaces a running one. */
   goOnAfter(pauseMs: number): void {
+    this.#pause?.cancel()
     this.#pause = this.#settings.runtime.timers.after(pauseMs, () => this.#attempt())
   }
 

@@ -56,6 +56,12 @@ import { WriteGuards } from './write-guards.ts'
 /** Minimum delay before a new session after the ensemble's data was rolled back. Jitter adds up to the same again. */
 const ROLLBACK_PAUSE_MS = 250
 
+/**
+ * How long the search waits for a rollback probe before it continues beside it. A member that is cut off from its leader lags too,
+ * but never answers, and the session could expire meanwhile.
+ */
+const PROBE_WAIT_MS = 250
+
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
 
@@ -369,19 +375,23 @@ export class Session implements ConnectionOwner, ServerUser {
    * `RollbackProbe`.
    */
   #probeForRollback(target: TransportTarget): void {
+    if (this.#rollbackProbe !== null) return this.#search.goOn(false)
+    this.#search.goOnAfter(PROBE_WAIT_MS)
     this.#rollbackProbe = new RollbackProbe(this.#runtime, target, (zxid) => {
       this.#rollbackProbe = null
       const seen = this.lastZxid
-      const isRolledBack = zxid !== null && zxid < seen
-      if (isRolledBack) {
-        const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(seen)})`
-        this.#context.lastZxid.reset()
-        this.#expire(
-          expired(`${formatHost(target)}: the session is over: ${reason}; they were restored from a backup or deleted`),
-        )
+      const attempt = this.#connection
+      if (zxid === null || zxid >= seen) {
+        if (attempt === null) this.#search.goOn(false)
+        return
       }
+      const reason = `the data of the servers are older (zxid ${hexText(zxid)}) than what this client has seen (zxid ${hexText(seen)})`
+      const cause = expired(`${formatHost(target)}: the session is over: ${reason}; they were restored from a backup or deleted`)
+      this.#connection = null
+      attempt?.close(cause)
+      this.#context.lastZxid.reset()
+      this.#expire(cause)
       if (this.#isOver) return
-      if (!isRolledBack) return this.#search.goOn(false)
       // All clients detect the rollback at once, just after the servers started. Jitter spreads out their new sessions.
       this.#search.goOnAfter(ROLLBACK_PAUSE_MS * (1 + this.#runtime.random.next()))
     })
@@ -399,6 +409,9 @@ export class Session implements ConnectionOwner, ServerUser {
   // ---- handshake and authentication
 
   onGrant(connection: Connection, grant: SessionGrant): void {
+    // The probe's zxid may be older than the replies on this connection.
+    this.#rollbackProbe?.stop()
+    this.#rollbackProbe = null
     if (grant.timeoutMs <= 0) return this.#refused(connection)
     this.#sessionId = grant.sessionId
     this.#password = grant.password

@@ -3,7 +3,7 @@
 import { Op } from '@tskeeper/protocol'
 import { expect, test } from 'vitest'
 import type { ClientOptions, ZooKeeper } from '../../src/portable.ts'
-import { type FakeServer, nodeBody } from '../fake-server.ts'
+import { type FakeConnection, type FakeServer, nodeBody } from '../fake-server.ts'
 import { VirtualWorld } from '../virtual-world.ts'
 
 /** A client that has seen zxid 50, and a server that restarts at `zxid`. */
@@ -59,4 +59,35 @@ test('closing the client cancels the probe', async () => {
   await client.close()
   await world.run(10)
   expect([client.state, world.timerCount]).toEqual(['closed', 0])
+})
+
+/** Holds back the handshake of the first probe, until `unblock`. */
+async function holdProbe(world: VirtualWorld, server: FakeServer): Promise<FakeConnection> {
+  // One refused attempt precedes the probe.
+  const count = server.attempts.length + 2
+  const connect = server.connect.bind(server)
+  server.connect = (handler) => Object.assign(connect(handler), { isBlocked: server.attempts.length === count })
+  while (server.attempts.length < count) await world.run(1)
+  return server.last
+}
+
+test('the search continues beside an unanswered probe, and a connection cancels the probe', async () => {
+  const { world, server, client } = await afterRestart(7n)
+  const probe = await holdProbe(world, server)
+  await world.run(500)
+  server.zxid = 51n
+  await world.run(1_000)
+  expect([client.state, probe.isClosed]).toEqual(['connected', true])
+})
+
+test.each(['accept', 'stall'] as const)('a slow probe still detects a rollback (later attempts: %s)', async (mode) => {
+  const { world, server, client, causes } = await afterRestart(7n, { renewSession: true })
+  const probe = await holdProbe(world, server)
+  server.mode = mode
+  await world.run(3_000)
+  server.mode = 'accept'
+  probe.unblock()
+  await world.run(1_000)
+  expect([probe.handshake?.lastZxid, client.state, causes.length]).toEqual([0n, 'connected', 1])
+  expect(server.attempts.filter(({ isClosed }) => !isClosed)).toHaveLength(1)
 })
