@@ -22,6 +22,8 @@ export const ensemblePartitionsSuite: FaultSuite = {
     ]),
     partitionCase('the leader is cut off with an observer', [...THREE, OBSERVER], 'cut', (leader) => [leader, THREE.length + 1]),
     partitionCase('a follower is cut off', THREE, 'cut', (_leader, follower) => [follower]),
+    partitionCase('the leader can only send', THREE, 'deaf', (leader) => [leader]),
+    partitionCase('the leader can only receive', THREE, 'mute', (leader) => [leader]),
     partitionCase('the leader is paused', THREE, 'pause', (leader) => [leader]),
   ],
 }

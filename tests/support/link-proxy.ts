@@ -25,6 +25,9 @@ export interface LinkShape {
   readonly bytesPerMs: number
 }
 
+const ENDS = ['client', 'server'] as const
+type End = (typeof ENDS)[number]
+
 type ShapeOf = (from: number, to: number) => LinkShape
 
 interface Link {
@@ -88,6 +91,14 @@ export class LinkProxies implements AsyncDisposable {
     }
   }
 
+  /** Holds the data from one member to another, whichever of them has connected. The other direction stays as it is. */
+  hold(from: number, to: number): void {
+    for (const port of ['quorum', 'election'] as const) {
+      this.#linkOf(from, to)[port].hold('client')
+      this.#linkOf(to, from)[port].hold('server')
+    }
+  }
+
   get #proxies(): PortProxy[] {
     return [...this.#links.values()].flatMap(({ quorum, election }) => [quorum, election])
   }
@@ -108,7 +119,9 @@ function keyOf(from: number, to: number): string {
 /** The proxy for one port of a member. It has no queue: if one side does not read, the proxy does not read from the other. */
 class PortProxy extends TcpProxy {
   readonly #pipe: (link: ProxyLink) => void
-  #isHeld = false
+  /** The ends from which the proxy does not read. */
+  #held = new Set<End>()
+  readonly #ends = new WeakMap<Readable, End>()
 
   constructor(serverPort: number, pipe: (link: ProxyLink) => void) {
     super(serverPort, { allowHalfOpen: true })
@@ -117,7 +130,7 @@ class PortProxy extends TcpProxy {
 
   set(state: LinkState): void {
     this.isClosed = state === 'cut'
-    this.#isHeld = state === 'held'
+    this.#held = new Set(state === 'held' ? ENDS : [])
     for (const socket of this.sockets) {
       if (state === 'cut') socket.resetAndDestroy()
       else if (state === 'held') socket.pause()
@@ -125,10 +138,15 @@ class PortProxy extends TcpProxy {
     }
   }
 
+  hold(end: End): void {
+    this.#held.add(end)
+    for (const socket of this.sockets) if (this.#ends.get(socket) === end) socket.pause()
+  }
+
   protected override relay(link: ProxyLink): void {
-    const { client, server } = link
     this.#pipe(link)
-    if (this.#isHeld) for (const socket of [client, server]) socket.pause()
+    for (const end of ENDS) this.#ends.set(link[end], end)
+    for (const end of this.#held) link[end].pause()
   }
 }
 

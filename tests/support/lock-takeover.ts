@@ -24,8 +24,11 @@ const NODE_EXISTS = -110
 export interface Fault {
   /** The members on the side without a quorum. */
   readonly minority: readonly number[]
-  /** `cut`: no data pass between the two sides, and no connection is reset. `pause`: SIGSTOP. */
-  readonly kind: 'cut' | 'pause'
+  /**
+   * `cut`: no data pass between the two sides, and no connection is reset. `deaf` and `mute`: the same, but only to or only from the
+   * minority. `pause`: SIGSTOP.
+   */
+  readonly kind: 'cut' | 'deaf' | 'mute' | 'pause'
 }
 
 export interface Takeover {
@@ -48,7 +51,7 @@ export async function takeOverLocks(ensemble: ProcessEnsemble, links: LinkProxie
   if (isSyncLinearizable) for (const id of ensemble.ids) await scene.addSyncReader(id)
 
   if (kind === 'pause') await Promise.all(minority.map((id) => ensemble.process(id).freeze()))
-  else for (const id of minority) for (const other of majority) links.set(id, other, 'held')
+  else for (const id of minority) separate(links, id, majority, kind)
   const faultMs = performance.now()
   await ensemble.eventually('the majority accepts a write', () => scene.increment())
   const writableMs = performance.now() - faultMs
@@ -67,10 +70,17 @@ export async function takeOverLocks(ensemble: ProcessEnsemble, links: LinkProxie
   return { violations: scene.violations, writableMs, takenMs }
 }
 
+function separate(links: LinkProxies, id: number, others: readonly number[], kind: Fault['kind']): void {
+  for (const other of others) {
+    if (kind !== 'deaf') links.hold(id, other)
+    if (kind !== 'mute') links.hold(other, id)
+  }
+}
+
 /** Returns null if the member does not serve. */
 async function opensSession(ensemble: ProcessEnsemble, id: number): Promise<true | null> {
   try {
-    await (await ensemble.connect(id)).close()
+    await ensemble.answerOf(id, (await ensemble.connect(id)).close())
     return true
   } catch (error) {
     if (error instanceof ConnectionClosedError) return null

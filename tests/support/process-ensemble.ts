@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import { assertThreadsStarted } from './io-threads.ts'
 import { SHORT_LIVED_JAVA_FLAGS } from './java-flags.ts'
 import { RawClient, type RawClientOptions } from './raw-client.ts'
-import { ConnectionClosedError } from './raw-connection.ts'
+import { ConnectionClosedError, TimedOutError } from './raw-connection.ts'
 import {
   createServerDirectory,
   fourLetterWord,
@@ -24,6 +24,8 @@ const HOST = '127.0.0.1'
 const POLL_MS = 50
 /** How long to wait for an expected state. Java starts slowly on a machine that other programs use, too. */
 const PATIENCE_MS = 60_000
+/** How often to check why a request has no answer. */
+const WAKE_MS = 2000
 const JAVA_FLAGS = ['-Xmx256m', ...SHORT_LIVED_JAVA_FLAGS, '-Dznode.container.checkIntervalMs=1000']
 
 /** `super:test`, the administrator of these ensembles. */
@@ -305,10 +307,38 @@ export class ProcessEnsemble implements AsyncDisposable {
 
   /** Opens a client of one server, with the administrator's identity. */
   async connect(id: number, options: RawClientOptions = {}): Promise<RawClient> {
-    const client = await RawClient.connect(HOST, this.portsOf(id).client, { connectTimeoutMs: 10_000, ...options })
+    const client = await this.answerOf(
+      id,
+      RawClient.connect(HOST, this.portsOf(id).client, { connectTimeoutMs: 10_000, ...options }),
+    )
     this.#clients.push(client)
     await client.auth('digest', SUPER_IDENTITY)
     return client
+  }
+
+  /** Waits for a server to open or close a session. After a timeout, the error names the server and has the logs. */
+  async answerOf<T>(id: number, answer: Promise<T>): Promise<T> {
+    const waker = setInterval(() => void this.#wakeApache(id).catch(() => {}), WAKE_MS)
+    try {
+      return await answer
+    } catch (error) {
+      if (!(error instanceof TimedOutError)) throw error
+      throw new TimedOutError(`server ${id} (${this.targets.get(id)}): ${error.message}\n${this.logTails()}`)
+    } finally {
+      clearInterval(waker)
+    }
+  }
+
+  /**
+   * Apache's 3.8.0 can miss the wakeup for a commit, and then applies it only with the next request (ZOOKEEPER-4537). A client that
+   * opens or closes its session sends none. The counters show that the commit has arrived, so this hides no fault of our leader.
+   */
+  async #wakeApache(id: number): Promise<void> {
+    if (this.targets.get(id) !== 'apache') return
+    const port = this.portsOf(id).client
+    const text = await fourLetterWord(port, 'mntr')
+    if (Number(metricIn(text, 'request_commit_queued')) > Number(metricIn(text, 'cnt_write_final_proc_time_ms')))
+      this.#clients.push(await RawClient.connect(HOST, port))
   }
 
   /** The whole tree of this server with everything committed so far, except the node that servers write themselves. */
@@ -391,7 +421,7 @@ export class ProcessEnsemble implements AsyncDisposable {
       const answer = await fourLetterWord(this.portsOf(id).client, 'mntr')
       return answer.includes('not currently serving') ? null : answer
     })
-    const value = new RegExp(`^zk_${name}\t(.*)$`, 'm').exec(text)?.[1]
+    const value = metricIn(text, name)
     if (value !== undefined) return Number(value)
     throw new Error(`server ${id} does not report ${name}:\n${text.slice(0, 300)}\n${this.process(id).log().slice(-3000)}`)
   }
@@ -406,6 +436,10 @@ export class ProcessEnsemble implements AsyncDisposable {
     for (const { quorum, election, client } of this.ports.values())
       for (const port of [quorum, election, client]) returnPort(port)
   }
+}
+
+function metricIn(mntr: string, name: string): string | undefined {
+  return new RegExp(`^zk_${name}\t(.*)$`, 'm').exec(mntr)?.[1]
 }
 
 function firstDifference(ids: readonly number[], trees: readonly (readonly DumpedNode[])[]): string {
