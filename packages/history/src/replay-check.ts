@@ -177,6 +177,7 @@ class PartCheck {
   private async judge(tree: Tree, mismatch: Mismatch): Promise<Tree | null> {
     const { database, agreedZxid } = tree
     const firstZxid = database.lastZxid
+    const soundZxid = agreedZxid || Math.max(this.countedZxid, tree.file?.zxid ?? 0)
     this.report.mismatches.push(mismatch)
     this.count(tree, 'different')
     const next = await this.load(this.snapshotsFrom(firstZxid))
@@ -200,11 +201,13 @@ class PartCheck {
     const unexplained = new Set<string>()
     compareTrees(database, next.database, (path, changedZxid) => {
       if (shown.size < SHOWN_PATHS_MAX) shown.add(path)
-      if (agreedZxid > 0 && changedZxid < firstZxid && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
+      // Without an equal digest, only a change that the logs lack counts. Zxids do not show the lost end of an epoch.
+      const isTraced = changedZxid < firstZxid && (agreedZxid > 0 || changedZxid > soundZxid)
+      if (isTraced && unexplained.size < TRACED_PATHS_MAX) unexplained.add(path)
     })
     // The trees were equal before. So if no transaction has touched a differing node since, none was applied wrongly to it.
     if (unexplained.size > 0)
-      this.read(agreedZxid, database.lastZxid, (bytes, start, end) => {
+      this.read(soundZxid, database.lastZxid, (bytes, start, end) => {
         for (const path of pathsIn(bytes, start, end))
           for (const each of [path, parentPath(path)]) if (database.find(each) !== 0) unexplained.delete(each)
       })

@@ -157,6 +157,15 @@ describe.each([1, 2, 3, 4, 5, 6])('the history of seed %i', (seed) => {
     expect(mismatches.map(({ reason }: { reason: string }) => reason.startsWith('all nodes equal'))).toEqual([true, true, false])
   })
 
+  test('is inconclusive where the log between the oldest snapshot and the next epoch is lost', async () => {
+    const history = new History(seed)
+    history.apply({ type: Op.create, txn: history.creation('/lost') })
+    history.logs.at(-1)?.pop()
+    history.zxid = epochStart(2)
+    const { code, mismatches } = await history.grow(2).verify()
+    expect([code, mismatches[0].reason]).toEqual([0, expect.stringContaining('/lost has changed without a transaction')])
+  })
+
   test('is inconclusive where the tree has changed without a transaction', async () => {
     const history = new History(seed).grow(1)
     history.apply({ type: Op.create, txn: history.creation('/undone') })
