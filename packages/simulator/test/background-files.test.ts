@@ -4,6 +4,7 @@ import { ErrorCode } from '@tskeeper/protocol/server'
 import { FileCheck, PurgeSchedule, RecordKeeper, type Replica, SnapshotService } from '@tskeeper/server/internals'
 import { readRecord } from '@tskeeper/storage/directory/disk-record'
 import { simulatedError } from '@tskeeper/storage/disk/disk-faults'
+import { ask } from '@tskeeper/storage/disk/disk-job'
 import { MemoryFile } from '@tskeeper/storage/disk/memory-file'
 import { SnapshotWriter } from '@tskeeper/storage/snapshot/snapshot-writer'
 import { describe, expect, onTestFinished, test } from 'vitest'
@@ -83,6 +84,16 @@ test('a leader whose snapshot disk hangs keeps serving, leaves one call there, a
   expect(readRecord(disk, `${directory}/diskRecord`)?.floor).toBe(replica.lastZxid)
   expect([node.view?.lastSnapshot()?.zxid, snapshots().length]).toEqual([replica.lastZxid, 3])
   expect([blocking, trio.errors, trio.leaderId]).toEqual([[], [], node.id])
+})
+
+test("a command's reads do not wait for a slow sync of the disk record", async () => {
+  const { trio, node, disk, directory, write, hold, untilHeld } = await scene()
+  hold(new RegExp(`^sync ${directory}/diskRecord`))
+  await write(1)
+  await untilHeld()
+  const answer = node.view?.lookAtFiles(ask(disk, 'exists', directory))
+  await trio.pass(2000)
+  expect(await answer).toBe(true)
 })
 
 test('a member whose snapshot disk fails each close keeps serving, and reports that until the disk works', async () => {

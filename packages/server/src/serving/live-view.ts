@@ -4,6 +4,7 @@
 import { bracketedHost, type SequenceCounter, type SessionTracker, type Watcher } from '@tskeeper/core'
 import { HUNG_MS } from '@tskeeper/storage/disk/disk'
 import { type DiskJob } from '@tskeeper/storage/disk/disk-job'
+import { DiskQueue } from '@tskeeper/storage/disk/disk-queue'
 import { isHung } from '@tskeeper/storage/disk/free-bytes'
 
 import { makeSecret } from '../admin/console/console-access.ts'
@@ -95,6 +96,8 @@ export class LiveView implements ServerView, MetricReadings {
   /** The connection whose four-letter word is being answered. */
   asking: ClientConnection | null = null
   private readonly parts: LiveViewParts
+  /** In a directory's queue, a command's reads would wait for the syncs of the disk record and of snapshots. */
+  private readonly reads = new DiskQueue()
   /** The objects that serve clients; null while the server serves none. */
   private stack: ServingStack | null = null
   /** The monotonic time at which the server began to serve. */
@@ -355,8 +358,7 @@ export class LiveView implements ServerView, MetricReadings {
     const { replica } = this.parts
     replica.history.read()
     await this.within(HISTORY_WAIT_MS, replica.history.searched)
-    const queue = replica.disk.snapshotQueue
-    return queue.size >= QUEUED_JOBS_MAX ? null : this.within(FILES_WAIT_MS, queue.promise(job))
+    return this.reads.size >= QUEUED_JOBS_MAX ? null : this.within(FILES_WAIT_MS, this.reads.promise(job))
   }
 
   lastSnapshot(): SnapshotView | null {

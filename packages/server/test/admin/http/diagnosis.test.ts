@@ -29,3 +29,11 @@ test('an unreadable directory reports no free bytes and does not affect the othe
   expect(fields.disks.at(-1)).toEqual({ path: '/var/lib/no-such-directory', free_bytes: null, inodes: null })
   expect(fields).toMatchObject({ server_id: null, membership: null, set_aside: [], reason: null })
 })
+
+test('a server whose reads take too long reports the last known free space', async () => {
+  const admin = new FakeAdmin('dataLogDir=/logs\n')
+  admin.view.lookAtFiles = async () => null
+  admin.view.readings.freeDisks = Object.entries({ data: 5, log: 7 })
+  const { disks } = JSON.parse((await admin.ask('/commands/diagnosis')).body)
+  expect(disks).toMatchObject([{ free_bytes: 5 }, { free_bytes: 7 }])
+})

@@ -119,14 +119,24 @@ function historyFields({ oldestMs, lostFromMs = null, gaps }: HistoryReadings): 
   }
 }
 
-/** A slow or hung disk leaves the lists empty. */
+/** A hung disk leaves the lists empty. */
 async function filesOf({ config, runtime: { disk }, view }: CommandContext): Promise<CommandFields> {
   const oldest = disk.pending?.[0]
   if (oldest !== undefined && oldest.durationMs >= HUNG_MS) {
     const { operation, path, durationMs } = oldest
     return { hung_disk: { operation, path, duration: Math.floor(durationMs) }, disks: [], set_aside: [] }
   }
-  return { hung_disk: null, disks: [], set_aside: [], ...(await view.lookAtFiles(readFiles(config, disk, view))) }
+  const files = await view.lookAtFiles(readFiles(config, disk, view))
+  return { hung_disk: null, ...(files ?? { disks: lastKnownDisks(config, view), set_aside: [] }) }
+}
+
+/** A busy server may miss the deadline for its reads. `restore` and `doctor` must still notice that its disk is full. */
+function lastKnownDisks({ dataDir, dataLogDir }: ServerConfig, { readings }: ServerView): JsonValue {
+  const free = new Map(readings.freeDiskBytes())
+  return [...new Set([dataDir, dataLogDir])].map((path) => ({
+    path,
+    free_bytes: free.get(path === dataDir ? 'data' : 'log') ?? null,
+  }))
 }
 
 function* readFiles(config: ServerConfig, disk: Disk, view: ServerView): DiskJob<CommandFields> {
