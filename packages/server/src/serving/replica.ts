@@ -586,7 +586,7 @@ export class Replica {
       backlogBytesMax: () => this.window.limitBytes,
       watcher: this.disk,
       onSynced: (durationMs) => {
-        metrics.log.syncTimeMs.record(durationMs)
+        metrics.log.recordSync(durationMs)
         if (durationMs >= config.fsyncWarningThresholdMs)
           journal?.note({ event: 'slow-disk', durationMs: Math.round(durationMs) })
       },

@@ -7,6 +7,7 @@ export const PERCENTILE_TURN_MS: number = 5 * 60 * 1000
 
 /** Rotates all summaries, which drops the values recorded before the previous call. */
 export function rotatePercentiles(metrics: ServerMetrics): void {
+  metrics.log.lastSyncsMs.rotate()
   for (const metric of METRICS) {
     if (metric.kind === 'summary') metric.read(metrics).rotate()
     if (metric.kind !== 'summary set') continue

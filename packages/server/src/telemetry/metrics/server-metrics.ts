@@ -19,6 +19,8 @@ import { WriteFlow } from './write-flow.ts'
 const LOWEST = -16
 const COUNT = 128
 
+const SYNCS_PER_ROTATION = 500
+
 /** The number of requests for each opcode. */
 class OperationCounts {
   private readonly counts = new Float64Array(COUNT)
@@ -179,6 +181,17 @@ export class LogMetrics {
   readonly syncTimeMs: Summary = new Summary()
   /** Syncs that took longer than the warning threshold. */
   slowSyncs: number = 0
+  /**
+   * Percentiles of at most the last thousand syncs. A slow disk completes few syncs, so among those of ten minutes it would go
+   * unnoticed for minutes.
+   */
+  readonly lastSyncsMs: Summary = new Summary()
+
+  recordSync(durationMs: number): void {
+    this.syncTimeMs.record(durationMs)
+    this.lastSyncsMs.record(durationMs)
+    if (this.lastSyncsMs.count % SYNCS_PER_ROTATION === 0) this.lastSyncsMs.rotate()
+  }
 }
 
 /** Written while taking snapshots and at startup. */

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { rotatePercentiles } from '../../../src/telemetry/metrics/percentile-window.ts'
 import { fakeEnsemble, NOW_MS } from '../fake-server-view.ts'
 import { FakeAdmin } from './fake-admin.ts'
 
@@ -36,4 +37,20 @@ test('a server whose reads take too long reports the last known free space', asy
   admin.view.readings.freeDisks = Object.entries({ data: 5, log: 7 })
   const { disks } = JSON.parse((await admin.ask('/commands/diagnosis')).body)
   expect(disks).toMatchObject([{ free_bytes: 5 }, { free_bytes: 7 }])
+})
+
+test.each([0, 499, 999, 100_000])('a slow disk shows soon after %i fast syncs, and only while it lasts', async (fastCount) => {
+  const admin = new FakeAdmin('')
+  const { metrics } = admin.view
+  const recentAfter = async (count: number, durationMs: number) => {
+    for (let done = 0; done < count; done++) metrics.log.recordSync(durationMs)
+    return JSON.parse((await admin.ask('/commands/diagnosis')).body).log_sync.recent_p99
+  }
+  await recentAfter(fastCount, 1)
+  expect(await recentAfter(11, 512)).toBe(512)
+  expect(await recentAfter(1000, 1)).toBe(1)
+  expect(await recentAfter(4, 512)).toBe(1)
+  rotatePercentiles(metrics)
+  rotatePercentiles(metrics)
+  expect(await recentAfter(0, 1)).toBeNull()
 })

@@ -180,7 +180,7 @@ function setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): readonly
  * the whole uptime.
  */
 function syncTimesOf({ log }: ServerMetrics): JsonObject {
-  const recent = log.syncTimeMs.percentile(0.99)
+  const recent = log.lastSyncsMs.percentile(0.99)
   return {
     count: log.syncTimeMs.count,
     slow: log.slowSyncs,
