@@ -1,5 +1,6 @@
 // Checks that all members hold the same data after a restore. It compares their node counts, and the digests of the restored tree
-// from the admin servers that it can reach. Clients may already be writing, so it retries until the counts agree.
+// from the admin servers that it can reach. Clients may already be writing, so it retries until the counts agree. If the
+// writes go on, the counts may never agree, and then prove nothing.
 
 import { epochOf } from '@tskeeper/protocol/basics'
 import type { Environment } from '../command/environment.ts'
@@ -24,12 +25,15 @@ export async function comparisonOf(
 ): Promise<Comparison> {
   const expectedIds = new Set(before.members.filter(({ state }) => state === 'up').map(({ id }) => id))
   let comparison: Comparison = { text: '', isEqual: false }
+  let previousZxid = 0
   for (let attempt = 0; attempt < ATTEMPTS && !comparison.isEqual; attempt++) {
     if (attempt > 0) await environment.sleep(PAUSE_MS)
     const forecast = await withOwnReports(await forecastOf(server, given.connector), given.servers, given.connector)
     const isComplete = forecast.members.every(({ id, state }) => state === 'up' || !expectedIds.has(id))
+    const isBusy = attempt === ATTEMPTS - 1 && forecast.last_zxid !== previousZxid
+    previousZxid = forecast.last_zxid
     if (!isComplete && attempt < ATTEMPTS - 1) continue
-    const { text, isEqual } = compare(forecast, await digestsOf(given, server, forecast))
+    const { text, isEqual } = compare(forecast, await digestsOf(given, server, forecast), isBusy)
     const isSkipped = epochOf(forecast.restored_at) > epochOf(before.last_zxid) + 1
     comparison = {
       text: isSkipped ? `Skipped to epoch ${epochOf(forecast.last_zxid)}, so that running clients can return.\n${text}` : text,
@@ -63,7 +67,11 @@ function othersOf({ members, server_id }: Forecast, server: URL, servers: readon
   return others
 }
 
-function compare({ members, node_count }: Forecast, digests: readonly string[]): Comparison {
+export function compare(
+  { members, node_count }: Pick<Forecast, 'members' | 'node_count'>,
+  digests: readonly string[],
+  isBusy: boolean,
+): Comparison {
   const present = members.filter(({ state }) => state === 'up')
   const counts = new Set(present.flatMap((member) => (member.node_count === null ? [] : [member.node_count])))
   const isEqual = counts.size <= 1 && new Set(digests).size <= 1
@@ -74,6 +82,10 @@ function compare({ members, node_count }: Forecast, digests: readonly string[]):
   const each = present.map(
     ({ id, node_count: count }) => `server ${id} has ${count === null ? 'an unknown number of' : count} nodes`,
   )
+  if (isBusy && new Set(digests).size <= 1) {
+    const advice = 'Clients are writing, so these counts cannot be compared: run tskeeper doctor.'
+    return { text: `Restored. Now ${each.join(', ')}. ${advice}${awayText(members)}\n`, isEqual: true }
+  }
   return { text: `Restored, but the members differ: ${each.join(', ')}; ${new Set(digests).size} different digests.\n`, isEqual }
 }
 

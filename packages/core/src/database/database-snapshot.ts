@@ -176,7 +176,7 @@ export class DatabaseRestorer implements SnapshotTarget {
     this.order.finish()
     database.acls.dropUnreferenced()
     database.tree.quotas.rebuild()
-    database.keepRestoredDigest()
+    if (digest === null || digest.zxid <= zxid) database.keepRestoredDigest()
     // A digest from before the snapshot's zxid does not describe this tree.
     if (digest !== null && digest.version === DIGEST_VERSION && digest.zxid > 0 && digest.zxid >= zxid) {
       database.expectDigest(digest.zxid, digest.digest)

@@ -459,7 +459,10 @@ export class Database implements DatabaseState {
    * leader's snapshot overlaps, even if an earlier role loaded that snapshot.
    */
   endOverlap(zxid: number): void {
-    if (this.comparableFrom === Number.POSITIVE_INFINITY) this.compareDigestsFrom(zxid + 1)
+    if (this.comparableFrom !== Number.POSITIVE_INFINITY) return
+    this.compareDigestsFrom(zxid + 1)
+    // If clients wrote during the transfer, `keepRestoredDigest` may have seen parts of their transactions.
+    if (zxid > this.restoredAt && counterOf(zxid) > 0) this.digestHistory.length = 0
   }
 
   private checkSnapshotDigest(): void {

@@ -194,3 +194,20 @@ test('a snapshot of the empty tree has four nodes and restores the empty tree', 
   expect(describeDatabase(restored)).toEqual(describeDatabase(bench.database))
   expect(restored.tree.nodeCount).toBe(4)
 })
+
+const RESTORED = 0x1_ffffffff
+
+test.each([
+  ['no write', RESTORED, [RESTORED]],
+  ['a write', 0x2_00000001, []],
+])('a snapshot with the zxid of a restore, and %s during it, keeps only an exact digest', (_, endZxid, zxids) => {
+  for (const isFromLeader of [false, true]) {
+    const [database, restorer] = freshRestorer()
+    restoreNode(restorer, '/zookeeper')
+    restoreNode(restorer, '/zookeeper/config', { pzxid: RESTORED })
+    restorer.finishRestore(RESTORED, isFromLeader ? null : { zxid: endZxid, version: 2, digest: 0n })
+    if (isFromLeader) database.compareDigestsFrom(Number.POSITIVE_INFINITY)
+    database.endOverlap(endZxid)
+    expect(database.digestHistory.map(({ zxid }) => zxid)).toEqual(zxids)
+  }
+})
