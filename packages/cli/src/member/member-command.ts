@@ -22,6 +22,7 @@ import { usualConfigPath } from '../connect/own-file.ts'
 import { MEMBERS_MAX } from '../init/init-members.ts'
 import { checkDataDir, startSteps } from '../init/member-folder.ts'
 import { accessDifferences, askSettings, currentSettings, filesToCopy, readSettings } from '../init/settings.ts'
+import { isArchiveInSync } from '../survey/archives.ts'
 import type { Start } from '../survey/ask-ensemble.ts'
 import { whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
@@ -189,8 +190,10 @@ class Job {
       const isInSync =
         standing.hasQuorum &&
         (isArchive(member)
-          ? standing.archives.some((each) => each.id === id && each.isUp === true && each.lag !== null) ||
-            own?.facts.diagnosis?.phase === 'broadcast'
+          ? isArchiveInSync(
+              standing.archives.find((each) => each.id === id),
+              own?.facts.diagnosis?.phase,
+            )
           : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
       if (isInSync && isListed && pending.length === 0) {
         if (isReplacement && !this.isManual && !(await this.record(recordNewDisk(id, this.view, this.connector)))) continue

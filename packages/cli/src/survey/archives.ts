@@ -62,6 +62,12 @@ export function archivesOf({ membership, archives = [] }: Ensemble, leader: Memb
   })
 }
 
+/** An archive that has just joined may still be behind. Only its own `phase` is known if the leader measures no lag. */
+export function isArchiveInSync(archive: ArchiveStanding | undefined, phase: Diagnosis['phase'] | undefined): boolean {
+  const hasJoined = (archive?.isUp === true && archive.lag !== null) || phase === 'broadcast'
+  return hasJoined && (archive?.lagMs ?? 0) <= LAG_MS_MAX
+}
+
 function problemOf(isUp: boolean | null, report: ArchiveReport | undefined, own: Diagnosis | null): string | null {
   if (own !== null && own.is_archive !== true)
     return 'Its configuration lacks archive=true, so it serves clients and follows any history.'

@@ -1,6 +1,7 @@
 import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/tools'
 import { expect, test } from 'vitest'
 import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
+import { type ArchiveStanding, isArchiveInSync } from '../../src/survey/archives.ts'
 import { areComparable } from '../../src/survey/digests.ts'
 import type { Diagnosis } from '../../src/survey/facts.ts'
 import { isReliable, standingOf } from '../../src/survey/standing.ts'
@@ -106,4 +107,13 @@ test('doctor passes contact and data only if the reports prove them', () => {
   expect([idle(), uncounted, { ...uncounted, followerCount: 2 }].map(isContactKnown)).toEqual([true, false, true])
   expect(checkContact({ ...uncounted, followerCount: 1 })).toHaveLength(2)
   expect([digests(), digests(1)].map((third) => areComparable(idle(digests(1, 2), digests(1), third)))).toEqual([false, true])
+})
+
+test.each([
+  [{ lag: 3, lagMs: 1000 }, undefined, true],
+  [{ lag: 3, lagMs: 48_000 }, 'broadcast', false],
+  [{ lag: null, lagMs: 1000 }, undefined, false],
+  [{ lag: null, lagMs: null }, 'broadcast', true],
+] as const)('an archive with the report %o in the phase %s is in sync: %s', (report, phase, isInSync) => {
+  expect(isArchiveInSync({ isUp: true, ...report } as ArchiveStanding, phase)).toBe(isInSync)
 })
