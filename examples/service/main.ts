@@ -4,17 +4,24 @@
 
 import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { hostname } from 'node:os'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type LogFields, silentLogger } from 'tskeeper/client'
+import { digestMd5, type LogFields, silentLogger } from 'tskeeper/client'
 import { z } from 'zod'
 import { Service, type Work } from './service.ts'
 
+const pemFile = z.string().transform((path) => readFileSync(path))
 const env = z
   .object({
     SERVERS: z.string().default('127.0.0.1:2181'),
+    TLS_CA: pemFile.optional(),
+    /** The certificate together with its key. */
+    TLS_CERT: pemFile.optional(),
+    SASL_USER: z.string().optional(),
+    SASL_PASSWORD: z.string().default(''),
     ADDRESS: z.string().default('127.0.0.1'),
     PORT: z.coerce.number().default(0),
     INBOXES: z.string().default('a,b,c,d,e,f'),
@@ -23,6 +30,12 @@ const env = z
     WORK_MS: z.coerce.number().default(300),
   })
   .parse(process.env)
+
+const tls = { ...(env.TLS_CA && { ca: env.TLS_CA }), ...(env.TLS_CERT && { certificate: env.TLS_CERT, key: env.TLS_CERT }) }
+const security = {
+  ...((env.TLS_CA ?? env.TLS_CERT) && { tls }),
+  ...(env.SASL_USER && { sasl: digestMd5(env.SASL_USER, env.SASL_PASSWORD) }),
+}
 
 // With pino, this is `const logger = fromPino(pino())`.
 const errorsAsText = (_: string, value: unknown): unknown => (value instanceof Error ? String(value) : value)
@@ -54,6 +67,7 @@ for (const name of ['SIGINT', 'SIGTERM']) process.on(name, () => shutdown.abort(
 const service = new Service(
   {
     servers: env.SERVERS,
+    security,
     name: `mailer-${hostname()}-${process.pid}`,
     sessionTimeoutMs: env.SESSION_MS,
     drainMs: env.DRAIN_MS,

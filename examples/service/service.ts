@@ -3,7 +3,7 @@
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type Logger, ZooKeeper } from 'tskeeper/client'
+import { type ClientOptions, type Logger, ZooKeeper } from 'tskeeper/client'
 import {
   Configuration,
   type ConfigurationSubscription,
@@ -39,6 +39,7 @@ export interface Work {
 
 export interface Options {
   readonly servers: string
+  readonly security?: Pick<ClientOptions, 'tls' | 'sasl'>
   /** Identifies the instance in `tskeeper locks` and the console. */
   readonly name: string
   /** How long a dead instance keeps its jobs, its inboxes and the leadership. */
@@ -58,10 +59,11 @@ export class Service {
   #registration: Registration<null> | null = null
 
   constructor(options: Options, work: Work) {
-    const { servers, name, sessionTimeoutMs, logger } = options
+    const { servers, security, name, sessionTimeoutMs, logger } = options
     this.#options = options
     this.#work = work
     this.#zk = new ZooKeeper(servers, {
+      ...security,
       name,
       sessionTimeoutMs,
       recipeTimeoutMs: CALL_MS,
