@@ -103,6 +103,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   ...GROUPS,
   // The applications have timeouts, so they must not compete for processors.
   applications: { fileParallelism: false, ...timeouts(20) },
+  'bad-day': { include: ['tests/drill/bad-day.test.ts'], globalSetup: [COMPILE, 'tests/upgrade/releases.ts'], ...timeouts(60) },
   client: { fileParallelism: false, ...timeouts(60) },
   'client-apache': {
     ...WITH_SERVERS,
@@ -112,7 +113,7 @@ export const PROJECTS: Readonly<Record<string, Settings>> = {
   },
   // Each test continues from the state that the previous one left.
   console: { bail: 1, ...timeouts(5) },
-  drill: timeouts(20),
+  drill: { include: ['tests/drill/drill.test.ts'], ...timeouts(20) },
   // The Dockerfile has its own build.
   image: { globalSetup: [], ...timeouts(2) },
   kerberos: { fileParallelism: false, ...timeouts(5) },

@@ -6,7 +6,7 @@ import org.apache.curator.framework.recipes.cache.CuratorCache;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.retry.RetryNTimes;
 
-/** A program of the drill: see drill.test.ts. */
+/** A program of the drill: see workload.ts. */
 public class CuratorProgram {
     public static void main(String[] args) throws Exception {
         CuratorFramework client = CuratorFrameworkFactory.newClient(args[0], 10_000, 5_000, new RetryNTimes(3, 500));
@@ -20,10 +20,15 @@ public class CuratorProgram {
         for (int number = 1; ; number++) {
             InterProcessMutex lock = new InterProcessMutex(client, "/app/lock");
             try {
+                long session = sessionOf(client);
                 if (!lock.acquire(10, TimeUnit.SECONDS)) continue;
                 try {
+                    long from = System.currentTimeMillis();
+                    Thread.sleep(20);
+                    long to = System.currentTimeMillis();
                     client.create().forPath("/app/curator/n" + number);
                     say("wrote n" + number);
+                    if (sessionOf(client) == session) say("held " + from + "-" + to);
                 } finally {
                     lock.release();
                 }
@@ -32,6 +37,10 @@ public class CuratorProgram {
                 Thread.sleep(100);
             }
         }
+    }
+
+    private static long sessionOf(CuratorFramework client) throws Exception {
+        return client.getZookeeperClient().getZooKeeper().getSessionId();
     }
 
     private static void say(String text) {

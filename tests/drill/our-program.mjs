@@ -1,4 +1,4 @@
-// A program of the drill: see drill.test.ts.
+// A program of the drill: see workload.ts.
 
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -21,9 +21,14 @@ async function watch() {
 async function write() {
   for (let number = 1; ; number++) {
     try {
+      const { sessionId } = zk
       await new Lock(zk, '/app/lock').withLock(async () => {
+        const fromMs = Date.now()
+        await sleep(20)
+        const toMs = Date.now()
         await zk.create(`/app/ours/n${number}`)
         say(`wrote n${number}`)
+        if (zk.sessionId === sessionId) say(`held ${fromMs}-${toMs}`)
       })
     } catch (error) {
       say(`failed ${isZooKeeperError(error) ? error.code : error.name}`)

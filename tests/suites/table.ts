@@ -220,6 +220,7 @@ export const NIGHTLY_SUITES: readonly Suite[] = [
   { name: 'long pauses', packages: DISKS, command: `${FAULTS} --only ensemble-pauses` },
   { name: 'operators', packages: DISKS, command: `${FAULTS} --only ensemble-operators` },
   { name: 'loss of all voters', packages: CURATOR_AND_KAZOO, command: 'npm run test:drill' },
+  { name: 'bad day', packages: `${CURATOR_AND_KAZOO} gcc libc6-dev`, command: 'npm run test:bad-day' },
   { name: 'migration', packages: APACHE, command: 'npm run demo:migrate' },
   { name: 'playground', packages: 'chromium', command: 'npm run test:playground' },
   { name: 'site', packages: 'chromium', command: 'npm run test:site' },
