@@ -174,8 +174,11 @@ export class SessionLeases {
       this.scheduleInterval()
       this.interval++
       this.closeUnconfirmed()
+      const { tracker, silent } = this.parts
+      // Silent sessions outlast their connections, so their renewals would pile up for as long as the member has no leader.
+      if (this.grantor === NO_LEADER && tracker.size + this.active.length === 0) return
       // Renews even without active sessions, so that idle clients are disconnected in time if this server is cut off.
-      if (this.parts.tracker.size + this.parts.silent.size > 0) this.renew([], false)
+      if (tracker.size + silent.size > 0) this.renew([], false)
     })
   }
 

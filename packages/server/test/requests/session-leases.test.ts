@@ -1,0 +1,22 @@
+import { SessionTracker, SilentSessions } from '@tskeeper/core'
+import { expect, test, vi } from 'vitest'
+import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
+import { NO_LEADER, SessionLeases } from '../../src/requests/session-leases.ts'
+
+test('a member without a leader and without clients accumulates no renewals', () => {
+  const timers = new ManualTimers()
+  const silent = new SilentSessions()
+  silent.created(1n, 0)
+  const leases = new SessionLeases({
+    tracker: new SessionTracker(2000),
+    silent,
+    grantor: NO_LEADER,
+    loggedTimeouts: new Map([[1n, 4000]]),
+    intervalMs: 500,
+    clock: new ManualClock(),
+    timers,
+  })
+  leases.onAsk = vi.fn(() => () => {})
+  for (let count = 0; count < 10; count++) timers.turn()
+  expect(leases.onAsk).not.toHaveBeenCalled()
+})
