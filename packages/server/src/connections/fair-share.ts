@@ -89,6 +89,12 @@ export class FairShare {
     })
   }
 
+  /** Calls `done` when the connections that are queued now have been served. */
+  afterQueued(done: () => void): void {
+    if (this.queuedCount === 0) done()
+    else this.queue.add(done)
+  }
+
   private runScheduled(connection: { continueInput(): void }): void {
     this.isScheduled = true
     try {
@@ -111,13 +117,20 @@ export class FairShare {
   isUsedUp(): boolean {
     if (this.work < this.requestsPerClockRead) return false
     this.work = 0
+    return this.hasUsedShare()
+  }
+
+  private hasUsedShare(): boolean {
     const { clock, limits } = this.scheduler
     return clock.monotonicMs() - this.sinceMs >= limits.turnMs
   }
 
   resumeLater(resume: () => void): void {
     this.streaming = null
-    this.scheduler.defer(() => this.runScheduled({ continueInput: resume }), Priority.NORMAL)
+    const action = (): void => this.runScheduled({ continueInput: resume })
+    // A full turn can stop thousands of connections. As tasks, only one would continue per turn while events use up the tasks' budget.
+    if (this.hasUsedShare()) this.scheduler.defer(action, Priority.NORMAL)
+    else this.queue.add(action)
   }
 }
 

@@ -147,7 +147,8 @@ export class Endpoints implements WordService {
       connectionsPerAddressMax: config.maxClientCnxns,
       connectionsMax: config.maxCnxns,
       sessionlessTimeoutMs: config.sessionlessConnectionTimeoutMs,
-      afterReports: (done) => (this.threads === null ? done() : this.threads.afterReports(done)),
+      // After a pause of the process, timers fire before the pings in the sockets are read.
+      afterReports: (done) => (this.threads === null ? runtime.timers.soon(done) : this.threads.afterReports(done)),
       hasKeepAlive: config.clientTcpKeepAlive,
       backlog: config.clientPortListenBacklog,
     })

@@ -5,7 +5,7 @@ import { ReadPause } from '../../src/connections/listener/read-pause.ts'
 import { Priority, Scheduler, type TaskSteps } from '../../src/runtime/scheduler.ts'
 
 /** Each request comes from another connection, and takes 1 ms. */
-function setUp() {
+function setUp(wait: 'enqueue' | 'resumeLater' = 'enqueue') {
   const [clock, timers] = [new ManualClock(), new ManualTimers()]
   const scheduler = Scheduler.of({ clock, timers })
   const share = new FairShare(scheduler)
@@ -19,8 +19,9 @@ function setUp() {
         clock.advance(1)
       }
       share.begin({}, clock.monotonicMs(), chunkBytes)
-      if (share.isTurnFull) share.enqueue({ continueInput }, new ReadPause())
-      else continueInput()
+      if (!share.isTurnFull) continueInput()
+      else if (wait === 'enqueue') share.enqueue({ continueInput }, new ReadPause())
+      else share.resumeLater(continueInput)
     }
   }
   const servedInTurn = (): number => {
@@ -43,8 +44,8 @@ test('requests beyond the budget wait in the order of arrival, and an empty queu
   expect(served).toHaveLength(20)
 })
 
-test('a task of high priority does not take the budget of queued requests', () => {
-  const { clock, scheduler, receive, servedInTurn } = setUp()
+test.each(['enqueue', 'resumeLater'] as const)('a task of high priority does not take the budget of requests: %s', (wait) => {
+  const { clock, scheduler, receive, servedInTurn } = setUp(wait)
   function* endless(): TaskSteps {
     for (;;) {
       clock.advance(50)

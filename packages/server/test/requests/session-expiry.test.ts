@@ -1,8 +1,9 @@
 import { SessionTracker } from '@tskeeper/core'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { ManualClock, ManualTimers } from '../../../protocol/test/basics/manual-runtime.ts'
 import type { ClientConnection } from '../../src/connections/listener/client-connection.ts'
 import { SessionExpiry } from '../../src/requests/session-expiry.ts'
+import { existsRequest, VirtualServer } from './virtual-server.ts'
 
 /** A thousand sessions have just expired, and the first group of them has been ended. */
 function manyExpired() {
@@ -41,4 +42,16 @@ test('sessions beyond the room for expiries stay alive until there is room', () 
   expiry.reschedule()
   for (let turn = 0; turn < 100; turn++) timers.turn()
   expect([ended.size, ended.has(500n)]).toEqual([999, false])
+})
+
+test('a request that arrived during a pause of the server keeps its connection and its session', async () => {
+  const server = await VirtualServer.start({})
+  onTestFinished(() => server.stop())
+  const client = server.connect(6000)
+  server.time.passedMs += 11_000
+  // The event loop runs its timers before it reads the sockets.
+  while (server.time.step(server.time.passedMs));
+  client.send(existsRequest(1, '/'))
+  server.settle()
+  expect([client.isClosed, server.metric('global_sessions')]).toEqual([false, 1])
 })

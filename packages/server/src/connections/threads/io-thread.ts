@@ -103,12 +103,14 @@ export class IoThread {
   }
 
   private reportOnRequest(prepare?: () => void): void {
-    // `catchUp` may be running inside a read, whose connection must not be reported until the read is counted.
-    this.parts.timers.soon(() => {
+    const report = (): void => {
       prepare?.()
       this.report()
       this.tell(0, ToMain.REPORTED)
-    })
+    }
+    // `catchUp` may be running inside a read, whose connection must not be reported until the read is counted. Queued pings go first,
+    // or the main thread would expire their sessions.
+    this.parts.timers.soon(() => this.connectionParts.share.afterQueued(report))
   }
 
   private catchUp(): void {

@@ -85,7 +85,7 @@ class Stage {
   collectionCount = 0
   private readonly front: IoThread
   /** Messages of the main thread that the I/O thread has not processed yet. */
-  private readonly messages: MainMessage[] = []
+  readonly messages: MainMessage[] = []
   private readonly later: (() => void)[] = []
 
   constructor(frameLengthMax = 2 ** 31 - 1) {
@@ -360,4 +360,18 @@ test('in a full turn requests wait, a client that keeps sending is paused, and i
   stage.turn()
   expect([client.received.length, stage.forwardedXids, client.isPaused]).toEqual([xid, [xid + 1], false])
   expect(stage.kinds.slice(-2)).toEqual([ToMain.INPUT, ToMain.ENDED])
+})
+
+test('a report for the expiry of sessions includes the requests that are queued', () => {
+  const stage = new Stage()
+  const { client } = stage
+  stage.version.begin()
+  stage.messages.push({ kind: 'report' })
+  stage.version.end(2)
+  let xid = 0
+  for (; client.received.length === xid && xid < 100; stage.nowMs++) client.ask(get(++xid))
+  client.ask(set(xid + 1))
+  stage.turn()
+  stage.turn()
+  expect(stage.kinds.slice(-3)).toEqual([ToMain.INPUT, ToMain.TOTALS, ToMain.REPORTED])
 })
