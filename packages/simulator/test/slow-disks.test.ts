@@ -162,6 +162,30 @@ test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }])(
   },
 )
 
+test.each(SEEDS.slice(0, 4))(
+  'one slow follower of five does not delay the failover of an idle ensemble (seed %i)',
+  async (seed) => {
+    const world = new World(seed)
+    const { nodes, network, clientMachine } = placeServers(world, 5, { properties: { tickTime: '2000' } })
+    const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
+    const inMode = (mode: string) => nodes.filter(({ server }) => server?.mode === mode).at(-1) as ServerNode
+    for (const node of nodes) world.after(0, () => node.start())
+    await pass(3000)
+    const [leader, slow] = [inMode('leader'), inMode('follower')]
+    Object.assign(slow.disk.pace, { syncMinMs: 2000, syncMaxMs: 2000 })
+    const client = new RawClient(network, clientMachine, 1, 0n, [], 40_000)
+    await pass(12_000)
+
+    const isKilled = seed % 2 === 0
+    world.after(0, () => (isKilled ? leader.killProcess() : leader.machine.pause()))
+    world.after(10, () => client.send(create(1, '/a')))
+    await pass(isKilled ? 500 : 1500)
+    expect(client.replies).toMatchObject([{ err: 0 }])
+    await pass(10_000)
+    expect(slow.server?.mode).toBe('follower')
+  },
+)
+
 test('planted bug: a winner is silent while it stores its epochs', async () => {
   onTestFinished(insteadOf(LifeSigns, 'diskWorks', () => () => {}))
   expect((await run({ ...SLOWEST, mishap: 'links break' })).electionCount).toBeGreaterThan(1)

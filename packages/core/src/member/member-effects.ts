@@ -39,6 +39,8 @@ export interface MemberFacts {
   readonly isElectorOnly: boolean
   /** A backoff that the shell needs before the next election, in milliseconds. */
   readonly pauseMs: number
+  /** The duration of the log's last sync. */
+  readonly lastSyncMs: number
 }
 
 /** An election with its links and its clock. */

@@ -26,6 +26,11 @@ import { EpochSkip } from './epoch-skip.ts'
 import type { Duty, ForeignData, MemberEffects, MemberFacts } from './member-effects.ts'
 import { type PauseRandom, type PauseSettings, SearchPause } from './search-pause.ts'
 
+/** A winner with such syncs delays a failover by two seconds or more. */
+const SLOW_SYNC_MS = 1000
+/** Longer than a quorum waits for better votes. */
+const SLOW_VOTE_DELAY_MS = 500
+
 export interface MemberOptions {
   readonly serverId: number
   readonly config: PauseSettings & { readonly dbAutocreate: boolean; readonly quorum: { readonly isObserverLogging: boolean } }
@@ -332,9 +337,18 @@ export class MemberLifecycle {
       this.effects.report(`This server could not follow server ${leaderId}, and now prefers any other leader`)
       machine.passOver(leaderId)
     }
-    const delayMs = Math.max(pause.after(wasObserving), facts.pauseMs)
+    const delayMs = Math.max(pause.after(wasObserving), facts.pauseMs, this.votesLate(term) ? SLOW_VOTE_DELAY_MS : 0)
     if (delayMs <= 0) this.look()
     else this.lookAfter(delayMs)
+  }
+
+  /** A follower with a slow disk gives the other followers time to elect one of themselves, if they are a quorum. */
+  private votesLate(term: Term): boolean {
+    if (term.state !== PeerState.following || this.facts.lastSyncMs < SLOW_SYNC_MS || !this.pause.hasJustServed) return false
+    const { committed } = this.facts.configuration
+    return committed.containsQuorum(
+      new Set([...committed.voters].filter((id) => id !== this.options.serverId && id !== this.leaderId)),
+    )
   }
 
   // --- configurations --------------------------------------------------------------------------

@@ -47,6 +47,11 @@ export class SearchPause {
     this.random = random
   }
 
+  /** Whether the last role has served. */
+  get hasJustServed(): boolean {
+    return this.failedJoins === 0
+  }
+
   roleBegun(): void {
     this.failedJoins++
   }

@@ -54,6 +54,7 @@ export class Member implements RoleHost, MemberFacts, MemberEffects {
   readonly lifecycle: MemberLifecycle
   readonly restore: MemberFacts['restore'] = { zxid: 0, backupZxid: 0, endsSessions: false, skipsEpochs: false }
   readonly pauseMs = 0
+  readonly lastSyncMs = 0
   readonly port: LeadingPort
   refusedTruncation: Joining | null = null
   shownTree: Transaction | null = null

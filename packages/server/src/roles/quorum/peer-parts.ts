@@ -186,6 +186,10 @@ export class PeerParts implements MemberFacts {
     return Math.max(isDiskFull ? this.member.pause.snapshotPauseMs : 0, this.policy.pauseMs)
   }
 
+  get lastSyncMs(): number {
+    return this.replica.log.lastSyncMs
+  }
+
   get configuration(): ElectionConfiguration {
     const { role, committed, lastSeen } = this.membership
     return { role, committed, lastSeen, isArchive: this.start.config.quorum.isArchive }
