@@ -126,9 +126,9 @@ export class DiskPolicy {
   maySupport(vote: Vote, verifier: QuorumVerifier): boolean {
     if (!this.isNew) return true
     if (this.best === null && isOfNewDisk(vote)) return !this.isEnsembleOld
-    // Rule new-disk-supports-best.
-    if (this.best !== null && isAhead(this.best, vote)) return false
-    const { claim } = this
+    const { best, claim } = this
+    // Rule new-disk-supports-best. A former voter cannot win, so its id must not rule out a candidate with the same history.
+    if (best !== null && isAhead(verifier.voters.has(best.leader) ? best : { ...best, leader: vote.leader }, vote)) return false
     // Rule claim-is-met.
     const isMet = claim === null || meetsClaim(vote.peerEpoch, vote.zxid, claim)
     // Rule new-disk-waits.

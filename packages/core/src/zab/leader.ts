@@ -639,12 +639,15 @@ export class Leader<Link extends object> {
    *
    * Within the same epoch, only voters of the committed configuration count. A voter of a proposed configuration can get
    * transactions without the old quorum, but only after it has activated that configuration. This leader refuses such a voter
-   * anyway, because the voter's configuration is newer than its own.
+   * anyway, because the voter's configuration is newer than its own. The same holds for a voter without weight, which a
+   * proposed configuration may need, but which cannot lead instead.
    */
   private isAhead(sid: number, currentEpoch: number, lastZxid: number): boolean {
     const { options } = this
     if (currentEpoch !== options.currentEpoch) return currentEpoch > options.currentEpoch
-    return lastZxid > options.lastZxid && this.configs.committed.voters.has(sid)
+    const { committed, lastSeen } = this.configs
+    if (lastSeen.version > committed.version && committed.weightOf(sid) === 0) return false
+    return lastZxid > options.lastZxid && committed.voters.has(sid)
   }
 
   private countPromise(sid: number): void {

@@ -58,6 +58,15 @@ test('a schedule goes on after the only voter has used zxids again with an older
   expect([failure, ensemble.ledger.isVoid]).toEqual([null, true])
 })
 
+test.each([
+  ['voters without weight are ahead', 221807, /the next voters are 1,2,3,7.*FAULT crash of 4.*HEALTHY.*establishes/],
+  ['a new disk has heard a vote for a former voter', 992196, /the next voters are 1,2.*set-aside of 2.*3 wins.*1 establishes/],
+])('an interrupted reconfiguration ends with a leader although %s', (_, seed, story) => {
+  const lines: string[] = []
+  expect(runSchedule(seed, { print: (line) => lines.push(line) }).failure).toBeNull()
+  expect(lines.join()).toMatch(story)
+})
+
 test('a seed always gives the same schedule, with or without a transcript', () => {
   const lines: string[] = []
   const { world } = runSchedule(7, { print: (line) => lines.push(line) }).ensemble
