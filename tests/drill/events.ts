@@ -58,9 +58,9 @@ export const MISHAPS: Readonly<Record<string, Event>> = {
     const leader = await site.leader()
     setSyncTime(site, SLOW_SYNC_MS)
     await sleep(SLOW_PERIOD_MS)
-    expect(await site.problems()).toEqual(
-      [...VOTERS, ARCHIVE].map((id) => expect.stringContaining(`Server ${id} syncs its log slowly`)),
-    )
+    expect
+      .soft(await site.problems())
+      .toEqual([...VOTERS, ARCHIVE].map((id) => expect.stringContaining(`Server ${id} syncs its log slowly`)))
     setSyncTime(site)
     expect(await site.leader()).toBe(leader)
   },
@@ -133,7 +133,7 @@ async function restartInTurn(site: Site, ids: readonly number[]): Promise<void> 
 }
 
 async function expectAbsent(site: Site, id: number): Promise<void> {
-  expect(await site.problems()).toContainEqual(expect.stringMatching(`^Server ${id} .* serves no clients`))
+  expect.soft(await site.problems()).toContainEqual(expect.stringMatching(`^Server ${id} .* serves no clients`))
 }
 
 async function fingerprintAt(port: number): Promise<string> {

@@ -18,6 +18,7 @@ import { askOverTls, connectTls, refusalAdvice, TlsError } from './tls-connectio
 
 /** Without a login, the server judges the caller by its IP address. */
 const NO_LOGIN = 'ip'
+const BUSY_TLS_TIMEOUT_MS = 20_000
 
 export interface WordAnswer {
   /** Empty if there is no answer. */
@@ -133,7 +134,12 @@ export class Connector extends ConnectSettings implements Caller {
       if (answer.tlsError?.kind === 'refused') this.warn(`${name} is asked in plain text, because ${answer.tlsError.message}`)
       break
     }
-    return answer
+    // A port that closes a plain connection is alive. After a failover, its TLS handshakes wait behind those of returning clients.
+    if (answer.isDropped !== true || answer.tlsError?.kind !== 'unreachable') return answer
+    const late = await askOverTls(address, word, await this.usableTls(), BUSY_TLS_TIMEOUT_MS)
+    if (late instanceof TlsError) return { ...answer, tlsError: late }
+    this.protocols.set(name, true)
+    return { text: late }
   }
 
   /** Whether this client port has answered a word over TLS. */

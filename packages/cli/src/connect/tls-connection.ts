@@ -114,11 +114,16 @@ function tlsErrorOf(error: Error & { readonly code?: unknown; readonly reason?: 
 }
 
 /** Sends a four-letter word. The answer is never empty. */
-export async function askOverTls(address: HostPort, word: string, tls: TlsOptions): Promise<string | TlsError> {
+export async function askOverTls(
+  address: HostPort,
+  word: string,
+  tls: TlsOptions,
+  timeoutMs: number = TIMEOUT_MS,
+): Promise<string | TlsError> {
   let text = ''
   try {
-    const socket = await connectTls(address, tls)
-    socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new TlsError('unreachable', 'it did not answer in time')))
+    const socket = await connectTls(address, tls, AbortSignal.timeout(timeoutMs))
+    socket.setTimeout(timeoutMs, () => socket.destroy(new TlsError('unreachable', 'it did not answer in time')))
     socket.setEncoding('utf8').write(word)
     for await (const piece of socket) text += piece
   } catch (error) {
