@@ -1,6 +1,6 @@
 // The callbacks that free space when a disk is full.
 
-import { errorCodeOf } from './disk.ts'
+import { DiskError, errorCodeOf } from './disk.ts'
 
 /** The error codes for a full file system and an exceeded quota. */
 const FULL = new Set(['ENOSPC', 'EDQUOT'])
@@ -32,6 +32,10 @@ export class FullDisk {
       const isFreed = [...this.callbacks].some(([directory, makeRoom]) => path.startsWith(`${directory}/`) && makeRoom())
       if (isFreed) this.freedCount++
       return isFreed
+    } catch (failure) {
+      // The caller reports the full disk. In the callback of a background write, an exception would end the process.
+      if (failure instanceof DiskError) return false
+      throw failure
     } finally {
       this.isMakingRoom = false
     }

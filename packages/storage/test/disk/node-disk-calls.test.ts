@@ -235,6 +235,12 @@ describe.runIf(process.platform !== 'win32')('NodeDisk', () => {
     expect(freedCount).toBe(1)
   })
 
+  test('a background write reports the full disk if freeing space fails, too', async () => {
+    disk.whenFull(directory, () => disk.size(`${path}-missing`) > 0)
+    files.fail('write', 'ENOSPC')
+    expect(await WRITES.writeLater()).toMatchObject({ code: 'ENOSPC' })
+  })
+
   test('a short asynchronous write fails if the file was closed meanwhile', async () => {
     files.bytesMax = 3
     const written = WRITES.writeLater()
