@@ -19,7 +19,7 @@ import { WriteFlow } from './write-flow.ts'
 const LOWEST = -16
 const COUNT = 128
 
-const SYNCS_PER_ROTATION = 500
+const SYNCS_PER_ROTATION = 10
 
 /** The number of requests for each opcode. */
 class OperationCounts {
@@ -181,10 +181,7 @@ export class LogMetrics {
   readonly syncTimeMs: Summary = new Summary()
   /** Syncs that took longer than the warning threshold. */
   slowSyncs: number = 0
-  /**
-   * Percentiles of at most the last thousand syncs. A slow disk completes few syncs, so among those of ten minutes it would go
-   * unnoticed for minutes.
-   */
+  /** The last few syncs. A disk that turns slow completes so few that the percentiles of ten minutes hardly change. */
   readonly lastSyncsMs: Summary = new Summary()
 
   recordSync(durationMs: number): void {

@@ -39,7 +39,7 @@ test('a server whose reads take too long reports the last known free space', asy
   expect(disks).toMatchObject([{ free_bytes: 5 }, { free_bytes: 7 }])
 })
 
-test.each([0, 499, 999, 100_000])('a slow disk shows soon after %i fast syncs, and only while it lasts', async (fastCount) => {
+test.each([5000, 5009, 100_000])('a slow disk shows soon after %i fast syncs, and a few slow syncs do not', async (fastCount) => {
   const admin = new FakeAdmin('')
   const { metrics } = admin.view
   const recentAfter = async (count: number, durationMs: number) => {
@@ -50,6 +50,9 @@ test.each([0, 499, 999, 100_000])('a slow disk shows soon after %i fast syncs, a
   expect(await recentAfter(11, 512)).toBe(512)
   expect(await recentAfter(1000, 1)).toBe(1)
   expect(await recentAfter(4, 512)).toBe(1)
+  // Recurring slowness shows between its episodes, too.
+  await recentAfter(2000, 512)
+  expect(await recentAfter(2000, 1)).toBe(512)
   rotatePercentiles(metrics)
   rotatePercentiles(metrics)
   expect(await recentAfter(0, 1)).toBeNull()

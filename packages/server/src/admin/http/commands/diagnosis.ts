@@ -180,7 +180,8 @@ function setAsideIn({ dataDir, dataLogDir }: ServerConfig, disk: Disk): readonly
  * the whole uptime.
  */
 function syncTimesOf({ log }: ServerMetrics): JsonObject {
-  const recent = log.lastSyncsMs.percentile(0.99)
+  // The median, because a busy processor can lengthen single syncs.
+  const recent = Math.max(log.syncTimeMs.percentile(0.99), log.lastSyncsMs.percentile(0.5))
   return {
     count: log.syncTimeMs.count,
     slow: log.slowSyncs,
