@@ -125,6 +125,7 @@ async function survive(day: Day, name: string, event: Event): Promise<Usage> {
   expect.soft(crowdSaid('expired').length, `${name}: expired sessions`).toBe(lossMs >= startMs ? SESSION_COUNT : 0)
   work.expectOneHolder()
   await Promise.all([site.expectNoAlarm(name, '--security'), site.expectClosed()])
+  await expect.soft(site.run('TSKEEPER_AUTH= tskeeper backup stranger.snap')).rejects.toThrow(/permission|authenticat/)
   expectOnlyRetainedFiles(site, RETAIN_MS + 2 * PURGE_MS)
 
   const usage = await measure(site)

@@ -127,7 +127,7 @@ export class Site {
       .map(({ problem }) => problem)
   }
 
-  /** A warning about slow syncs lasts for up to a thousand fast ones. It also follows a storm that has saturated the processors. */
+  /** A warning about slow syncs lasts until fast ones outnumber them. It also follows a storm that has saturated the processors. */
   expectNoAlarm(name: string, options: string): Promise<void> {
     return this.programs.until('doctor finds the disks fast', async () => {
       const problems = await this.problems(options)
@@ -219,14 +219,21 @@ export class Site {
     await this.programs.until('the archive has purged five times', () => rounds() >= 5)
   }
 
-  /** Each voter refuses a client without TLS, without a certificate, or without a login. Everybody else may read the root. */
+  /** Each voter refuses a client without TLS, a trusted certificate or the right password. Everybody else may read the root. */
   async expectClosed(): Promise<void> {
     const read = async (server: string, options: ClientOptions): Promise<unknown> => {
       await using zk = await connect(server, { logger: silentLogger, deadlineMs: 2000, ...options })
       return await zk.get('/')
     }
     const sasl = digestMd5('app', 'secret')
-    const strangers = [{ sasl }, { sasl, tls: { ca: TLS.ca } }, { tls: TLS }]
+    const key = readFileSync(pem('unknown'))
+    const strangers = [
+      { sasl },
+      { sasl, tls: { ca: TLS.ca } },
+      { sasl, tls: { ...TLS, certificate: key, key } },
+      { tls: TLS },
+      { tls: TLS, sasl: digestMd5('app', 'wrong') },
+    ]
     await Promise.all(
       this.servers.split(',').flatMap((server) => strangers.map((each) => expect(read(server, each)).rejects.toThrow())),
     )
