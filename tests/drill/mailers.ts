@@ -38,7 +38,7 @@ export class Mailers {
   }
 
   async untilSent(ids: readonly unknown[]): Promise<void> {
-    await this.site.programs.until(`the mails ${ids} are sent`, () => {
+    await this.site.programs.until(`the mails ${ids.join()} are sent`, () => {
       const sent = new Set<unknown>(this.logged('sent').map(({ id }) => id))
       return ids.every((id) => sent.has(id))
     })

@@ -44,7 +44,7 @@ export function expectOnlyRetainedFiles(site: Site, ageMs: number): void {
   for (const id of site.members.keys()) {
     const files = filesOf(site, id)
     const others = files.map(({ name }) => name).filter((name) => !HISTORY.test(name))
-    expect(others.length, `server ${id} has ${others}`).toBeLessThanOrEqual(OTHER_FILES_MAX)
+    expect(others.length, `server ${id} has ${others.join()}`).toBeLessThanOrEqual(OTHER_FILES_MAX)
     if (id === ARCHIVE) continue
     const named = (kind: string) => files.filter(({ name }) => new RegExp(`^data/version-2/${kind}\\.[0-9a-f]+$`).test(name))
     const zxidOf = ({ name }: { name: string }): number => Number.parseInt(name.replace(/.*\./, ''), 16)

@@ -196,20 +196,3 @@ test.each([
     message: expect.stringMatching(message),
   })
 })
-
-test('a client waits at a server that awaits its restore, instead of repeating its handshake, and connects afterwards', async () => {
-  await using old = await ServerFixture.start(ADMIN)
-  await (await old.connect()).create('/kept')
-  const headers = { authorization: 'ip' }
-  const body = await (await fetch(`${old.adminUrl}/commands/snapshot`, { headers })).arrayBuffer()
-  await using server = await ServerFixture.start({ ...SECURE, ...ADMIN, awaitRestore: true })
-  await using zk = new ZooKeeper(`${HOST}:${server.securePort}`, { tls: alice, logger: silentLogger })
-  const children = zk.children('/')
-  const refusals = async () => (await askAdmin(server, 'monitor'))['cnxn_closed_without_zk_server_running']
-  await until(async () => (await refusals()) !== 0, 'the connect request has arrived')
-  expect((await askAdmin(server, 'connections'))['secure_connections']).toHaveLength(1)
-  expect(zk.state).toBe('connecting')
-
-  expect((await fetch(`${server.adminUrl}/commands/restore`, { method: 'POST', headers, body })).status).toBe(200)
-  expect(await children).toContain('kept')
-})

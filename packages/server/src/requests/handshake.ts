@@ -91,10 +91,7 @@ export class Handshake {
     const { parts } = this
     if (this.sessions.isLeaderless || parts.awaitsRestore()) {
       parts.metrics.connections.closedWhileNotServing++
-      // No member admits this client. If it came back at once, the TLS handshakes of a fleet would starve the restore. So it waits
-      // for the restore, or for the timeout of connections without a session.
-      if (!this.sessions.isLeaderless && connection.socket.encryption !== undefined) connection.state = ConnectionState.CONNECTING
-      else connection.destroy()
+      connection.destroy()
       return
     }
     const extension = keeperExtensionIn(request)

@@ -27,6 +27,8 @@ import { requireRoom } from './snapshot-room.ts'
  * higher.
  */
 const SLICE_BYTES = 64 * 1024
+/** Slices take turns with the TLS handshakes of waiting clients, which need milliseconds each. Small ones would miss `initLimit`. */
+const URGENT_SLICE_BYTES = 1 << 20
 /** A sync starts after this many bytes. Larger syncs delay concurrent log syncs, by 5 ms for 8 MiB. */
 const SYNC_EVERY_BYTES = 1 << 20
 /** Replaces `SYNC_EVERY_BYTES` while the server serves no writes. */
@@ -201,7 +203,10 @@ export class SnapshotWriter {
     out.reset()
     this.summedTo = 0
     if (!this.isBegun) this.writeStart()
-    const isLast = source.writeNodes(out, this.options.sliceBytes ?? SLICE_BYTES)
+    const isLast = source.writeNodes(
+      out,
+      this.options.sliceBytes ?? (this.options.isUrgent === true ? URGENT_SLICE_BYTES : SLICE_BYTES),
+    )
     if (isLast) this.writeEnd()
     this.sumOut()
     this.unwritten.writeBytes(this.encoder.encode(out.bytes, out.position))

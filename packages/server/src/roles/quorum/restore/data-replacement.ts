@@ -187,7 +187,8 @@ export class DataReplacement implements RestoreTarget {
       else if (error === null) this.giveUp(new RestoreRefusedError(409, tooLarge(neededMs, initLimitMs)))
       else if (this.placing === placing) this.giveUp(isFullDisk(error) ? new RestoreRefusedError(409, NO_ROOM) : error)
     }
-    placing.writer = new SnapshotWriter({ ...replica.snapshots.writerOptions(database), publish, keepsReserve: true }, written)
+    const options = { ...replica.snapshots.writerOptions(database), publish, keepsReserve: true, isUrgent: true }
+    placing.writer = new SnapshotWriter(options, written)
     yield* snapshotSteps(placing.writer)
   }
 
