@@ -69,7 +69,7 @@ export const MISHAPS: Readonly<Record<string, Event>> = {
     const [lost = 0, other = 0] = shuffled(VOTERS, random)
     await site.lose([lost])
     await expectAbsent(site, lost)
-    await site.addMember(lost, `tskeeper member replace ${lost} --config ${site.folderOf(other)}/zoo.cfg`)
+    await site.addMember(lost, `tskeeper member replace ${lost} ${site.addressOf(lost)} --config ${site.folderOf(other)}/zoo.cfg`)
   },
 
   async 'deleteall and revert'({ site, work }) {

@@ -69,6 +69,10 @@ export class Site {
     return this.ports.slice(4 * id - 4, 4 * id)
   }
 
+  addressOf(id: number): string {
+    return `127.0.0.1:${this.portsOf(id).join(':')}`
+  }
+
   folderOf(id: number): string {
     return this.folders.get(id) ?? ''
   }
@@ -79,10 +83,9 @@ export class Site {
 
   /** Rejects unless every command exits with 0. */
   run(block: string): Promise<string> {
-    const addressOf = (id: number): string => `127.0.0.1:${this.portsOf(id).join(':')}`
     const commands = block
-      .replace(/zk1\.\S+/, VOTERS.map(addressOf).join())
-      .replace('archive.example.org', addressOf(ARCHIVE))
+      .replace(/zk1\.\S+/, VOTERS.map((id) => this.addressOf(id)).join())
+      .replace('archive.example.org', this.addressOf(ARCHIVE))
       .replaceAll('/var/lib/tskeeper', join(this.folderOf(ARCHIVE), 'data'))
       .replace('/etc/tskeeper', this.folderOf(ARCHIVE))
     const script = `tskeeper() { "$NODE" "$PROGRAM" "$@"; }

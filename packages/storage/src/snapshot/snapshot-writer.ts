@@ -43,9 +43,9 @@ export interface SnapshotWriterOptions {
   /** The `version-2` directory of the snapshots. */
   readonly directory: string
   readonly source: SnapshotSource
-  /** The bytes that each step takes from `source`; 64 KiB by default. */
+  /** The bytes that each step takes from `source`; by default 64 KiB, or 1 MiB if it is urgent. */
   readonly sliceBytes?: number | undefined
-  /** The server cannot serve until the snapshot is written, so its syncs need not spare those of the log. */
+  /** The server cannot serve until the snapshot is written, so it need not spare requests or the log's syncs. */
   readonly isUrgent?: boolean
   /** The snapshot fails instead of using the log's reserve. */
   readonly keepsReserve?: boolean

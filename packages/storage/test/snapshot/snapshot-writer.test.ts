@@ -196,3 +196,12 @@ test("the start and the end of a snapshot are logged with Apache's messages", ()
     'info Snapshot taken in 0 ms',
   ])
 })
+
+test.each(['plain', 'gz', 'snappy'] as const)('an urgent %s snapshot needs few turns, and has the same nodes', async (format) => {
+  const [disk, nodes] = [emptyDisk(), sampleTree(5000, 600)]
+  const { writer, outcomes } = startWriter({ ...writerOptions(disk, new ListSource(nodes, 9), format), isUrgent: true })
+  expect(finish(writer, disk)).toBe(3)
+  expect(outcomes).toEqual([null])
+  const target = await load(disk, storedSnapshot(disk.list(DIRECTORY)[0] ?? '', 9))
+  expect(encodeNodes(target.nodes).equals(encodeNodes(nodes))).toBe(true)
+})
