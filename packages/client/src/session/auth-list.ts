@@ -19,6 +19,8 @@ export class AuthList {
   readonly #entries: Entry[] = []
   /** Sent on the current connection and awaiting a reply. Replies arrive in order. */
   #unanswered: Entry[] = []
+  /** How many of them `present` has sent. Later ones follow requests, whose results must not precede `accepted`. */
+  #presentedCount = 0
   #accepted: (() => void) | null = null
 
   constructor(credentials: readonly AuthCredentials[]) {
@@ -28,6 +30,7 @@ export class AuthList {
   /** Sends all credentials on a new connection. Calls `accepted` once the server has accepted all of them. */
   present(connection: Connection, accepted: () => void): void {
     this.#unanswered = []
+    this.#presentedCount = this.#entries.length
     this.#accepted = accepted
     for (const entry of this.#entries) this.#send(connection, entry)
     this.#tellIfAccepted()
@@ -47,6 +50,7 @@ export class AuthList {
   answer(wireCode: number): boolean {
     const entry = this.#unanswered.shift()
     if (wireCode !== 0) return false
+    if (this.#presentedCount > 0) this.#presentedCount--
     for (const waiter of entry?.waiters.splice(0) ?? []) waiter.resolve()
     this.#tellIfAccepted()
     return true
@@ -59,7 +63,7 @@ export class AuthList {
 
   #tellIfAccepted(): void {
     const accepted = this.#accepted
-    if (accepted === null || this.#unanswered.length > 0) return
+    if (accepted === null || this.#presentedCount > 0) return
     this.#accepted = null
     accepted()
   }
