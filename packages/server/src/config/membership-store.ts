@@ -171,8 +171,10 @@ export class MembershipStore {
 
   private *writeProposed(config: QuorumVerifier): DiskJob {
     yield* this.files.proposed(config)
-    // A start ignores the proposal while the main file lists the members itself, as it does after a failed first rewrite.
-    if (!isSameList(this.inFiles, this.committed)) yield* this.writeCommitted()
+    // A start ignores the proposal while the main file lists the members itself. It does after a failed first rewrite, and if the
+    // members change before this one has first joined.
+    const isJoiningLate = this.committed.version === 0 && counterOf(config.version) !== 0
+    if (isJoiningLate || !isSameList(this.inFiles, this.committed)) yield* this.writeCommitted()
   }
 
   private *writeCommitted(): DiskJob {
