@@ -63,6 +63,11 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private connectedMs = 0
   /** The last heartbeat at which this server did not read from its leader, in monotonic milliseconds. */
   private deafAtMs = Number.NEGATIVE_INFINITY
+  /**
+   * The present chunk ends with a PING instead of UPTODATE. That is no contact: only an established leader pings, and it would answer the
+   * ACK of NEWLEADER at once if it heard this server.
+   */
+  private isPingedOnly = false
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
   /** 0 unless the leader has told it in LEADERINFO. */
@@ -245,6 +250,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       if (isUnheard(packet, bytes)) this.sendPingReply(zxid)
       return
     }
+    this.isPingedOnly = type === QuorumPacketType.ping && !this.hasJoined
     if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.handoverPacket(type, dataOf(packet, bytes))) return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
@@ -281,7 +287,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   linkChunkDone(): void {
-    this.liveness.heard()
+    if (!this.isPingedOnly) this.liveness.heard()
+    this.isPingedOnly = false
     this.serving?.pipeline.chunkDone()
   }
 
