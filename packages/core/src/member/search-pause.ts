@@ -39,7 +39,7 @@ export class SearchPause {
   private failedJoins = 0
   /** For each leader, the failed attempts to join it since this server last served. */
   private readonly attempts = new Map<number, number>()
-  /** For each leader, how often a quorum has abandoned it since this server last served. */
+  /** For each leader, this server included, how often a quorum has abandoned it since this server last served. */
   private readonly givenUp = new Map<number, number>()
 
   constructor(config: PauseSettings, random: PauseRandom) {
@@ -95,12 +95,14 @@ export class SearchPause {
     return this.givenUp.has(leaderId) || (this.attempts.get(leaderId) ?? 0) >= 2
   }
 
-  /**
-   * How long to wait for the first answer of an election winner, which must sync its epochs to disk first. The limit doubles
-   * after each timeout, because all members may have equally slow disks.
-   */
+  /** The factor for the timeouts of a winner and its followers. It doubles after each, because all disks or links may be slow. */
+  backoffOf(leaderId: number): number {
+    return 2 ** (this.givenUp.get(leaderId) ?? 0)
+  }
+
+  /** How long to wait for the first answer of an election winner, which must sync its epochs to disk first. */
   joinLimitMs(leaderId: number): number {
-    return 2 * this.config.quorum.leaderSilenceLimitMs * 2 ** (this.givenUp.get(leaderId) ?? 0)
+    return 2 * this.config.quorum.leaderSilenceLimitMs * this.backoffOf(leaderId)
   }
 
   /** Returns the backoff in milliseconds. */

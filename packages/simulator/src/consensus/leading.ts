@@ -67,7 +67,8 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       if (this.leader.awaitsApproval && disk.isApproved) this.leader.approveNewDisks()
       this.leader.heartbeat()
     })
-    this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, host.lifecycle.pause.joinLimitMs(id))
+    const { pause } = host.lifecycle
+    this.disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, pause.joinLimitMs(id), pause.backoffOf(id))
     this.signs = this.makeSigns()
     this.handover = this.makeHandover()
   }
@@ -160,7 +161,9 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
     if (leader.phase === 'leading' || this.listener === null) return
     if (leader.isQuorumJoining) return
     const reason = this.disloyalVoters.reasonToEnd(id, committed)
-    if (reason !== null) host.end(reason)
+    if (reason === null) return
+    host.lifecycle.pause.leaderGivenUp(host.id)
+    host.end(reason)
   }
 
   leaderMissed(id: number): void {

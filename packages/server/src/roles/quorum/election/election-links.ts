@@ -32,6 +32,8 @@ const REPLACEMENT_MS = 10
  * A link is replaced if no answer arrives within this time. By default, a looking server resends its vote more often than that.
  */
 const SILENCE_MS = 1200
+/** How long a server may take to connect back, as a multiple of the time that the connection to it took. */
+const CALL_BACK_CONNECTS = 4
 /** The most peers outside the configuration that the server keeps track of. */
 const STRANGERS_MAX = 256
 const PROBLEMS_MAX = 16
@@ -76,6 +78,10 @@ interface Peer {
   replacement: TimerHandle | null
   /** A timer that runs while this server waits for an answer over the link. */
   silence: TimerHandle | null
+  /** Whether a vote has arrived since the last attempt began. */
+  hasAnswered: boolean
+  /** Until then, a server with a larger id may still be connecting back. Another request would make it drop that connection. */
+  awaitedUntilMs: number
   /** The connection errors since the last link. Attempts repeat every second, but each distinct error is logged once. */
   readonly problems: Set<string>
   /** The newest vote that has not been sent. */
@@ -86,7 +92,7 @@ interface Peer {
 
 export class ElectionLinks {
   private readonly options: ElectionLinksOptions
-  private readonly runtime: Pick<Runtime, 'network' | 'timers'>
+  private readonly runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>
   private readonly logger: Logger
   private readonly peers = new Map<number, Peer>()
   private readonly handshakes = new Set<ElectionHandshakeReader>()
@@ -99,7 +105,7 @@ export class ElectionLinks {
   private nextAnonymousId = -1
   private isClosed = false
 
-  constructor(options: ElectionLinksOptions, runtime: Pick<Runtime, 'network' | 'timers'>, logger: Logger) {
+  constructor(options: ElectionLinksOptions, runtime: Pick<Runtime, 'network' | 'timers' | 'clock'>, logger: Logger) {
     this.options = options
     this.runtime = runtime
     this.logger = logger
@@ -250,17 +256,25 @@ export class ElectionLinks {
   /** Tries the addresses one after the other until a server answers. */
   private dial(peer: Peer, addresses: readonly ElectionAddress[]): void {
     const [address, ...others] = addresses
-    if (address === undefined || peer.attempt !== null || this.isClosed) return
+    const { clock } = this.runtime
+    const beganMs = clock.monotonicMs()
+    if (address === undefined || peer.attempt !== null || beganMs < peer.awaitedUntilMs || this.isClosed) return
     const { connectTimeoutMs, reachabilityTimeoutMs, keepAlive } = this.options
     const timeoutMs = others.length === 0 ? connectTimeoutMs : Math.min(reachabilityTimeoutMs, connectTimeoutMs)
     const options = { host: address.host, port: address.port, timeoutMs, noDelay: true, keepAlive }
     const { link } = peer
+    peer.hasAnswered = false
     // The remote side sends nothing before it has read the handshake.
     peer.attempt = this.runtime.network.connect(options, idleHandler, (error, connection) => {
       peer.attempt = null
       if (connection !== null) {
-        this.dialled(peer, connection, address.host)
-        return
+        // The link was only slow. A new one would be no faster, and the votes on their way would be lost.
+        if (link !== null && peer.link !== null && peer.hasAnswered) return this.takeLeave(connection)
+        const callBackMs = CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs)
+        // On a quick network, another request costs little, and shows at once whether the server has crashed.
+        if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
+          peer.awaitedUntilMs = clock.monotonicMs() + callBackMs
+        return this.dialled(peer, connection, address.host)
       }
       const { serverId } = peer
       const problem = `Cannot connect to the election port of server ${serverId} at ${address.host}:${address.port}: ${error?.message ?? ''}`
@@ -311,10 +325,7 @@ export class ElectionLinks {
     handOn(rest, this.newLink(peer, connection, isFree))
   }
 
-  /**
-   * Closes the connection gracefully, so that the peer can still read the handshake. The peer has the larger id, so it then opens
-   * its own connection.
-   */
+  /** Closes the connection gracefully, so that the peer can still read a handshake. */
   private takeLeave(connection: NetworkConnection): void {
     const timer = this.runtime.timers.after(this.options.handshakeTimeoutMs, () => connection.destroy())
     this.leaving.add(connection)
@@ -334,12 +345,14 @@ export class ElectionLinks {
     const link = new ElectionLink(peer.serverId, connection, isFree, {
       received: (_link, payload) => {
         stopWaiting(peer)
+        peer.hasAnswered = true
         this.options.receive(peer.serverId, payload)
       },
       drained: (drained) => this.flush(peer, drained),
       ended: (_ended, reason) => this.ended(peer, reason),
     })
     peer.link = link
+    peer.awaitedUntilMs = Number.NEGATIVE_INFINITY
     peer.problems.clear()
     this.options.linked?.(peer.serverId)
     this.logger.info(
@@ -395,6 +408,8 @@ export class ElectionLinks {
       attempt: null,
       replacement: null,
       silence: null,
+      hasAnswered: false,
+      awaitedUntilMs: Number.NEGATIVE_INFINITY,
       problems: new Set(),
       waiting: null,
       lastSent: null,

@@ -177,8 +177,9 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   listening(): void {
-    const { runtime, config, joinLimitMs } = this.parts
-    const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs)
+    const { runtime, config, joinLimitMs, member, serverId } = this.parts
+    const backoff = member.pause.backoffOf(serverId)
+    const disloyalVoters = new DisloyalVoters(runtime.clock, config.quorum.epochWaitMs, joinLimitMs, backoff)
     this.phase = { name: 'gathering', serving: null, disloyalVoters }
     this.heartbeats.start()
     this.leader.start()
@@ -192,6 +193,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     const reason = this.phase.disloyalVoters.reasonToEnd(serverId, committed)
     if (reason === null) return
     this.parts.metrics.quorum.leadingQuitForDisloyalVoter++
+    this.parts.member.pause.leaderGivenUp(this.parts.serverId)
     this.end(reason)
   }
 

@@ -20,9 +20,12 @@ export class DisloyalVoters {
   private readonly epochWaitMs: number
   /** The monotonic time at which the leader began to wait. */
   private readonly sinceMs: number
+  /** Grows with each failed attempt to lead, because on slow links old votes keep arriving for a whole round trip. */
+  private readonly disloyaltyMs: number
   private readonly ids = new Set<number>()
 
-  constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0) {
+  constructor(clock: Clock, epochWaitMs: number, joinLimitMs = 0, backoff = 1) {
+    this.disloyaltyMs = DISLOYALTY_MS * backoff
     this.clock = clock
     this.epochWaitMs = epochWaitMs < 0 && joinLimitMs > 0 ? joinLimitMs : epochWaitMs
     this.sinceMs = clock.monotonicMs()
@@ -34,7 +37,7 @@ export class DisloyalVoters {
     const waitedMs = this.clock.monotonicMs() - this.sinceMs
     ids.add(serverId)
     const loyal = [...committed.voters].filter((id) => !ids.has(id))
-    const isLost = waitedMs >= DISLOYALTY_MS && !committed.containsQuorum(new Set(loyal))
+    const isLost = waitedMs >= this.disloyaltyMs && !committed.containsQuorum(new Set(loyal))
     if (!isLost && (epochWaitMs < 0 || waitedMs < epochWaitMs)) return null
     return `server ${serverId} looks for another leader, and no quorum has connected within ${Math.round(waitedMs)} ms`
   }

@@ -1,0 +1,36 @@
+// Elections on congested links, in virtual time. Every fixed timeout of an election is shorter than these round trips.
+
+import { describe, expect, test } from 'vitest'
+import { serverAddress } from '../src/world/server-node.ts'
+import { World } from '../src/world/world.ts'
+import { placeServers } from './virtual-servers.ts'
+
+describe.each([
+  { roundTripMs: 1400, silenceLimitMs: 900 },
+  { roundTripMs: 2500, silenceLimitMs: 900 },
+  { roundTripMs: 3000, silenceLimitMs: 4000 },
+  { roundTripMs: 3000, silenceLimitMs: 0 },
+])('with round trips of $roundTripMs ms and leader.silenceLimitMs=$silenceLimitMs', ({ roundTripMs, silenceLimitMs }) => {
+  const cases = [3, 5].flatMap((count) => [false, true].map((isReset) => ({ count, isReset })))
+
+  test.each(cases)('$count voters replace a hung leader for good (links reset: $isReset)', async ({ count, isReset }) => {
+    const world = new World(1)
+    const properties = { tickTime: '2000', syncLimit: '5', initLimit: '10', 'leader.silenceLimitMs': `${silenceLimitMs}` }
+    const { network, nodes } = placeServers(world, count, { properties })
+    const leader = () => nodes.find(({ server, machine }) => server?.mode === 'leader' && !machine.isHeldUp)
+    for (const node of nodes) world.after(0, () => node.start())
+    await world.runUntil(4000)
+    const addresses = nodes.map(({ id }) => serverAddress(id))
+    leader()?.machine.pause()
+    for (const from of addresses)
+      for (const to of addresses) {
+        network.delay(from, to, roundTripMs / 2)
+        if (isReset) network.reset(from, to)
+      }
+    expect(leader()).toBeUndefined()
+
+    await world.runUntil(world.nowMs + 120_000)
+    expect(nodes.filter(({ server }) => server?.mode === 'follower')).toHaveLength(count - 2)
+    expect(await world.runUntil(world.nowMs + 30_000, () => leader() === undefined)).toBe(false)
+  })
+})
