@@ -28,7 +28,7 @@ export function checkDiskSpeed(facts: EnsembleFacts): readonly Finding[] {
           ? 'The archive may fall behind. Clients are not affected.'
           : 'Each write waits for a sync on more than half of the voters. A slow leader, or two slow voters of three, slow all clients down.',
         remedy:
-          'Put the transaction logs on a dedicated disk (dataLogDir), preferably an SSD, and look for other programs that write to it. Also check the CPU load, which lengthens the measured time.',
+          'Put the transaction logs on a dedicated disk (dataLogDir), preferably an SSD, and look for other programs that write to it. Also check the CPU load, which lengthens the measured time. The figure covers up to ten minutes, so the cause may be over.',
       },
     ]
   })
