@@ -27,6 +27,10 @@ export class AuthList {
     for (const each of credentials) this.#entries.push(entryOf(each))
   }
 
+  get credentials(): readonly AuthCredentials[] {
+    return this.#entries
+  }
+
   /** Sends all credentials on a new connection. Calls `accepted` once the server has accepted all of them. */
   present(connection: Connection, accepted: () => void): void {
     this.#unanswered = []

@@ -7,26 +7,40 @@
 
 import { sync } from '../operations/read-operations.ts'
 import { closeSession } from '../operations/session-operations.ts'
-import type { ClientRuntime } from '../runtime/runtime.ts'
+import type { AuthCredentials } from '../options.ts'
 import type { TransportTarget } from '../transport/transport.ts'
+import { AuthList } from './auth-list.ts'
 import { Connection, type ConnectionOwner, plainXids } from './connection.ts'
 import { NO_PASSWORD, type SessionGrant } from './handshake.ts'
 import { LastZxid } from './last-zxid.ts'
 import { type AnyRequest, ownRequest, Request } from './request.ts'
+import { SaslLogin } from './sasl-login.ts'
+import type { SessionSettings } from './session-settings.ts'
 
 const BYTES_MAX = 1024 * 1024
 /** Timeout of the probe's connection and session. Normally the probe closes the session itself. */
 const TIMEOUT_MS = 4_000
 
+/** `zxid` is null if this server does not provide it. */
+type Done = (zxid: bigint | null, isLoginRequired: boolean) => void
+
 /** Asks one server for the ensemble's newest zxid. */
 export class RollbackProbe implements ConnectionOwner {
   readonly #connection: Connection
   readonly #lastZxid = new LastZxid()
-  #done: ((zxid: bigint | null) => void) | null
+  readonly #auth: AuthList
+  readonly #login: SaslLogin | null
+  #hasAsked = false
+  #isLoginRequired = false
+  #done: Done | null
 
-  /** Calls `done` once with the newest zxid, or with null if this server does not provide it. */
-  constructor(runtime: ClientRuntime, target: TransportTarget, done: (zxid: bigint | null) => void) {
+  /** With `credentials`, the probe logs in as its client does. */
+  constructor(settings: SessionSettings, credentials: readonly AuthCredentials[] | null, target: TransportTarget, done: Done) {
+    const { runtime, sasl } = settings
     this.#done = done
+    this.#auth = new AuthList(credentials ?? [])
+    this.#login =
+      credentials === null || sasl === null ? null : new SaslLogin(sasl, settings, (cause) => this.#connection.close(cause))
     const context = {
       runtime,
       requestBytesMax: BYTES_MAX,
@@ -53,6 +67,15 @@ export class RollbackProbe implements ConnectionOwner {
 
   onGrant(connection: Connection, grant: SessionGrant): void {
     if (grant.timeoutMs <= 0) return connection.close(new Error('no session'))
+    if (this.#login === null) this.#ask(connection)
+    else this.#login.start(connection, grant.timeoutMs, () => this.#ask(connection))
+  }
+
+  #ask(connection: Connection): void {
+    // The replies of a login do not count, because the server may still lag.
+    this.#lastZxid.reset()
+    this.#hasAsked = true
+    this.#auth.present(connection, () => {})
     // An error reply carries a zxid, too, so both outcomes are handled alike.
     const answered = (): void => {
       if (connection.isOpen) connection.send(ownRequest(closeSession, undefined, ended, ended))
@@ -62,18 +85,22 @@ export class RollbackProbe implements ConnectionOwner {
   }
 
   onClosed(connection: Connection, error: Error): void {
+    this.#login?.stop()
     const { value } = this.#lastZxid
     const done = this.#done
     this.#done = null
     connection.abandonPending('CONNECTION_LOSS', error)
-    done?.(value > 0n ? value : null)
+    done?.(this.#hasAsked && value > 0n ? value : null, this.#isLoginRequired)
+  }
+
+  onAuthRequired(): void {
+    this.#isLoginRequired = true
   }
 
   onEvent(): void {}
   onPing(): void {}
   onUnknownOperation(): void {}
   onAuthReply(): void {}
-  onAuthRequired(): void {}
   onWatchSet(): void {}
   onConfirmed(): void {}
 }

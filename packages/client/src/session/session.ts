@@ -108,6 +108,8 @@ export class Session implements ConnectionOwner, ServerUser {
   #fence: ReadFence | null = null
   #guards: WriteGuards | null = null
   #rollbackProbe: RollbackProbe | null = null
+  /** Only once a server has demanded it, because a login is one more step that can fail. */
+  #probeLogsIn = false
   #renewal: WatchRenewal | null = null
   #isStarted = false
   /** Whether the client is reconnecting silently, without a state change, after an unsupported operation. */
@@ -377,7 +379,9 @@ export class Session implements ConnectionOwner, ServerUser {
   #probeForRollback(target: TransportTarget): void {
     if (this.#rollbackProbe !== null) return this.#search.goOn(false)
     this.#search.goOnAfter(PROBE_WAIT_MS)
-    this.#rollbackProbe = new RollbackProbe(this.#runtime, target, (zxid) => {
+    const credentials = this.#probeLogsIn ? this.#auth.credentials : null
+    this.#rollbackProbe = new RollbackProbe(this.settings, credentials, target, (zxid, isLoginRequired) => {
+      this.#probeLogsIn ||= isLoginRequired
       this.#rollbackProbe = null
       const seen = this.lastZxid
       const attempt = this.#connection
