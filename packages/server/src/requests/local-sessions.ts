@@ -35,6 +35,11 @@ export class LocalSessions {
     this.expiry.start()
   }
 
+  /** See `SessionExpiry.afterReports`. */
+  set afterReports(afterReports: (done: () => void) => void) {
+    this.expiry.afterReports = afterReports
+  }
+
   begin(id: bigint, timeoutMs: number, connection: ClientConnection): Session<ClientConnection> {
     const session = this.tracker.add(id, timeoutMs, this.parts.clock.monotonicMs())
     session.isLocal = true

@@ -79,6 +79,7 @@ export class SessionService {
   /** Makes each expiry wait for the I/O threads. After a pause of the process, they may not have reported their last answers yet. */
   set afterReports(afterReports: (done: () => void) => void) {
     this.expiry.afterReports = afterReports
+    if (this.parts.local !== null) this.parts.local.afterReports = afterReports
   }
 
   /** Starts expiring sessions. */
