@@ -34,3 +34,22 @@ describe.each([
     expect(await world.runUntil(world.nowMs + 30_000, () => leader() === undefined)).toBe(false)
   })
 })
+
+test.each([1, 2, 3, 4, 5, 6])('a pause during a connection attempt is not taken for congestion (seed %i)', async (seed) => {
+  const world = new World(seed)
+  const { network, nodes } = placeServers(world, 3, { properties: { tickTime: '2000' } })
+  const [first] = nodes
+  for (const node of nodes) world.after(0, () => node.start())
+  await world.runUntil(4000)
+  for (const other of [2, 3].map(serverAddress)) {
+    network.cut(serverAddress(1), other)
+    network.cut(other, serverAddress(1))
+  }
+  await world.runUntil(74_000 + 430 * seed)
+  first?.machine.pause()
+  network.mendAll()
+  await world.runUntil(world.nowMs + 60_000)
+  first?.machine.resume()
+
+  expect(await world.runUntil(world.nowMs + 7000, () => first?.server?.mode === 'follower')).toBe(true)
+})

@@ -45,7 +45,7 @@ export interface SnapshotWriterOptions {
   readonly source: SnapshotSource
   /** The bytes that each step takes from `source`; by default 64 KiB, or 1 MiB if it is urgent. */
   readonly sliceBytes?: number | undefined
-  /** The server cannot serve until the snapshot is written, so it need not spare requests or the log's syncs. */
+  /** The snapshot must be written within `initLimit`, so it does not spare requests or the log's syncs. */
   readonly isUrgent?: boolean
   /** The snapshot fails instead of using the log's reserve. */
   readonly keepsReserve?: boolean

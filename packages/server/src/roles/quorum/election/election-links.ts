@@ -270,7 +270,8 @@ export class ElectionLinks {
       if (connection !== null) {
         // The link was only slow. A new one would be no faster, and the votes on their way would be lost.
         if (link !== null && peer.link !== null && peer.hasAnswered) return this.takeLeave(connection)
-        const callBackMs = CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs)
+        // Limited, because a pause or a partition may have lengthened the attempt.
+        const callBackMs = Math.min(CALL_BACK_CONNECTS * (clock.monotonicMs() - beganMs), connectTimeoutMs)
         // On a quick network, another request costs little, and shows at once whether the server has crashed.
         if (peer.serverId > this.options.serverId && callBackMs > SILENCE_MS)
           peer.awaitedUntilMs = clock.monotonicMs() + callBackMs
