@@ -48,14 +48,16 @@ export class RollbackProbe implements ConnectionOwner {
       lastZxid: this.#lastZxid,
       xids: plainXids(),
     }
+    // A login must end before the first ping, so it needs as much time as the client's own.
+    const timeoutMs = this.#login === null ? TIMEOUT_MS : Math.max(settings.sessionTimeoutMs, TIMEOUT_MS)
     this.#connection = new Connection(context, this, target, {
       lastZxid: 0n,
-      timeoutMs: TIMEOUT_MS,
+      timeoutMs,
       sessionId: 0n,
       password: NO_PASSWORD,
       acceptsReadOnly: false,
     })
-    this.#connection.limit(TIMEOUT_MS)
+    this.#connection.limit(timeoutMs)
     this.#connection.open(target)
   }
 
