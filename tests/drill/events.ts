@@ -96,6 +96,8 @@ export const MISHAPS: Readonly<Record<string, Event>> = {
     const losing = site.lose(VOTERS)
     day.lossMs = Date.now()
     await losing
+    const problems = (await site.problems()).join('\n')
+    for (const id of VOTERS) expect.soft(problems).toContain(`127.0.0.1:${site.portsOf(id)[0]}`)
     await site.replaceEnsemble()
     await site.restore()
     await work.allSeeRestored()
