@@ -25,7 +25,7 @@ export interface MultiLease extends Lease {
  * **Guarantees.** The lease is granted when all of its locks are, and lost when one of them is. `acquire` always takes the locks
  * in the order of their paths, each once, whatever order you gave. So two multi-locks never deadlock, nor do a multi-lock and
  * single locks that are taken in the order of their paths. If `acquire` cannot get a lock, it releases the others before it
- * rejects.
+ * rejects. After an abort or a deadline, it does not wait for the server to confirm that.
  *
  * **Failure modes**: those of each lock. While `acquire` waits for one lock, it already holds the earlier ones. If it loses one
  * of those meanwhile, it releases all and rejects with the reason.

@@ -202,7 +202,8 @@ test('a multi-lock has all of its locks or none', async () => {
   expect(await count(zk, '/m/0')).toBe(1)
   controller.abort()
   await expect(waiting.lease).rejects.toMatchObject({ code: 'ABORTED' })
-  expect(await count(zk, '/m/0')).toBe(0)
+  // An abort does not wait for the release, so only the same session is sure to see it.
+  expect(await count(other, '/m/0')).toBe(0)
   await both.release()
   await Promise.all(['/m/a', '/m/b'].map(async (path) => expect(await count(zk, path)).toBe(0)))
   expect(() => MultiLock.of(zk, [])).toThrow(/at least one/)
