@@ -2,7 +2,7 @@
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { digestMd5, ZooKeeper } from '@tskeeper/client'
 import { expect, onTestFinished, test } from 'vitest'
 import { freePort } from '../support/server-process.ts'

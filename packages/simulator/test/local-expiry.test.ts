@@ -11,11 +11,12 @@ test('a local session expires only after the I/O threads have reported the pings
   const { network, nodes, clientMachine } = placeServers(world, 3, { properties })
   for (const node of nodes) world.after(0, () => node.start())
   await world.runUntil(4000)
-  new RawConnection(
+  const client = new RawConnection(
     { network, machine: clientMachine, sessionTimeoutMs: 4000, onViolation: (error) => world.fail(error) },
     { address: serverAddress(1), session: NO_SESSION, lastZxidSeen: 0, onResponse: () => {}, onLost: () => {} },
   )
   await world.runUntil(4500)
+  expect(client.sessionId).not.toBe(0n)
   clientMachine.pause()
   const reports = vi.spyOn(IoThreads.prototype, 'afterReports').mockImplementation(() => {})
   onTestFinished(() => reports.mockRestore())
