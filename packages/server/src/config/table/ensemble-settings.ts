@@ -166,7 +166,7 @@ export const ensembleSettings: ConfigSection = {
     setting(
       'leader.maxTimeToWaitForEpoch',
       'integer',
-      'Time after which a new leader gives up if voters look for another leader. A negative value means twice `leader.silenceLimitMs`, or `initLimit` if that is 0.',
+      'Time after which a new leader gives up if voters look for another leader. A negative value means twice `leader.silenceLimitMs`, doubled after each such failure, or `initLimit` if that is 0.',
       {
         ...rare,
         property: true,
