@@ -1,4 +1,4 @@
-// Elections on congested links, in virtual time. Every fixed timeout of an election is shorter than these round trips.
+// Elections on congested links, in virtual time. These round trips outlast the first timeouts of a link and of a winner.
 
 import { describe, expect, test } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
@@ -21,13 +21,13 @@ describe.each([
     for (const node of nodes) world.after(0, () => node.start())
     await world.runUntil(4000)
     const addresses = nodes.map(({ id }) => serverAddress(id))
+    expect(leader()).toBeDefined()
     leader()?.machine.pause()
     for (const from of addresses)
       for (const to of addresses) {
         network.delay(from, to, roundTripMs / 2)
         if (isReset) network.reset(from, to)
       }
-    expect(leader()).toBeUndefined()
 
     await world.runUntil(world.nowMs + 120_000)
     expect(nodes.filter(({ server }) => server?.mode === 'follower')).toHaveLength(count - 2)
