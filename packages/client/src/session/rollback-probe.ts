@@ -22,7 +22,7 @@ const BYTES_MAX = 1024 * 1024
 const TIMEOUT_MS = 4_000
 
 /** `zxid` is null if this server does not provide it. */
-type Done = (zxid: bigint | null, isLoginRequired: boolean) => void
+type Done = (zxid: bigint | null, isLoginRequired: boolean, loginFailure: Error | null) => void
 
 /** Asks one server for the ensemble's newest zxid. */
 export class RollbackProbe implements ConnectionOwner {
@@ -30,7 +30,7 @@ export class RollbackProbe implements ConnectionOwner {
   readonly #lastZxid = new LastZxid()
   readonly #auth: AuthList
   readonly #login: SaslLogin | null
-  #hasAsked = false
+  #stage: 'connecting' | 'logging in' | 'asking' = 'connecting'
   #isLoginRequired = false
   #done: Done | null
 
@@ -69,6 +69,7 @@ export class RollbackProbe implements ConnectionOwner {
 
   onGrant(connection: Connection, grant: SessionGrant): void {
     if (grant.timeoutMs <= 0) return connection.close(new Error('no session'))
+    this.#stage = 'logging in'
     if (this.#login === null) this.#ask(connection)
     else this.#login.start(connection, grant.timeoutMs, () => this.#ask(connection))
   }
@@ -76,7 +77,7 @@ export class RollbackProbe implements ConnectionOwner {
   #ask(connection: Connection): void {
     // The replies of a login do not count, because the server may still lag.
     this.#lastZxid.reset()
-    this.#hasAsked = true
+    this.#stage = 'asking'
     this.#auth.present(connection, () => {})
     // An error reply carries a zxid, too, so both outcomes are handled alike.
     const answered = (): void => {
@@ -92,7 +93,8 @@ export class RollbackProbe implements ConnectionOwner {
     const done = this.#done
     this.#done = null
     connection.abandonPending('CONNECTION_LOSS', error)
-    done?.(this.#hasAsked && value > 0n ? value : null, this.#isLoginRequired)
+    const zxid = this.#stage === 'asking' && value > 0n ? value : null
+    done?.(zxid, this.#isLoginRequired, this.#stage === 'logging in' ? error : null)
   }
 
   onAuthRequired(): void {

@@ -110,6 +110,8 @@ export class Session implements ConnectionOwner, ServerUser {
   #rollbackProbe: RollbackProbe | null = null
   /** Only once a server has demanded it, because a login is one more step that can fail. */
   #probeLogsIn = false
+  /** A probe that cannot log in leaves its session behind, so the next one waits for that to expire. */
+  #nextProbeMs = Number.NEGATIVE_INFINITY
   #renewal: WatchRenewal | null = null
   #isStarted = false
   /** Whether the client is reconnecting silently, without a state change, after an unsupported operation. */
@@ -377,12 +379,19 @@ export class Session implements ConnectionOwner, ServerUser {
    * `RollbackProbe`.
    */
   #probeForRollback(target: TransportTarget): void {
-    if (this.#rollbackProbe !== null) return this.#search.goOn(false)
+    const { clock } = this.#runtime
+    if (this.#rollbackProbe !== null || clock.monotonicMs() < this.#nextProbeMs) return this.#search.goOn(false)
     this.#search.goOnAfter(PROBE_WAIT_MS)
     const credentials = this.#probeLogsIn ? this.#auth.credentials : null
-    this.#rollbackProbe = new RollbackProbe(this.settings, credentials, target, (zxid, isLoginRequired) => {
+    this.#rollbackProbe = new RollbackProbe(this.settings, credentials, target, (zxid, isLoginRequired, loginFailure) => {
       this.#probeLogsIn ||= isLoginRequired
       this.#rollbackProbe = null
+      if (loginFailure !== null) {
+        this.#logger.error(
+          `${formatHost(target)} refuses the session, and the login to find out why failed: ${loginFailure.message}`,
+        )
+        this.#nextProbeMs = clock.monotonicMs() + (this.#negotiatedTimeoutMs || this.settings.sessionTimeoutMs)
+      }
       const seen = this.lastZxid
       const attempt = this.#connection
       if (zxid === null || zxid >= seen) {
