@@ -9,6 +9,7 @@ import { SteadySession } from '../src/workload/burst-work.ts'
 import { NO_SESSION, RawConnection } from '../src/workload/raw-connection.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'
 import { World } from '../src/world/world.ts'
+import { create, RawClient } from './raw-client.ts'
 import { placeServers } from './virtual-servers.ts'
 
 const LINK_BYTES_PER_MS = 1000
@@ -88,5 +89,36 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
 
     expect(nodes.filter(isServing)).toHaveLength(voterCount - downCount)
     if (downCount === 0) expect(transfers()).toHaveLength(1)
+  },
+)
+
+test.each([20, 500, 60_000])(
+  'a leader that goes deaf during a join is replaced, with a write every %i ms',
+  async (intervalMs) => {
+    const world = new World(intervalMs)
+    let onTransfer = () => {}
+    const { network, nodes, clientMachine } = placeServers(world, 3, {
+      properties: { tickTime: '2000' },
+      loggerOf: () => ({ ...silentLogger, info: (line) => line.startsWith('Sending server') && onTransfer() }),
+    })
+    const isLeading = ({ server }: ServerNode) => server?.mode === 'leader'
+    for (const node of nodes) world.after(0, () => node.start())
+    await world.runUntil(3000)
+    const leader = nodes.find(isLeading) as ServerNode
+    const others = nodes.filter((node) => node !== leader) as [ServerNode, ServerNode]
+    const client = new RawClient(network, clientMachine, leader.id, 0n, [], 40_000)
+    await world.runUntil(4000)
+    const keepWriting = (xid: number): void => {
+      if (!client.isClosed) client.send(create(xid, `/${xid}`))
+      world.after(intervalMs, () => keepWriting(xid + 1))
+    }
+    others[0].killProcess()
+    keepWriting(1)
+    onTransfer = () => {
+      for (const { machine } of others) network.cut(machine.address, leader.machine.address)
+    }
+    world.after(1000, () => others[0].start())
+
+    expect(await world.runUntil(10_000, () => others.some(isLeading))).toBe(true)
   },
 )

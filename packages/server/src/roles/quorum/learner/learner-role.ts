@@ -63,11 +63,6 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   private connectedMs = 0
   /** The last heartbeat at which this server did not read from its leader, in monotonic milliseconds. */
   private deafAtMs = Number.NEGATIVE_INFINITY
-  /**
-   * The present chunk ends with a PING instead of UPTODATE. That is no contact: only an established leader pings, and it would answer the
-   * ACK of NEWLEADER at once if it heard this server.
-   */
-  private isPingedOnly = false
   /** The tree differs from the disk, so the end of the role must reload it. */
   private isDatabaseBroken = false
   /** 0 unless the leader has told it in LEADERINFO. */
@@ -247,10 +242,10 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
     if (isLifeSign(packet)) {
       this.learner.progressed()
       this.liveness.signed(bytes[dataStart] !== 0, isUnheard(packet, bytes))
+      if (!this.hasJoined) this.liveness.heard()
       if (isUnheard(packet, bytes)) this.sendPingReply(zxid)
       return
     }
-    this.isPingedOnly = type === QuorumPacketType.ping && !this.hasJoined
     if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.handoverPacket(type, dataOf(packet, bytes))) return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
@@ -287,8 +282,8 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   linkChunkDone(): void {
-    if (!this.isPingedOnly) this.liveness.heard()
-    this.isPingedOnly = false
+    // Pings and proposals come from an established leader, which answers the ACK of NEWLEADER at once if it hears this server.
+    if (this.learner.stage !== 'adopted') this.liveness.heard()
     this.serving?.pipeline.chunkDone()
   }
 
