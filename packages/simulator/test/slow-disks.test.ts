@@ -162,9 +162,16 @@ test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }])(
   },
 )
 
-test.each(SEEDS.slice(0, 4))(
-  'one slow follower of five does not delay the failover of an idle ensemble (seed %i)',
-  async (seed) => {
+const LEADER_ENDS = {
+  'is killed': (leader: ServerNode) => leader.killProcess(),
+  'is paused': (leader: ServerNode) => leader.machine.pause(),
+  stops: (leader: ServerNode) => leader.stop(),
+  moves: (leader: ServerNode) => leader.moveLeader(null, () => {}),
+}
+
+test.each(SEEDS.slice(0, 2).flatMap((seed) => Object.entries(LEADER_ENDS).map(([name, end]) => ({ seed, name, end }))))(
+  'one slow follower of five does not delay an idle ensemble whose leader $name (seed $seed)',
+  async ({ seed, name, end }) => {
     const world = new World(seed)
     const { nodes, network, clientMachine } = placeServers(world, 5, { properties: { tickTime: '2000' } })
     const pass = (durationMs: number) => world.runUntil(world.nowMs + durationMs)
@@ -176,10 +183,9 @@ test.each(SEEDS.slice(0, 4))(
     const client = new RawClient(network, clientMachine, 1, 0n, [], 40_000)
     await pass(12_000)
 
-    const isKilled = seed % 2 === 0
-    world.after(0, () => (isKilled ? leader.killProcess() : leader.machine.pause()))
+    world.after(0, () => end(leader))
     world.after(10, () => client.send(create(1, '/a')))
-    await pass(isKilled ? 500 : 1500)
+    await pass(name === 'is paused' ? 1500 : 500)
     expect(client.replies).toMatchObject([{ err: 0 }])
     await pass(10_000)
     expect(slow.server?.mode).toBe('follower')

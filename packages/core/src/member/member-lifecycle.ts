@@ -20,14 +20,13 @@ import {
   voteOf,
   withTrust,
 } from '../election/disk-status.ts'
+import { SLOW_SYNC_MS } from '../zab/handover.ts'
 import { noEffects } from '../zab/no-effects.ts'
 import type { ReconfigOutcome } from '../zab/process-reconfig.ts'
 import { EpochSkip } from './epoch-skip.ts'
 import type { Duty, ForeignData, MemberEffects, MemberFacts } from './member-effects.ts'
 import { type PauseRandom, type PauseSettings, SearchPause } from './search-pause.ts'
 
-/** A winner with such syncs delays a failover by two seconds or more. */
-const SLOW_SYNC_MS = 1000
 /** Longer than a quorum waits for better votes. */
 const SLOW_VOTE_DELAY_MS = 500
 

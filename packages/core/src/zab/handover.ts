@@ -19,6 +19,8 @@ import { serverNames } from '../membership/server-names.ts'
 import type { Checkpoint } from './disk-fence.ts'
 import type { Leader } from './leader.ts'
 
+/** A new leader with such syncs delays a failover by two seconds or more. */
+export const SLOW_SYNC_MS = 1000
 /** A successor that needs longer to answer and to sync the current proposals counts as behind. */
 const CHECK_MS = 1000
 /**
@@ -37,6 +39,8 @@ export interface HandoverEffects<Link, Asker> {
   knowsHandover(link: Link): boolean
   /** Whether a change of leader closes connections of this learner's clients, or with null, of this server's. */
   closesConnections(link: Link | null): boolean
+  /** How long this follower took to acknowledge a recent proposal; 0 if that is unknown. */
+  lastAckMs(link: Link): number
   isOpen(link: Link): boolean
   /** Whether all accepted writes are committed. */
   isDrained(): boolean
@@ -269,8 +273,8 @@ export class Handover<Link extends object, Asker> {
   }
 
   /**
-   * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, and then the highest id, with
-   * which rolling restarts usually begin.
+   * Null unless a quorum with the successor is ready. A successor that keeps connections is preferred, then one that is not slow, and
+   * then the highest id, with which rolling restarts usually begin.
    */
   private successorAt(checkpoint: Checkpoint): number | null {
     const { targetId } = this
@@ -280,8 +284,8 @@ export class Handover<Link extends object, Asker> {
     if (this.obstacleTo(targetId) !== null || !committed.containsQuorum(remaining)) return null
     const candidates = ready.filter((sid) => committed.weightOf(sid) > 0 && (targetId === null || sid === targetId))
     const closing = this.votersAmong(this.links.filter((link) => this.effects.closesConnections(link)))
-    const keeping = candidates.filter((sid) => !closing.includes(sid))
-    return candidates.length === 0 ? null : Math.max(...(keeping.length > 0 ? keeping : candidates))
+    const slow = this.votersAmong(this.links.filter((link) => this.effects.lastAckMs(link) >= SLOW_SYNC_MS))
+    return candidates.length === 0 ? null : Math.max(...avoiding(slow, avoiding(closing, candidates)))
   }
 
   private refusalAt(checkpoint: Checkpoint): string {
@@ -295,4 +299,10 @@ export class Handover<Link extends object, Asker> {
       this.obstacleTo(targetId) ?? `no quorum would remain: ${serverNames(late)} ${late.length === 1 ? 'has' : 'have'} ${what}`
     )
   }
+}
+
+/** The candidates that are not unwanted, or all if none would remain. */
+function avoiding(unwanted: readonly number[], candidates: readonly number[]): readonly number[] {
+  const others = candidates.filter((sid) => !unwanted.includes(sid))
+  return others.length > 0 ? others : candidates
 }

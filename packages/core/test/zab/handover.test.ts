@@ -40,6 +40,7 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
   }
   const handover = new Handover<Link, null>(1, leader as unknown as Leader<Link>, {
     knowsHandover: ({ sid }) => sid !== ensemble.apache,
+    lastAckMs: () => 0,
     closesConnections: (link) => (link?.sid ?? 1) === ensemble.closing,
     isOpen: ({ isOpen }) => isOpen,
     isDrained: () => isDrained,

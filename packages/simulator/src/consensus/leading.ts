@@ -103,6 +103,7 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
   private makeHandover(): Handover<Wire, null> {
     return new Handover(this.host.id, this.leader, {
       knowsHandover: () => true,
+      lastAckMs: () => 0,
       closesConnections: (wire) => wire?.greeting?.enclosure.hasClients === false,
       isOpen: (wire) => wire.isOpen,
       isDrained: () => this.proposals.length === 0,

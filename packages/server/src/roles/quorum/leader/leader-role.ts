@@ -436,7 +436,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
-      () => this.parts.epochs.tryWrite(!replica.log.isSlow),
+      { tryWriteEpoch: () => this.parts.epochs.tryWrite(!replica.log.isSlow), lastAckMs: (link) => this.links.lastAckMs(link) },
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)

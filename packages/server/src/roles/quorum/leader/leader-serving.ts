@@ -30,7 +30,7 @@ import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-parts.ts'
 import { type RoleParts, store } from '../role-parts.ts'
 import { ArchiveWatch } from './archive-watch.ts'
-import { type LeaderHandover, makeHandover } from './handover.ts'
+import { type DiskFacts, type LeaderHandover, makeHandover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
 import { OwnDiskCheck } from './own-disk-check.ts'
@@ -70,9 +70,9 @@ export class LeaderServing {
     zxid: number,
     propose: (batch: WriteBatch) => void,
     resign: (reason: string) => void,
-    tryWriteEpoch: () => string | null,
+    disks: DiskFacts,
   ) {
-    this.tryWriteEpoch = tryWriteEpoch
+    this.tryWriteEpoch = disks.tryWriteEpoch
     this.parts = parts
     this.leader = leader
     this.archives = new ArchiveWatch(parts)
@@ -105,7 +105,7 @@ export class LeaderServing {
       onFailure: parts.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = makeHandover(parts, leader, pipeline, resign, tryWriteEpoch)
+    this.handover = makeHandover(parts, leader, pipeline, resign, disks)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,

@@ -74,6 +74,10 @@ export class LearnerConnections implements LinkHost {
     return this.links.get(link)?.isObserver === true
   }
 
+  lastAckMs(link: QuorumLink): number {
+    return this.links.get(link)?.probe?.lastMs ?? 0
+  }
+
   listen(): void {
     const { config, membership, serverId, logger } = this.parts
     const addresses = membership.committed.member(serverId)?.addresses ?? []

@@ -94,6 +94,8 @@ export class LinkQueue {
  * outstanding proposals, and the result shows how far a slow learner lags.
  */
 export class AcknowledgementProbe {
+  /** The latest sample; 0 before the first. */
+  lastMs = 0
   private readonly clock: Clock
   private readonly latencyMs: Summary
   /** The zxid of the sampled proposal, or -1, and the monotonic time at which it was proposed. */
@@ -115,6 +117,7 @@ export class AcknowledgementProbe {
   acknowledged(zxid: number): void {
     if (this.zxid < 0 || zxid < this.zxid) return
     this.zxid = -1
-    this.latencyMs.record(this.clock.monotonicMs() - this.proposedMs)
+    this.lastMs = this.clock.monotonicMs() - this.proposedMs
+    this.latencyMs.record(this.lastMs)
   }
 }
