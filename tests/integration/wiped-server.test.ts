@@ -46,7 +46,7 @@ test.each(['digest', 'sasl'])('a session expires after a wipe of a server that r
   expect(await expiry).toMatch(/the data of the servers are older/)
 })
 
-test('a login that a wiped server refuses is logged, and is tried again after a session timeout', async () => {
+test('a login that a wiped server refuses is logged, and is tried again after growing pauses', async () => {
   const { server, wipe } = await startServer('sasl')
   const errors: { text: string; atMs: number }[] = []
   const logger = { ...silentLogger, error: (text: string) => void errors.push({ text, atMs: performance.now() }) }
@@ -60,9 +60,9 @@ test('a login that a wiped server refuses is logged, and is tried again after a 
 
   await wipe('another')
   await expect
-    .poll(() => errors[0]?.text, { timeout: 20_000 })
+    .poll(() => errors[2]?.text, { timeout: 20_000 })
     .toMatch(/127.0.0.1:\d+ refuses the session, and the login.* failed/)
   await wipe('secret')
 
-  expect(await expiry).toBeGreaterThanOrEqual((errors[0]?.atMs ?? Number.NaN) + 4000)
+  expect(await expiry).toBeGreaterThanOrEqual((errors[2]?.atMs ?? Number.NaN) + 4000)
 })

@@ -61,6 +61,7 @@ const ROLLBACK_PAUSE_MS = 250
  * but never answers, and the session could expire meanwhile.
  */
 const PROBE_WAIT_MS = 250
+const PROBE_PAUSE_MS_MIN = 1000
 
 /** The time that `close` has left once its signal is aborted. A shutdown often passes the signal that started it. */
 const ABORTED_CLOSE_MS = 250
@@ -110,7 +111,8 @@ export class Session implements ConnectionOwner, ServerUser {
   #rollbackProbe: RollbackProbe | null = null
   /** Only once a server has demanded it, because a login is one more step that can fail. */
   #probeLogsIn = false
-  /** A probe that cannot log in leaves its session behind, so the next one waits for that to expire. */
+  /** A probe that cannot log in leaves its session behind, so the pauses double, up to the session timeout. */
+  #probePauseMs = 0
   #nextProbeMs = Number.NEGATIVE_INFINITY
   #renewal: WatchRenewal | null = null
   #isStarted = false
@@ -388,9 +390,10 @@ export class Session implements ConnectionOwner, ServerUser {
       this.#rollbackProbe = null
       if (loginFailure !== null) {
         this.#logger.error(
-          `${formatHost(target)} refuses the session, and the login to find out why failed: ${loginFailure.message}`,
+          `${formatHost(target)} refuses the session, and the login to find out why failed; check the credentials: ${loginFailure.message}`,
         )
-        this.#nextProbeMs = clock.monotonicMs() + (this.#negotiatedTimeoutMs || this.settings.sessionTimeoutMs)
+        this.#probePauseMs = Math.min(2 * this.#probePauseMs || PROBE_PAUSE_MS_MIN, this.settings.sessionTimeoutMs)
+        this.#nextProbeMs = clock.monotonicMs() + this.#probePauseMs
       }
       const seen = this.lastZxid
       const attempt = this.#connection
@@ -425,6 +428,7 @@ export class Session implements ConnectionOwner, ServerUser {
     // The probe's zxid may be older than the replies on this connection.
     this.#rollbackProbe?.stop()
     this.#rollbackProbe = null
+    this.#probePauseMs = 0
     if (grant.timeoutMs <= 0) return this.#refused(connection)
     this.#sessionId = grant.sessionId
     this.#password = grant.password

@@ -246,6 +246,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
       if (isUnheard(packet, bytes)) this.sendPingReply(zxid)
       return
     }
+    if (type === QuorumPacketType.commit && !this.hasJoined) this.liveness.heard()
     if (type > QuorumPacketType.informAndActivate && this.hasJoined && this.handoverPacket(type, dataOf(packet, bytes))) return
     if (type === QuorumPacketType.leaderInfo && !this.leaderGreeted(new ByteReader(bytes.subarray(dataStart, dataEnd)))) return
     this.learner.packet(type, zxid, bytes, dataStart, dataEnd)
@@ -282,7 +283,7 @@ export class LearnerRole implements Role, LinkHost, LearnerEffects, UpstreamLear
   }
 
   linkChunkDone(): void {
-    // Pings and proposals come from an established leader, which answers the ACK of NEWLEADER at once if it hears this server.
+    // While UPTODATE is due, only signs of life and commits count. A deaf leader still pings and proposes.
     if (this.learner.stage !== 'adopted') this.liveness.heard()
     this.serving?.pipeline.chunkDone()
   }
