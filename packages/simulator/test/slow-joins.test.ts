@@ -92,33 +92,54 @@ test.each(Array.from({ length: SEED_COUNT }, (_, index) => drawJoin(index + 1)))
   },
 )
 
+/** Three members with default timeouts. One follower restarts, and `onTransfer` is called as its synchronisation begins. */
+async function rejoin(seed: number, onTransfer: () => void) {
+  const world = new World(seed)
+  let isRestarted = false
+  const { network, nodes, clientMachine } = placeServers(world, 3, {
+    properties: { tickTime: '2000' },
+    loggerOf: () => ({ ...silentLogger, info: (line) => isRestarted && line.startsWith('Sending server') && onTransfer() }),
+  })
+  for (const node of nodes) world.after(0, () => node.start())
+  await world.runUntil(3000)
+  const leader = nodes.find(isLeading) as ServerNode
+  const [late, other] = nodes.filter((node) => node !== leader) as [ServerNode, ServerNode]
+  const client = new RawClient(network, clientMachine, leader.id, 0n, [], 40_000)
+  await world.runUntil(4000)
+  const write = (intervalMs: number, count: number): void => {
+    if (!client.isClosed) client.send(create(count, `/${count}`))
+    if (count > 1) world.after(intervalMs, () => write(intervalMs, count - 1))
+  }
+  late.killProcess()
+  isRestarted = true
+  world.after(1000, () => late.start())
+  return { world, network, leader, late, other, write }
+}
+
+const isLeading = ({ server }: ServerNode) => server?.mode === 'leader'
+
 test.each([20, 500, 60_000])(
   'a leader that goes deaf during a join is replaced, with a write every %i ms',
   async (intervalMs) => {
-    const world = new World(intervalMs)
-    let onTransfer = () => {}
-    const { network, nodes, clientMachine } = placeServers(world, 3, {
-      properties: { tickTime: '2000' },
-      loggerOf: () => ({ ...silentLogger, info: (line) => line.startsWith('Sending server') && onTransfer() }),
+    const { world, network, leader, late, other, write } = await rejoin(intervalMs, () => {
+      for (const { machine } of [late, other]) network.cut(machine.address, leader.machine.address)
     })
-    const isLeading = ({ server }: ServerNode) => server?.mode === 'leader'
-    for (const node of nodes) world.after(0, () => node.start())
-    await world.runUntil(3000)
-    const leader = nodes.find(isLeading) as ServerNode
-    const others = nodes.filter((node) => node !== leader) as [ServerNode, ServerNode]
-    const client = new RawClient(network, clientMachine, leader.id, 0n, [], 40_000)
-    await world.runUntil(4000)
-    const keepWriting = (xid: number): void => {
-      if (!client.isClosed) client.send(create(xid, `/${xid}`))
-      world.after(intervalMs, () => keepWriting(xid + 1))
-    }
-    others[0].killProcess()
-    keepWriting(1)
-    onTransfer = () => {
-      for (const { machine } of others) network.cut(machine.address, leader.machine.address)
-    }
-    world.after(1000, () => others[0].start())
+    write(intervalMs, 1000)
 
-    expect(await world.runUntil(10_000, () => others.some(isLeading))).toBe(true)
+    expect(await world.runUntil(10_000, () => [late, other].some(isLeading))).toBe(true)
   },
 )
+
+test('a member that waits behind a backlog of commits does not help to replace its leader', async () => {
+  const { world, network, leader, late, other, write } = await rejoin(1, () => {
+    network.narrow(leader.machine.address, late.machine.address, 10)
+    network.delay(late.machine.address, leader.machine.address, 600)
+    write(1, 500)
+  })
+  await world.runUntil(7500)
+  network.cut(leader.machine.address, other.machine.address)
+  world.after(1300, () => network.mend(leader.machine.address, other.machine.address))
+
+  expect(await world.runUntil(20_000, () => !isLeading(leader))).toBe(false)
+  expect(late.server?.mode).toBe('follower')
+})
