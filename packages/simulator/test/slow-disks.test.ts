@@ -152,7 +152,7 @@ test.each(SEEDS.map(planOf))('slow disks only make writes slow: %j', async (plan
 
 const SLOWEST = { ...planOf(1), voterCount: 3, syncMs: 2000, steadiness: 1, isLeaderFast: false }
 
-test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }])(
+test.each([{ steadiness: 0.1 }, { steadiness: 1 }, { isLeaderFast: true }, planOf(27_104)])(
   'a reconfig on slow disks causes no election: %j',
   async (disks) => {
     const seen = await run({ ...SLOWEST, ...disks, mishap: 'follower is removed' })

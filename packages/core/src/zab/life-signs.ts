@@ -117,8 +117,8 @@ export class LifeSigns<Link extends object> {
   }
 
   /**
-   * Call before `stop` if the leader goes silent on purpose, and must win the next election. Its followers then wait for `syncLimit`,
-   * instead of giving it up and passing it over.
+   * Call before the leader goes silent on purpose, and must keep leading or win the next election. Until its next sign, its followers
+   * then wait for `syncLimit`, instead of giving it up and passing it over.
    */
   forbidFailover(): void {
     for (const link of this.leader.forwarding) if (this.signedLinks.has(link)) this.effects.sendSign(link, false, false)

@@ -436,7 +436,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
-      { tryWriteEpoch: () => this.parts.epochs.tryWrite(!replica.log.isSlow), lastAckMs: (link) => this.links.lastAckMs(link) },
+      { tryWriteEpoch: () => this.tryWriteEpoch(), lastAckMs: (link) => this.links.lastAckMs(link) },
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)
@@ -446,6 +446,13 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     serving.start(this.termOf(this.leader.epoch), () => this.heartbeats.lastDelayMs() + config.tickTimeMs)
     this.lifeSigns.start()
     logger.info(`LEADING in epoch ${this.leader.epoch}, last zxid 0x${zxid.toString(16)}`)
+  }
+
+  private tryWriteEpoch(): string | null {
+    const { isSlow } = this.parts.replica.log
+    // Even without a sync, the calls can outlast the followers' patience. The next sign of life allows a failover again.
+    if (isSlow) this.lifeSigns.forbidFailover()
+    return this.parts.epochs.tryWrite(!isSlow)
   }
 
   /** Reports the batch to the state machine and sends it to the learners. The pipeline calls this at the end of the turn. */
