@@ -155,7 +155,7 @@ test('a member moves to a new address with its disk', { timeout: 60_000 }, async
   expect(await json(replace)).toMatchObject({ outcome: 'done', voters: { upCount: 3 } })
 })
 
-test('an archive is added, reported when it stops, and never becomes a voter', { timeout: 60_000 }, async () => {
+test('an archive is added, reported when it stops, and never becomes a voter', { timeout: 180_000 }, async () => {
   const { run, json, address, read, launch, start, servers } = await setUp(1)
   await start()
   const add = `member add 2 ${address(2)} --config server-1/zoo.cfg`
@@ -175,9 +175,10 @@ test('an archive is added, reported when it stops, and never becomes a voter', {
   expect(await metricsOf(2)).toMatch(/^archive 1/m)
 
   await run('shell create /first')
+  // After a slow search of its files, the archive reuses the result for up to a minute.
   await vi.waitFor(
     async () => expect((await run('status')).text).toMatch(/^Archive 2: Its oldest restorable moment is \d/m),
-    30_000,
+    90_000,
   )
   expect((await run('doctor')).text).toMatch(/^Archive 2: Its oldest restorable moment is \d/m)
   for (const slot of [1, 2])

@@ -1,6 +1,6 @@
 // A server in the test's own process, with raw clients. It uses real sockets, files and timers, like an installed one.
 
-import { cpSync, mkdtempSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -138,7 +138,7 @@ export class ServerFixture implements AsyncDisposable {
    */
   startOnCopy(more: Properties = {}): Promise<ServerFixture> {
     const directory = mkdtempSync(join(tmpdir(), 'tskeeper-integration-'))
-    cpSync(this.directory, directory, { recursive: true })
+    copyLiveDirectory(this.directory, directory)
     return ServerFixture.start({ ...this.#properties, ...more }, { directory })
   }
 
@@ -176,4 +176,15 @@ function withoutEmpty(properties: Properties): Properties {
 function bindFreePorts(config: ServerConfig): ServerConfig {
   const free = (port: number | null): number | null => (port === null ? null : 0)
   return { ...config, clientPort: free(config.clientPort), secureClientPort: free(config.secureClientPort) }
+}
+
+/** A call in the thread pool may rename a file during the copy. No further call begins while this blocks, so the attempts end. */
+function copyLiveDirectory(source: string, target: string): void {
+  try {
+    cpSync(source, target, { recursive: true })
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || !existsSync(source)) throw error
+    rmSync(target, { recursive: true })
+    copyLiveDirectory(source, target)
+  }
 }
