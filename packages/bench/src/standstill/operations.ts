@@ -31,7 +31,7 @@ export interface Stage {
 
 const WORDS = 'conf cons crst dirs dump envi gtmk hash isro mntr reqs ruok srst srvr stat wchc wchp wchs'.split(' ')
 /** These commands need a login or arguments. */
-const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask)/
+const COMMANDS_LEFT_OUT = /^(restore|snapshot|shed|set_trace_mask|move_leader|top)/
 /** This many paths make a request of nearly a megabyte, the largest allowed. */
 const PATHS_PER_REQUEST = 25_000
 const CREATES_PER_REQUEST = 18_000
