@@ -56,7 +56,7 @@ const PAGE_DIRECTORY = 'console-page'
 /** The commands import the server's program from this file. */
 const SERVER_APART: Plugin = {
   name: 'server-apart',
-  resolveId: (id) => (id === '@tskeeper/server/main' ? { id: './server.js', external: 'relative' } : null),
+  resolveId: (id) => (id === '@tskeeper/server/internal/main' ? { id: './server.js', external: 'relative' } : null),
 }
 
 /** Makes source maps lead to the TypeScript files, not to the compiler's output. */

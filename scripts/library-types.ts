@@ -6,6 +6,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { resolveExport } from './install/package-exports.mjs'
 
 const PACKAGES = fileURLToPath(new URL('../packages', import.meta.url))
 
@@ -74,11 +75,5 @@ export function specifierOf(target: string, folder: string): string {
 /** Finds the compiler's declarations that an import in `file` names. */
 function typesOf(specifier: string, file: string): string {
   if (specifier.startsWith('.')) return resolve(dirname(file), specifier).replace(/\.[jt]s$/, '.d.ts')
-  const [, name = '', ...entry] = specifier.split('/')
-  const { exports } = JSON.parse(readFileSync(join(PACKAGES, name, 'package.json'), 'utf8')) as {
-    readonly exports: Readonly<Record<string, { readonly types?: string } | undefined>>
-  }
-  const types = (exports[['.', ...entry].join('/')] ?? exports['./*'])?.types?.replace('*', entry.join('/'))
-  if (types === undefined) throw new Error(`${file} names ${specifier}, which has no types to copy`)
-  return join(PACKAGES, name, types)
+  return resolveExport(specifier, 'types')
 }

@@ -1,11 +1,12 @@
 // Builds the program in half a second, with esbuild alone. `scripts/bundle.ts` builds a program that starts faster and uses less
 // memory. But it needs the compiler and other packages, which an installation should not need.
 
-import { copyFileSync, readFileSync, renameSync, rmSync } from 'node:fs'
+import { copyFileSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { commitDefinition } from './commit.mjs'
+import { resolveExport } from './package-exports.mjs'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -13,13 +14,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const OWN_PACKAGES = {
   name: 'own-packages',
   setup(builder) {
-    builder.onResolve({ filter: /^@tskeeper\// }, ({ path }) => {
-      const [, name, ...entry] = path.split('/')
-      const directory = join(ROOT, 'packages', name)
-      const { exports } = JSON.parse(readFileSync(join(directory, 'package.json'), 'utf8'))
-      const target = exports[['.', ...entry].join('/')] ?? exports['./*']
-      return { path: join(directory, target['@tskeeper/source'].replace('*', entry.join('/'))) }
-    })
+    builder.onResolve({ filter: /^@tskeeper\// }, ({ path }) => ({ path: resolveExport(path, '@tskeeper/source') }))
   },
 }
 

@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { SERVER_VERSION } from '@tskeeper/server/tools'
+import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** One image build and one Linux package serve both processor types. Each binary package supports glibc and musl. */

@@ -9,7 +9,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { SERVER_VERSION } from '@tskeeper/server/tools'
+import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
 
 const RELEASE = fileURLToPath(new URL('../../release', import.meta.url))
 const NODE_MIN = 26

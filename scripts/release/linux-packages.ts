@@ -9,7 +9,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, 
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { SERVER_VERSION } from '@tskeeper/server/tools'
+import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 // Only the release workflow sets the field: see address.ts.

@@ -14,7 +14,7 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writ
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { BUILT_ON, SERVER_VERSION } from '@tskeeper/server/tools'
+import { BUILT_ON, SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import { bundleSingleFile } from '../bundle.ts'
 import { reachableFrom } from '../manual.ts'
 import { packDirectory } from './tar-archive.ts'

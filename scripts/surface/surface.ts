@@ -23,6 +23,7 @@ const INTERNAL_MODULES = [
   '@tskeeper/core',
   '@tskeeper/storage/*',
   '@tskeeper/history/*',
+  '@tskeeper/server/internal/*',
   '@tskeeper/server/internals',
   '@tskeeper/protocol/layouts',
   '@tskeeper/protocol/recipe-state',

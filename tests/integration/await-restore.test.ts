@@ -1,4 +1,4 @@
-import { generateDigest } from '@tskeeper/server/tools'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { CreateNodeReply, DeletionReply, NodeReply, VisitReply } from '@tskeeper/server/console-api'
+import type { CreateNodeReply, DeletionReply, NodeReply, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'

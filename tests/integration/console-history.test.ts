@@ -1,7 +1,7 @@
 // Tests the history in the web console over HTTP: what a visitor can see, and who may restore a version.
 
 import { readFileSync } from 'node:fs'
-import type { HistoryReply, RestorationReply } from '@tskeeper/server/console-api'
+import type { HistoryReply, RestorationReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'

@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from 'node:url'
 import { hexText } from '@tskeeper/protocol/basics'
-import type { Gathered, SessionReply, WatchesView } from '@tskeeper/server/console-api'
+import type { Gathered, SessionReply, WatchesView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { RawCreateMode } from '../support/raw-records.ts'
 import { ADMIN } from './admin-properties.ts'

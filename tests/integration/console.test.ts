@@ -15,7 +15,7 @@ import type {
   Refusal,
   SessionReply,
   SessionsReply,
-} from '@tskeeper/server/console-api'
+} from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { bundlePage } from '../../scripts/bundle-page.ts'
 import { RawCreateMode } from '../support/raw-records.ts'

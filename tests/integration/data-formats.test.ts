@@ -21,7 +21,7 @@ import {
   ScheduledJob,
   textCodec,
 } from '@tskeeper/recipes'
-import { NodeDisk } from '@tskeeper/server/tools'
+import { NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { rotate } from '../../packages/cli/src/backup/backup-files.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'

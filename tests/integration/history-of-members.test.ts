@@ -2,7 +2,7 @@
 
 import { cpSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
-import type { HistoryReply, StoryReply } from '@tskeeper/server/console-api'
+import type { HistoryReply, StoryReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'

@@ -4,7 +4,7 @@ import { CREATOR_ALL_ACL, connect, silentLogger, type ZooKeeper } from '@tskeepe
 import { hexText, SeededRandom } from '@tskeeper/protocol/basics'
 import { RecipeReader } from '@tskeeper/protocol/recipe-state'
 import { DelayQueue, FifoQueue, LeaderLatch, Lock, Partitioner, ReadWriteLock, ScheduledJob, Semaphore } from '@tskeeper/recipes'
-import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/console-api'
+import type { Gathered, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { lineText, overviewText, type ShownLock } from '../../packages/cli/src/recipes/locks-text.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'

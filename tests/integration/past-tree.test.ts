@@ -2,8 +2,9 @@
 
 import { readdirSync } from 'node:fs'
 import { SeededRandom } from '@tskeeper/core'
-import { openHistory, PastTree } from '@tskeeper/server/history'
-import { NodeDisk } from '@tskeeper/server/tools'
+import { openHistory } from '@tskeeper/history/history-source'
+import { PastTree } from '@tskeeper/history/past-tree'
+import { NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, test, vi } from 'vitest'
 import { type RawClient, RawCreateMode } from '../support/raw-client.ts'
 import { outcome } from './outcomes.ts'

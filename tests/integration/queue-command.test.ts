@@ -1,7 +1,7 @@
 import { CREATOR_ALL_ACL, connect, Perm } from '@tskeeper/client'
 import { hexText } from '@tskeeper/protocol/basics'
 import { DelayQueue, FifoQueue, PriorityQueue } from '@tskeeper/recipes'
-import type { QueueState, RecipeReply } from '@tskeeper/server/console-api'
+import type { QueueState, RecipeReply } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test, vi } from 'vitest'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
 import { FakeEnvironment } from '../../packages/cli/test/fake-environment.ts'

@@ -18,7 +18,7 @@ interface Import {
 
 function importsBelow(directory: string): Import[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((file) => file.endsWith('.ts'))
+    .filter((file) => /\.tsx?$/.test(file))
     .map((file) => file.replaceAll(sep, '/'))
     .flatMap((file) =>
       [...readFileSync(join(directory, file), 'utf8').matchAll(IMPORT)].map(([, specifier = '']) => ({ file, specifier })),
@@ -47,6 +47,17 @@ test('an import of the server, of a hidden file of the client or of another pack
   expect(['@tskeeper/client', '../line/place.ts', './lease.ts'].some(inLock)).toBe(false)
 })
 
+test("no package imports one of the server's frozen subpaths", () => {
+  const packages = join(RECIPES, '..')
+  const imports = readdirSync(packages)
+    .filter((name) => !name.startsWith('.'))
+    .flatMap((name) => importsBelow(join(packages, name, 'src')))
+    .filter(({ specifier }) => specifier.startsWith('@tskeeper/server/'))
+  expect(imports.length).toBeGreaterThan(20)
+  const frozen = imports.filter(({ specifier }) => !/^@tskeeper\/server\/internal(s$|\/(?!deprecated\/))/.test(specifier))
+  expect(frozen, 'import @tskeeper/server/internal/PATH for packages/server/src/PATH.ts').toEqual([])
+})
+
 /** Reads the folder tables of ARCHITECTURE.md. Each lists the folders of one package from the highest layer to the lowest. */
 function documentedLayers(): [name: string, layers: string[]][] {
   const page = readFileSync(new URL('../../ARCHITECTURE.md', import.meta.url), 'utf8')
@@ -61,7 +72,9 @@ test('ARCHITECTURE.md has the folder tables of the layered packages', () => {
 })
 
 function upwardImports(imports: readonly Import[], layers: readonly string[]): string[] {
-  const layerOf = (file: string): number => (file.includes('/') ? layers.indexOf(file.slice(0, file.indexOf('/'))) : -1)
+  // The files outside any folder are above all folders, except the one that re-exports them.
+  const order = ['deprecated', '.', ...layers]
+  const layerOf = (file: string): number => order.indexOf(file.includes('/') ? file.slice(0, file.indexOf('/')) : '.')
   return imports
     .filter(({ specifier }) => specifier.startsWith('.'))
     .map(({ file, specifier }) => ({ file, imported: posix.join(file, '..', specifier) }))

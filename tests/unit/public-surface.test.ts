@@ -6,16 +6,43 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { lostTypes, type TypeSurface } from '../../scripts/surface/shapes.ts'
-import { formatRecord, losses, parseRecord, RECORD_PATH, readSurface } from '../../scripts/surface/surface.ts'
+import { formatRecord, losses, parseRecord, RECORD_PATH, readSurface, type Surface } from '../../scripts/surface/surface.ts'
 import { readTypes } from '../../scripts/surface/type-reader.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const record = readFileSync(join(ROOT, RECORD_PATH), 'utf8')
 
-test('no recorded module, type, command, flag, variable, setting, route or metric is gone or narrower', {
-  timeout: 300_000,
-}, async () => {
-  expect(losses(parseRecord(record), await readSurface(ROOT))).toEqual([])
+describe("today's surface", () => {
+  let today: Surface
+  beforeAll(async () => {
+    today = await readSurface(ROOT)
+  }, 300_000)
+
+  test('no recorded module, type, command, flag, variable, setting, route or metric is gone or narrower', () => {
+    expect(losses(parseRecord(record), today)).toEqual([])
+  })
+
+  // The counts are not taken from the record, because `npm run generate` accepts additions. A class counts as a value and a type.
+  test('the server gains no public subpath, and its subpaths gain no export', () => {
+    const counts: Record<string, number> = {}
+    for (const key of today.exports.keys()) {
+      const subpath = /^@tskeeper\/server\/(\S+)/.exec(key)?.[1]
+      if (subpath !== undefined) counts[subpath] = (counts[subpath] ?? 0) + 1
+    }
+    expect(counts, 'use @tskeeper/server/internal/* instead').toEqual({
+      backup: 18,
+      config: 26,
+      'console-api': 81,
+      history: 49,
+      'history-thread': 6,
+      logins: 10,
+      main: 3,
+      'memory-disk': 2,
+      'text-file': 6,
+      'time-text': 5,
+      tools: 89,
+    })
+  })
 })
 
 test('the record round-trips through its parser', () => {

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { connect } from '@tskeeper/client'
-import { SERVER_VERSION } from '@tskeeper/server/tools'
+import { SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { judgeHistory } from '../support/ensemble-history.ts'
 import { EnsembleLoad, LOAD_ROOT } from '../support/ensemble-load.ts'

@@ -94,7 +94,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
       'serve config | --quickstart',
       'run a server in the foreground, printing only its log',
       async () => {
-        const { runServer } = await import('@tskeeper/server/main')
+        const { runServer } = await import('@tskeeper/server/internal/main')
         return (args) => runServer(args)
       },
     ],
@@ -185,7 +185,7 @@ export const TASKS: Readonly<Record<string, readonly Listed[]>> = {
 const UNLISTED: Readonly<Record<string, Load>> = {
   // The entry point of the server's history thread in a single-file build.
   'history-thread': async () => async () => {
-    await (await import('@tskeeper/server/history-thread')).answered
+    await (await import('@tskeeper/server/internal/admin/history-thread')).answered
     return 0
   },
   'ensemble-member': async () => (await import('./ensemble/ensemble-member.ts')).runEnsembleMember,

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, wr
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WatchedFiles } from '../../../tests/support/watched-files.ts'
 import { makeWorkDirectory } from '../src/backup/work-directory.ts'

@@ -1,4 +1,4 @@
-import type { VisitReply } from '@tskeeper/server/console-api'
+import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { type Live, useLive } from './api/live.ts'

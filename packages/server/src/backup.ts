@@ -266,7 +266,6 @@ export function isDirectory(disk: Disk, path: string): boolean {
 export { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/core'
 export { HistoryError } from '@tskeeper/history/history-source'
 export { StartupError } from '@tskeeper/storage/disk/startup-error'
-export { CorruptLogError } from '@tskeeper/storage/log/corrupt-log-error'
 export { CorruptSnapshotError } from '@tskeeper/storage/snapshot/corrupt-snapshot-error'
 export { missingAclText } from '@tskeeper/storage/snapshot/missing-acls'
 export { UnusableSnapshotError }

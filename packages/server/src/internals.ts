@@ -6,6 +6,9 @@
  * @packageDocumentation
  */
 
+export { openHistory } from '@tskeeper/history/history-source'
+export { OutOfReachError } from '@tskeeper/history/out-of-reach-error'
+export { PastTree } from '@tskeeper/history/past-tree'
 export { LogCursor } from '@tskeeper/storage/log/log-cursor'
 export { OpenLog } from '@tskeeper/storage/log/open-log'
 export { TxnLog } from '@tskeeper/storage/log/txn-log'

@@ -1,7 +1,7 @@
 // An archive beside three voters, in virtual time.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { LOG_PREFIX, listStoredFiles, SNAPSHOT_PREFIX } from '@tskeeper/storage/disk/file-names'
 import { expect, test } from 'vitest'
 import { dataCommandsOf } from '../src/run/backups.ts'

@@ -3,7 +3,7 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode, utf8Bytes } from '@tskeeper/protocol/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { describe, expect, test } from 'vitest'
 import { allContents, FILE_CHANGES, filesOf, swapDirectory } from '../../server/test/serving/operator.ts'
 import { create, exists } from './raw-client.ts'

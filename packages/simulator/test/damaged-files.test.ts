@@ -2,7 +2,7 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test, vi } from 'vitest'
 import { text } from '../src/invariants/transaction.ts'
 import { serverAddress } from '../src/world/server-node.ts'

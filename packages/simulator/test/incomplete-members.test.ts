@@ -1,5 +1,5 @@
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test } from 'vitest'
 import { create, exists } from './raw-client.ts'
 import { Trio } from './trio.ts'

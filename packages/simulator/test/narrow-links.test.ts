@@ -2,7 +2,7 @@
 // fails the test if it loses its connection or waits long.
 
 import { silentLogger } from '@tskeeper/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { describe, expect, test } from 'vitest'
 import { simulate } from '../src/run/simulation.ts'
 import { burstScenario } from '../src/scenario/directed.ts'

@@ -2,7 +2,7 @@
 
 import { FastLeaderElection } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { serverAddress } from '../src/world/server-node.ts'
 import { exists } from './raw-client.ts'

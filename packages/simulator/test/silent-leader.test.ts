@@ -2,8 +2,8 @@
 // meanwhile.
 
 import { ErrorCode } from '@tskeeper/protocol/server'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { QuorumLink } from '@tskeeper/server/internals'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Machine } from '../src/world/machine.ts'
 import { type ServerNode, serverAddress } from '../src/world/server-node.ts'

@@ -3,7 +3,7 @@
 
 import { LifeSigns, SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../src/probe/instead-of.ts'
 import type { ServerNode } from '../src/world/server-node.ts'

@@ -1,7 +1,7 @@
 // The rules for arguments that this package's functions share. A mistake throws a `TypeError`, or emits a process warning if it
 // can be ignored.
 
-import { entryOfFileKey, fileKeys, rules } from '@tskeeper/server/config'
+import { entryOfFileKey, fileKeys, rules } from '@tskeeper/server/internal/config/index'
 import type { StorageOptions } from './storage.ts'
 
 const { each, implementing, rule } = rules

@@ -1,5 +1,5 @@
 import { type Logger, type Network, nodeRuntime } from '@tskeeper/server'
-import { rules } from '@tskeeper/server/config'
+import { rules } from '@tskeeper/server/internal/config/index'
 import { ClientPort, HOST } from './client-port.ts'
 import { HeldWorld } from './held-world.ts'
 import { MemberNetwork } from './member-network.ts'

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join, posix } from 'node:path'
 import { setImmediate } from 'node:timers'
 import { type Disk, nodeRuntime } from '@tskeeper/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 
 /** The data of one server. */
 export interface ServerStorage {

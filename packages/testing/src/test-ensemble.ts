@@ -1,4 +1,4 @@
-import { rules } from '@tskeeper/server/config'
+import { rules } from '@tskeeper/server/internal/config/index'
 import type { MemberNetwork } from './member-network.ts'
 import { checkArguments, isNumber, REPORTER, sessionId, without } from './signatures.ts'
 import type { Storage } from './storage.ts'

@@ -7,7 +7,7 @@ import {
   silentLogger,
   startServer,
 } from '@tskeeper/server'
-import { rules } from '@tskeeper/server/config'
+import { rules } from '@tskeeper/server/internal/config/index'
 import { HOST } from './client-port.ts'
 import { ServerLife } from './server-life.ts'
 import type { ServerWorld } from './server-world.ts'

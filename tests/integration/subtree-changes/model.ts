@@ -3,7 +3,7 @@
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import type { SeededRandom } from '@tskeeper/core'
 import { type Acl, childPath, formatAcl, Perm, parseAcl, TEMPORARY_ENTRY } from '@tskeeper/protocol'
-import { generateDigest } from '@tskeeper/server/tools'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 
 export interface ModelNode {
   /** Unique among all values. The data are this name and some padding. */

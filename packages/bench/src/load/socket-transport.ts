@@ -1,5 +1,5 @@
 import { connect, type Socket } from 'node:net'
-import { directHandle, writeDirectly } from '@tskeeper/server/tools'
+import { directHandle, writeDirectly } from '@tskeeper/server/internal/tools'
 import { type Channel, type ChannelReceiver, type Transport, ViewedBuffer } from './transport.ts'
 
 const INPUT_BYTES = 262144

@@ -4,7 +4,13 @@ import { createReadStream } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { counterOf, hexText, messageOf } from '@tskeeper/protocol/basics'
-import { type Backup, CorruptSnapshotError, missingAclText, openBackup, UnusableSnapshotError } from '@tskeeper/server/backup'
+import {
+  type Backup,
+  CorruptSnapshotError,
+  missingAclText,
+  openBackup,
+  UnusableSnapshotError,
+} from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'

@@ -13,7 +13,7 @@ import {
   openBackup,
   StartupError,
   UnusableSnapshotError,
-} from '@tskeeper/server/backup'
+} from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'
 import { isAgreedTo } from '../command/question.ts'

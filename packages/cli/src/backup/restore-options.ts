@@ -1,6 +1,6 @@
 import { resolve } from 'node:path'
 import type { Moment } from '@tskeeper/history/moment'
-import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/backup'
+import { SKIPPED_EPOCHS, skippedEpochsProblem } from '@tskeeper/server/internal/backup'
 import { CommandError } from '../command/command-error.ts'
 import { helpText, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

@@ -1,6 +1,6 @@
 // The summary that `tskeeper restore` prints before it asks for confirmation.
 
-import type { Backup } from '@tskeeper/server/backup'
+import type { Backup } from '@tskeeper/server/internal/backup'
 import { timeText } from '../text/moment-text.ts'
 import type { Forecast, ForecastMember } from './forecast.ts'
 

@@ -2,8 +2,8 @@
 
 import { resolve } from 'node:path'
 import { messageOf, shownText } from '@tskeeper/protocol/basics'
-import { parseLaunchArguments } from '@tskeeper/server/config'
-import { type Verification, verify } from '@tskeeper/server/tools'
+import { parseLaunchArguments } from '@tskeeper/server/internal/config/index'
+import { type Verification, verify } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

@@ -4,7 +4,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { join, sep } from 'node:path'
-import { directoryNames, parseProperties } from '@tskeeper/server/config'
+import { directoryNames, parseProperties } from '@tskeeper/server/internal/config/index'
 import { CommandError } from './command-error.ts'
 import type { Environment } from './environment.ts'
 import { directoryAbove, programArguments } from './program-file.ts'

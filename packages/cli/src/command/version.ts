@@ -1,7 +1,7 @@
-import { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from '@tskeeper/server/tools'
+import { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION } from '@tskeeper/server/internal/tools'
 import type { Environment } from './environment.ts'
 
-// For dynamic imports. Importing `@tskeeper/server/tools` dynamically would load all its exports.
+// For dynamic imports. Importing `@tskeeper/server/internal/tools` dynamically would load all its exports.
 export { BUILT_ON, COMPATIBLE_RELEASE, SERVER_VERSION }
 
 /** The bundlers replace this name (`scripts/install/commit.mjs`). It does not exist in code that is not bundled. */

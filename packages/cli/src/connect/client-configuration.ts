@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { type ClientOptions, digestMd5, type SaslMechanism, type TlsOptions } from '@tskeeper/client'
 import { messageOf, nearestName } from '@tskeeper/protocol/basics'
-import { parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
+import { parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { ShellError } from '../command/shell-error.ts'
@@ -135,7 +135,7 @@ export class ClientConfiguration {
     const { properties, environment } = this
     const path = this.text(LOGIN_FILE)
     if (path === '' || this.text('zookeeper.sasl.client') === 'false') return null
-    const logins = await import('@tskeeper/server/logins')
+    const logins = await import('@tskeeper/server/internal/security/sasl/logins')
     const text = this.readFile(path, `${LOGIN_FILE}: `, readText)
     const section = properties.get('zookeeper.sasl.clientconfig')
     try {
@@ -188,7 +188,7 @@ export class ClientConfiguration {
     if (hasCrl && !store?.includes('-----BEGIN X509 CRL-----'))
       throw configurationError(`${SSL}crl=true needs ${lists}, because the shell does not download them`)
     if (store === null) return {}
-    const isTrusted = await (await import('@tskeeper/server/tools')).loadServerTrust(store, hasCrl)
+    const isTrusted = await (await import('@tskeeper/server/internal/tools')).loadServerTrust(store, hasCrl)
     // The client calls `verifyCertificate` only for chains that `ca` does not accept, and only that function knows the lists.
     return { ca: hasCrl ? [] : store, verifyCertificate: (shown) => isTrusted(shown, Date.now()) }
   }
@@ -199,7 +199,7 @@ export class ClientConfiguration {
     const versionKey = this.text(`${SSL}enabledProtocols`) ? `${SSL}enabledProtocols` : `${SSL}protocol`
     const [versions, suites] = [list(versionKey), list(`${SSL}ciphersuites`)]
     if (versions.length === 0 && suites.length === 0) return {}
-    const { excludesTls13, opensslCiphers } = await import('@tskeeper/server/tools')
+    const { excludesTls13, opensslCiphers } = await import('@tskeeper/server/internal/tools')
     const tls = process.getBuiltinModule('node:tls')
     const isKnown = (cipher: string): boolean => cipher.startsWith('DHE-RSA-') || tls.getCiphers().includes(cipher.toLowerCase())
     const ciphers = opensslCiphers(suites).filter(isKnown)
@@ -232,7 +232,7 @@ export class ClientConfiguration {
       throw configurationError(`${key}: ${file} is not a PEM, PKCS12 or JKS file`)
     }
     const type = this.text(`${prefix}.type`).toUpperCase() === 'BCFKS' ? 'BCFKS' : null
-    const { loadStoreAsPem } = await import('@tskeeper/server/tools')
+    const { loadStoreAsPem } = await import('@tskeeper/server/internal/tools')
     return loadStoreAsPem(content, use, type, this.password(`${prefix}.password`) || null).catch((error: Error) => {
       throw configurationError(`${key}: ${file} cannot be used: ${error.message}; check the file and ${prefix}.password`, error)
     })

@@ -4,8 +4,8 @@ import { accessSync, constants, existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { SaslMechanism } from '@tskeeper/client'
 import type { Credentials } from '@tskeeper/kerberos'
-import { type KerberosLogin, LoginFileError } from '@tskeeper/server/logins'
-import { KERBEROS_MISSING } from '@tskeeper/server/tools'
+import { type KerberosLogin, LoginFileError } from '@tskeeper/server/internal/security/sasl/logins'
+import { KERBEROS_MISSING } from '@tskeeper/server/internal/tools'
 import { loadKerberos } from './kerberos-package.ts'
 
 /** Throws `LoginFileError` if the section is incomplete, or Kerberos is not installed. */

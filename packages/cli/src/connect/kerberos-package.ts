@@ -1,5 +1,5 @@
 import type * as KerberosPackage from '@tskeeper/kerberos'
-import { findPackage, importPackage, isKerberosPackage, KERBEROS_PACKAGE } from '@tskeeper/server/tools'
+import { findPackage, importPackage, isKerberosPackage, KERBEROS_PACKAGE } from '@tskeeper/server/internal/tools'
 
 /** Loads the optional package, which cannot be bundled because it starts a helper process. Null if it is not installed. */
 export async function loadKerberos(): Promise<typeof KerberosPackage | null> {

@@ -2,7 +2,7 @@
 // not list admin ports, and only servers of this release announce theirs.
 
 import { addressText } from '@tskeeper/protocol/basics'
-import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
+import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { withoutSecrets } from '../command/secrets.ts'
 import { COMMANDS_PREFIX } from './admin-client.ts'

@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { addressText, silentLogger } from '@tskeeper/protocol/basics'
-import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/config'
-import { parseLoginFile } from '@tskeeper/server/logins'
+import { loadConfig, parseLaunchArguments, type ServerConfig } from '@tskeeper/server/internal/config/index'
+import { parseLoginFile } from '@tskeeper/server/internal/security/sasl/logins'
 import {
   EXPORTER_MISSING,
   EXPORTER_PACKAGE,
@@ -11,7 +11,7 @@ import {
   isAnyAddress,
   type Membership,
   sharedLimits,
-} from '@tskeeper/server/tools'
+} from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'

@@ -98,7 +98,7 @@ export async function settleTls(settings: ConnectSettings, target: SessionTarget
     import('./tls-connection.ts'),
     import('./ask-server.ts'),
     import('./member-places.ts'),
-    import('@tskeeper/server/tools'),
+    import('@tskeeper/server/internal/tools'),
   ])
   type Failure = { readonly name: string; readonly problem: string | null } | null
   /** Rejects unless TLS works: with null for a server that is down, and without a problem for a port that may be used plainly. */

@@ -8,7 +8,7 @@
 import { accessSync, chmodSync, constants, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { messageOf } from '@tskeeper/protocol/basics'
-import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeeper/server/config'
+import { type LauncherLog, parseLaunchArguments, parseProperties } from '@tskeeper/server/internal/config/index'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'
 import { errorCodeOf } from '@tskeeper/storage/disk/disk'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'

@@ -1,7 +1,7 @@
 // A user's zoo.cfg or added lines override the variables. This file detects when that drops security settings or members,
 // and when a variable that asks for TLS or logins is not read at all.
 
-import { entryOfFileKey } from '@tskeeper/server/config'
+import { entryOfFileKey } from '@tskeeper/server/internal/config/index'
 
 /** Security settings that must keep exactly the requested value. */
 const EXACT = new RegExp(

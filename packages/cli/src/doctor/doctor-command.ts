@@ -1,7 +1,7 @@
 // `tskeeper doctor`: checks an ensemble and explains its problems.
 
 import { resolve } from 'node:path'
-import { serverNames } from '@tskeeper/server/tools'
+import { serverNames } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { type CommandLine, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

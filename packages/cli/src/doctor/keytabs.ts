@@ -4,15 +4,15 @@ import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:
 import { resolve } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { Kerberos } from '@tskeeper/kerberos'
-import type { ServerConfig } from '@tskeeper/server/config'
+import type { ServerConfig } from '@tskeeper/server/internal/config/index'
 import {
   checkAcceptingLogin,
   checkConnectingLogin,
   kerberosLoginOf,
   LoginFileError,
   parseLoginFile,
-} from '@tskeeper/server/logins'
-import { KERBEROS_MISSING } from '@tskeeper/server/tools'
+} from '@tskeeper/server/internal/security/sasl/logins'
+import { KERBEROS_MISSING } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { loadKerberos } from '../connect/kerberos-package.ts'

@@ -1,4 +1,4 @@
-import { isAnyAddress, type Member, type Membership, membershipLines } from '@tskeeper/server/tools'
+import { isAnyAddress, type Member, type Membership, membershipLines } from '@tskeeper/server/internal/tools'
 
 export interface NamedMembership {
   readonly name: string

@@ -1,8 +1,8 @@
 // Reports what the server of this machine would log or fail on at its next start.
 
 import { silentLogger } from '@tskeeper/protocol/basics'
-import type { ServerConfig } from '@tskeeper/server/config'
-import { logStartWarnings, whyOnLoopbackOnly, whyOwnNameIsRefused } from '@tskeeper/server/tools'
+import type { ServerConfig } from '@tskeeper/server/internal/config/index'
+import { logStartWarnings, whyOnLoopbackOnly, whyOwnNameIsRefused } from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../command/environment.ts'
 import { loopbackFinding } from './checks/ports.ts'

@@ -2,7 +2,7 @@
 // the file, and its fields are stored in columns. Parents precede their children, so sums and depths take one pass.
 
 import { type ByteReader, DecodeError, utf8Read } from '@tskeeper/protocol/server'
-import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/tools'
+import type { SnapshotSession, SnapshotTarget } from '@tskeeper/server/internal/tools'
 import { CHILDREN_PLACES, javaHashOrder, javaTextHash } from './java-hash-order.ts'
 
 /** The fields to keep for each node, in addition to its name and data length. */

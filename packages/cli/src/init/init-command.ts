@@ -9,7 +9,7 @@
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { generateDigest } from '@tskeeper/server/tools'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { listItems, readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

@@ -1,7 +1,7 @@
 // Reads the list of `tskeeper init --members`, and gives each member its id and ports.
 
 import { isIP } from 'node:net'
-import { isAnyAddress } from '@tskeeper/server/tools'
+import { isAnyAddress } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 
 export interface NewMember {

@@ -11,9 +11,9 @@ import {
   parseProperties,
   shownLine,
   shownValue,
-} from '@tskeeper/server/config'
-import { parseLoginFile } from '@tskeeper/server/logins'
-import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/tools'
+} from '@tskeeper/server/internal/config/index'
+import { parseLoginFile } from '@tskeeper/server/internal/security/sasl/logins'
+import { generateDigest, isKnownHash, isMembershipKey } from '@tskeeper/server/internal/tools'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'

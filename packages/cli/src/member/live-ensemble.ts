@@ -2,7 +2,7 @@
 
 import { isZooKeeperError, type ZooKeeper } from '@tskeeper/client'
 import { addressText } from '@tskeeper/protocol/basics'
-import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Connector } from '../connect/connector.ts'

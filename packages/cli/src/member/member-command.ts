@@ -12,7 +12,7 @@ import {
   makeQuorumVerifier,
   quorumStatus,
   serverNames,
-} from '@tskeeper/server/tools'
+} from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine, type Values } from '../command/command-line.ts'
 import { type Environment, withTextOnStderr } from '../command/environment.ts'

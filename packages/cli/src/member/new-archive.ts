@@ -1,8 +1,8 @@
 // Derives the line and the settings of a new archive: see docs/operating/archive.md.
 
-import { hoursOf } from '@tskeeper/server/config'
-import { readDuration } from '@tskeeper/server/time-text'
-import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/tools'
+import { hoursOf } from '@tskeeper/server/internal/config/index'
+import { readDuration } from '@tskeeper/server/internal/time-text'
+import { isAnyAddress, type Member, type Membership } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { Settings } from '../init/settings.ts'
 import { type Newcomer, planMember, type Wish } from './new-member.ts'

@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { formatProperty, parseProperties } from '@tskeeper/server/config'
+import { formatProperty, parseProperties } from '@tskeeper/server/internal/config/index'
 import {
   beginAwaitingLeader,
   isArchive,
@@ -11,7 +11,7 @@ import {
   type Membership,
   membershipLines,
   portClashOf,
-} from '@tskeeper/server/tools'
+} from '@tskeeper/server/internal/tools'
 import { MemoryDisk } from '@tskeeper/storage/disk/memory-disk'
 import { CommandError } from '../command/command-error.ts'
 import { syncName } from '../command/durable-name.ts'

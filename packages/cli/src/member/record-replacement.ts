@@ -3,7 +3,7 @@
 import { isZooKeeperError } from '@tskeeper/client'
 import { Perm } from '@tskeeper/protocol'
 import { addressText } from '@tskeeper/protocol/basics'
-import { type Member, parseReplacement, type Replacement, replacementPath } from '@tskeeper/server/tools'
+import { type Member, parseReplacement, type Replacement, replacementPath } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import type { Connector } from '../connect/connector.ts'
 import { isPassing, openAtMember, REQUEST_MS, type View } from './live-ensemble.ts'

@@ -1,7 +1,7 @@
 // The decisions of a pod, without I/O. A pod observes Kubernetes and the other pods, takes one step, and observes again. Steps
 // are independent, so each may fail or be repeated. Pods are identified by server id, which is the ordinal + 1.
 
-import { serverNames } from '@tskeeper/server/tools'
+import { serverNames } from '@tskeeper/server/internal/tools'
 
 /**
  * A pod's announced plan. `stay`: the pod is not terminating. `wait`: it is terminating, but the ensemble still needs it. `go`:

@@ -4,7 +4,7 @@
 // the ensemble no longer needs it. SIGINT stops it at once.
 
 import { EventEmitter } from 'node:events'
-import type { LauncherLog } from '@tskeeper/server/config'
+import type { LauncherLog } from '@tskeeper/server/internal/config/index'
 import { CommandError } from '../command/command-error.ts'
 import type { Environment } from '../command/environment.ts'
 import { launcherLog, reportFailure } from '../server/launcher-log.ts'
@@ -28,7 +28,7 @@ async function start(pod: PodSettings, log: LauncherLog): Promise<number> {
   const signals = new EventEmitter()
   process.on('SIGTERM', () => member.end())
   process.on('SIGINT', () => signals.emit('SIGINT') || process.exit(0))
-  const { runServer, writeToStandardError } = await import('@tskeeper/server/main')
+  const { runServer, writeToStandardError } = await import('@tskeeper/server/internal/main')
   if (pod.claim !== null) void member.watchPods()
   let membersFile = knownMembersFile(pod)
   if (membersFile === null) {

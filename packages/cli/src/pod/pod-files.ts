@@ -7,7 +7,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { existsSync, readFileSync } from 'node:fs'
-import { generateDigest } from '@tskeeper/server/tools'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 import { locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { beginAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import { writeFileAtomically } from '@tskeeper/storage/disk/atomic-file'

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { membershipLines, parseMembershipText } from '@tskeeper/server/tools'
+import { membershipLines, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { askAdmin, type Caller, COMMANDS_PREFIX } from '../connect/admin-client.ts'
 import type { Report } from './decisions.ts'

@@ -4,7 +4,7 @@
 import { existsSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { messageOf, silentLogger } from '@tskeeper/protocol/basics'
-import { isSameDirectory, recordPath } from '@tskeeper/server/tools'
+import { isSameDirectory, recordPath } from '@tskeeper/server/internal/tools'
 import { type DataDirectories, locateDirectories } from '@tskeeper/storage/directory/data-directories'
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { setHistoryAside } from '@tskeeper/storage/directory/lineage-change'

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { directoryNames } from '@tskeeper/server/config'
+import { directoryNames } from '@tskeeper/server/internal/config/index'
 import { LOCK_NAME } from '@tskeeper/storage/directory/directory-lock'
 import { isAlive, runningHolder } from '@tskeeper/storage/disk/lock-holder'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'

@@ -32,7 +32,7 @@ const verbs: ReadonlyMap<string, Verb> = new Map<string, Verb>(
   Object.entries({
     start: async (settings, environment) => (await import('./start.ts')).start(settings, environment),
     'start-foreground': async (settings, environment) => {
-      const { runServer } = await import('@tskeeper/server/main')
+      const { runServer } = await import('@tskeeper/server/internal/main')
       const properties = isAutocreateDisabled(environment) ? ['-Dzookeeper.datadir.autocreate=false'] : []
       return runServer([...properties, settings.configPath])
     },
@@ -45,7 +45,7 @@ const verbs: ReadonlyMap<string, Verb> = new Map<string, Verb>(
       environment.out(`Apache ZooKeeper, version ${COMPATIBLE_RELEASE}-tskeeper.${SERVER_VERSION} ${BUILT_ON} UTC\n`)
       return 0
     },
-    [EXPLAIN]: async (settings) => (await import('@tskeeper/server/main')).runServer([EXPLAIN, settings.configPath]),
+    [EXPLAIN]: async (settings) => (await import('@tskeeper/server/internal/main')).runServer([EXPLAIN, settings.configPath]),
   } satisfies Record<string, Verb>),
 )
 
@@ -58,7 +58,7 @@ export async function runServerCommand(args: readonly string[], environment: Env
     return 0
   }
   if (verb === 'start-foreground' && parsed.rest.includes(QUICKSTART)) {
-    const { runServer } = await import('@tskeeper/server/main')
+    const { runServer } = await import('@tskeeper/server/internal/main')
     return runServer(parsed.rest)
   }
   if (verb === 'init') return (await import('./initialize.ts')).runInitialize(parsed.rest, parsed.configDirectory, environment)
@@ -84,7 +84,7 @@ export async function runServerScript(args: readonly string[], environment: Envi
 async function runVerb(parsed: ParsedArguments, environment: Environment, program: string): Promise<number> {
   const settings = readLaunchSettings(parsed, environment)
   if (parsed.verb === 'start-foreground' && !isCallForHelp(parsed)) {
-    const { writeToStandardError } = await import('@tskeeper/server/main')
+    const { writeToStandardError } = await import('@tskeeper/server/internal/main')
     const log = launcherLog(environment.variables, [settings.configPath])
     announce(settings, { ...environment, error: (text) => writeToStandardError(shownLines(log.wrap('INFO', text))) })
     try {

@@ -1,4 +1,4 @@
-import { EXTRA_AUTHORITIES } from '@tskeeper/server/tools'
+import { EXTRA_AUTHORITIES } from '@tskeeper/server/internal/tools'
 import type { Environment } from '../command/environment.ts'
 
 /**

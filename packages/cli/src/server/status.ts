@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/config'
+import { entryOfFileKey, parseLaunchArguments } from '@tskeeper/server/internal/config/index'
 import { readText } from '@tskeeper/storage/disk/text-file'
 import type { Environment } from '../command/environment.ts'
 import { configuredDirectory, type LaunchSettings, readKeys } from '../command/launch-settings.ts'

@@ -1,7 +1,7 @@
 // The TLS credentials that `status` tries on a TLS-only server: those in TSKEEPER_CERT or CLIENT_JVMFLAGS, and the server's own.
 
 import type { ConnectionOptions } from 'node:tls'
-import { loadOwnPortOptions } from '@tskeeper/server/tools'
+import { loadOwnPortOptions } from '@tskeeper/server/internal/tools'
 import { NodeDisk } from '@tskeeper/storage/disk/node-disk'
 import type { Environment } from '../command/environment.ts'
 import type { LaunchSettings } from '../command/launch-settings.ts'

@@ -1,7 +1,7 @@
 // `tskeeper status`: one table of all members, and whether a quorum serves.
 
 import { epochOf, hexText, shownText } from '@tskeeper/protocol/basics'
-import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/tools'
+import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

@@ -1,7 +1,7 @@
 // `tskeeper top`: asks all members for their load with the admin command `top`, and shows the sums.
 
 import { shownText } from '@tskeeper/protocol/basics'
-import { type TopReport, TopViewer } from '@tskeeper/server/console-api'
+import { type TopReport, TopViewer } from '@tskeeper/server/internal/admin/console/api'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

@@ -1,7 +1,7 @@
 // The tables of `tskeeper top`.
 
 import { shownText } from '@tskeeper/protocol/basics'
-import type { ClientLoad, TopView } from '@tskeeper/server/console-api'
+import type { ClientLoad, TopView } from '@tskeeper/server/internal/admin/console/api'
 
 interface AskedMember {
   /** Null for a standalone server, and if it is unknown. */

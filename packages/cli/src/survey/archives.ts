@@ -1,8 +1,8 @@
 // Judges the archives of an ensemble by the leader's report, which also covers one that is stopped or out of this machine's reach.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import { timeText } from '@tskeeper/server/time-text'
-import { isArchive } from '@tskeeper/server/tools'
+import { timeText } from '@tskeeper/server/internal/time-text'
+import { isArchive } from '@tskeeper/server/internal/tools'
 import type { Ensemble } from './ask-ensemble.ts'
 import { type ArchiveReport, type Diagnosis, type MemberFacts, softwareOf } from './facts.ts'
 

@@ -1,7 +1,7 @@
 // Queries the members of an ensemble: first the servers that the user named, then the other members that they report.
 
 import { addressText } from '@tskeeper/protocol/basics'
-import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { isAnyAddress, isArchive, type Member, type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { hostPortOf } from '../connect/admin-client.ts'
 import { problemAt } from '../connect/ask-server.ts'
 import type { Connector } from '../connect/connector.ts'

@@ -1,7 +1,7 @@
 // Queries one server at its client port and its admin port, of which at least one is known.
 
 import { addressText } from '@tskeeper/protocol/basics'
-import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/tools'
+import { type AdminPlace, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { askAdmin, hostPortOf } from '../connect/admin-client.ts'
 import { problemAt } from '../connect/ask-server.ts'

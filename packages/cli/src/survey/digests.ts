@@ -2,7 +2,7 @@
 // healthy ones count. Apache's members are left out, because their digests can be wrong after a snapshot without any damage.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/tools'
+import { fingerprintOf, makeQuorumVerifier } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
 import { askFields } from './ask-member.ts'
 import { type Diagnosis, type EnsembleFacts, isStranger, type MemberFacts } from './facts.ts'

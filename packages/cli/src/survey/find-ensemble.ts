@@ -1,7 +1,7 @@
 // Finds the members of an ensemble and their admin ports from one address. The address is the first of: the command line,
 // TSKEEPER_SERVER, this machine's zoo.cfg, localhost:2181.
 
-import { type Membership, parseMembershipText } from '@tskeeper/server/tools'
+import { type Membership, parseMembershipText } from '@tskeeper/server/internal/tools'
 import { CommandError } from '../command/command-error.ts'
 import { listItems } from '../command/command-line.ts'
 import type { Environment } from '../command/environment.ts'

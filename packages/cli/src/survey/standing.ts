@@ -1,6 +1,6 @@
 // Measures how the members stand: who leads, how far the others lag, and whether a quorum serves.
 
-import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/tools'
+import { makeQuorumVerifier, quorumStatus, SyncJudge, type SyncReport } from '@tskeeper/server/internal/tools'
 import type { Connector } from '../connect/connector.ts'
 import { type ArchiveStanding, archivesOf } from './archives.ts'
 import type { Ensemble } from './ask-ensemble.ts'

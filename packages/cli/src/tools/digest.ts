@@ -2,7 +2,7 @@
 
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { generateDigest, isKnownHash } from '@tskeeper/server/tools'
+import { generateDigest, isKnownHash } from '@tskeeper/server/internal/tools'
 import { textLines } from '@tskeeper/storage/disk/text-file'
 import { CommandError } from '../command/command-error.ts'
 import { readCommandLine } from '../command/command-line.ts'

@@ -1,4 +1,4 @@
-import type { Backup } from '@tskeeper/server/backup'
+import type { Backup } from '@tskeeper/server/internal/backup'
 import { expect, test } from 'vitest'
 import type { Forecast } from '../../src/backup/forecast.ts'
 import { sessionForecast } from '../../src/backup/sessions.ts'

@@ -1,4 +1,4 @@
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import {
   isOnLoopback,

@@ -1,4 +1,4 @@
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import type { FileFacts } from '../../src/connect/own-file.ts'
 import { checkAdminPorts } from '../../src/doctor/checks/admin-ports.ts'

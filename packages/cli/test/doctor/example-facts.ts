@@ -1,6 +1,6 @@
 // A healthy ensemble of three. Each test overrides the facts that it is about.
 
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import type { Diagnosis, EnsembleFacts, MemberFacts } from '../../src/survey/facts.ts'
 
 export const LINES =

@@ -1,4 +1,4 @@
-import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/tools'
+import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { checkFiles } from '../../src/doctor/checks/files.ts'
 import { checkInheritance } from '../../src/doctor/checks/inherited-acls.ts'

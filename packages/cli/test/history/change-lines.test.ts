@@ -1,4 +1,4 @@
-import type { Change } from '@tskeeper/server/history'
+import type { Change } from '@tskeeper/history/change'
 import { expect, test } from 'vitest'
 import { ChangeLines } from '../../src/history/history-command.ts'
 

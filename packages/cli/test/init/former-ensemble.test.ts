@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { generateDigest } from '@tskeeper/server/tools'
+import { generateDigest } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
 import { readOwnFile } from '../../src/connect/own-file.ts'
 import { runCommand } from '../../src/run-command.ts'

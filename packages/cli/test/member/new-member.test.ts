@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { parseMembershipText } from '@tskeeper/server/tools'
+import { parseMembershipText } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test } from 'vitest'
 import { accessDifferences, filesToCopy } from '../../src/init/settings.ts'
 import { planArchive } from '../../src/member/new-archive.ts'

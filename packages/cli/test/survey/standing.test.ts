@@ -1,4 +1,4 @@
-import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/tools'
+import { parseMembershipText, parseSrvrAnswer } from '@tskeeper/server/internal/tools'
 import { expect, test } from 'vitest'
 import { checkContact, checkData, isContactKnown } from '../../src/doctor/checks/sync.ts'
 import { type ArchiveStanding, isArchiveInSync } from '../../src/survey/archives.ts'

@@ -1,7 +1,7 @@
 // Subscribes to the server's event stream: the samples of the last ten minutes, each new sample, and the state of the ensemble.
 // The stream is closed while the page is hidden.
 
-import type { LiveEvents, Overview, Sample } from '@tskeeper/server/console-api'
+import type { LiveEvents, Overview, Sample } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useState } from 'preact/hooks'
 import { read } from './request.ts'
 

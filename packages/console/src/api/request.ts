@@ -1,4 +1,4 @@
-import type { Refusal, RefusalCode } from '@tskeeper/server/console-api'
+import type { Refusal, RefusalCode } from '@tskeeper/server/internal/admin/console/api'
 
 /** A failed API request. The message is shown to the user. */
 export class RequestError extends Error {

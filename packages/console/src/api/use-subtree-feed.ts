@@ -1,4 +1,4 @@
-import type { ChangesEvent } from '@tskeeper/server/console-api'
+import type { ChangesEvent } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
 export type FeedState = 'opening' | 'open' | 'lost'

@@ -1,6 +1,6 @@
 // Converts samples to SVG paths in a square of 1,000 by 1,000, which the page stretches to the size of the chart.
 
-import { HistoryField, type Sample } from '@tskeeper/server/console-api'
+import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 
 export const CHART_SIZE = 1000
 

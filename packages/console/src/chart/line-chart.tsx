@@ -1,4 +1,4 @@
-import { HistoryField, type Sample } from '@tskeeper/server/console-api'
+import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, TargetedPointerEvent } from 'preact'
 import { clockText, durationText } from '../text/quantities.ts'
 import { areaPath, CHART_SIZE, countFrame, gridValues, latencyFrame, linePath, sampleAt, valuesOf, y } from './chart-shape.ts'

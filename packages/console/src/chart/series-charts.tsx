@@ -1,4 +1,4 @@
-import { HistoryField, type Sample } from '@tskeeper/server/console-api'
+import { HistoryField, type Sample } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { latencyText, shortText } from '../text/quantities.ts'

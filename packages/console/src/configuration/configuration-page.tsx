@@ -1,4 +1,4 @@
-import type { ConfigurationReply, SettingView } from '@tskeeper/server/console-api'
+import type { ConfigurationReply, SettingView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useReply } from '../api/use-reply.ts'

@@ -1,4 +1,4 @@
-import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/server/console-api'
+import type { AclEntryRequest, AclEntryView, SetAclRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'

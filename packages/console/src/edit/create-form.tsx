@@ -1,4 +1,4 @@
-import type { CreateNodeReply, CreateNodeRequest } from '@tskeeper/server/console-api'
+import type { CreateNodeReply, CreateNodeRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'

@@ -1,4 +1,4 @@
-import type { SetDataRequest } from '@tskeeper/server/console-api'
+import type { SetDataRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'

@@ -1,4 +1,4 @@
-import type { DeleteNodeRequest, DeletionReply, StatView } from '@tskeeper/server/console-api'
+import type { DeleteNodeRequest, DeletionReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { RequestError, read } from '../api/request.ts'

@@ -1,4 +1,4 @@
-import type { StatView, VisitReply } from '@tskeeper/server/console-api'
+import type { StatView, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { CopyButton } from '../layout/copy-button.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'

@@ -1,4 +1,4 @@
-import type { FoundNode, SearchReply } from '@tskeeper/server/console-api'
+import type { FoundNode, SearchReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { RequestError, read } from '../api/request.ts'

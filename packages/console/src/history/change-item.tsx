@@ -1,4 +1,4 @@
-import type { PastChange, PastDeed } from '@tskeeper/server/console-api'
+import type { PastChange, PastDeed } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { aclText } from '../text/acl-words.ts'

@@ -1,4 +1,4 @@
-import type { RestorationReply, RestoreRequest } from '@tskeeper/server/console-api'
+import type { RestorationReply, RestoreRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'

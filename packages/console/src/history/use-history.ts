@@ -1,4 +1,4 @@
-import type { ChangePlace, HistoryReply } from '@tskeeper/server/console-api'
+import type { ChangePlace, HistoryReply } from '@tskeeper/server/internal/admin/console/api'
 import { useEffect, useState } from 'preact/hooks'
 import { RequestError, read } from '../api/request.ts'
 

@@ -1,6 +1,6 @@
 // A version is a change that wrote data. This file identifies and compares versions.
 
-import type { ChangePlace, PastChange, PastData } from '@tskeeper/server/console-api'
+import type { ChangePlace, PastChange, PastData } from '@tskeeper/server/internal/admin/console/api'
 import { type DiffLine, diffLines } from '../text/line-diff.ts'
 import { bytesOfBase64, hexDump, textOfBytes } from '../text/node-data.ts'
 

@@ -1,4 +1,4 @@
-import type { AbsentMember } from '@tskeeper/server/console-api'
+import type { AbsentMember } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { Honest } from '../text/honest.tsx'
 import { serverName } from './server-names.ts'

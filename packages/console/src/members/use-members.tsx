@@ -1,4 +1,4 @@
-import type { Gathered, MemberAnswer, MemberReplies } from '@tskeeper/server/console-api'
+import type { Gathered, MemberAnswer, MemberReplies } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { type ReplyState, useReply } from '../api/use-reply.ts'

@@ -1,4 +1,4 @@
-import type { MemberStatus } from '@tskeeper/server/console-api'
+import type { MemberStatus } from '@tskeeper/server/internal/admin/console/api'
 
 /**
  * Guesses the host and port of another member's console. A member on another host is assumed to use the same admin port. On the

@@ -1,6 +1,6 @@
 // Summarizes the state of the ensemble in a headline and a consequence.
 
-import type { Overview, QuorumStatus } from '@tskeeper/server/console-api'
+import type { Overview, QuorumStatus } from '@tskeeper/server/internal/admin/console/api'
 import { countOf } from '../text/quantities.ts'
 
 export type Tone = 'good' | 'warning' | 'bad'

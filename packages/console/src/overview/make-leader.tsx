@@ -1,4 +1,4 @@
-import type { MoveLeaderRequest } from '@tskeeper/server/console-api'
+import type { MoveLeaderRequest } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useChange } from '../api/use-change.ts'
 import { DialogButton } from '../layout/dialog-button.tsx'

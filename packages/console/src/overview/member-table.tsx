@@ -1,4 +1,4 @@
-import type { MemberStatus, PassReply } from '@tskeeper/server/console-api'
+import type { MemberStatus, PassReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX, ComponentChildren, TargetedMouseEvent } from 'preact'
 import { consoleAddress } from './console-address.ts'
 import { MakeLeader } from './make-leader.tsx'

@@ -1,5 +1,5 @@
 import { RestorablePanel } from './restorable-panel.tsx'
-import type { VisitReply } from '@tskeeper/server/console-api'
+import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import type { Live } from '../api/live.ts'
 import { SeriesCharts } from '../chart/series-charts.tsx'

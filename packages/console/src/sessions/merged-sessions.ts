@@ -1,6 +1,6 @@
 // Merges the session lists of several members. Each member knows all global sessions, but only its own connections.
 
-import type { MemberAnswer, SessionOrder, SessionsReply, SessionView } from '@tskeeper/server/console-api'
+import type { MemberAnswer, SessionOrder, SessionsReply, SessionView } from '@tskeeper/server/internal/admin/console/api'
 
 export interface PlacedSession extends SessionView {
   /** The member that the session is connected to. Null if unknown, and for a standalone server. */

@@ -1,4 +1,4 @@
-import type { RequestView } from '@tskeeper/server/console-api'
+import type { RequestView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { Honest } from '../text/honest.tsx'

@@ -1,4 +1,4 @@
-import type { MemberAnswer, PathsView, SessionReply } from '@tskeeper/server/console-api'
+import type { MemberAnswer, PathsView, SessionReply } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
 import { Problem } from '../layout/problem.tsx'
 import { AbsentMembers } from '../members/absent-members.tsx'

@@ -1,4 +1,4 @@
-import type { SessionOrder } from '@tskeeper/server/console-api'
+import type { SessionOrder } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { Problem } from '../layout/problem.tsx'

@@ -1,6 +1,6 @@
 // Describes ACLs in English.
 
-import type { AclEntryView } from '@tskeeper/server/console-api'
+import type { AclEntryView } from '@tskeeper/server/internal/admin/console/api'
 
 /** In the order of `cdrwa`. */
 export const PERMISSIONS = [

@@ -1,4 +1,4 @@
-import type { EnsembleEvent } from '@tskeeper/server/console-api'
+import type { EnsembleEvent } from '@tskeeper/server/internal/admin/console/api'
 import { serverName, serverNames } from '../members/server-names.ts'
 import { countOf, durationText, timeText } from '../text/quantities.ts'
 

@@ -1,4 +1,4 @@
-import type { EnsembleEvent, TimelineReply } from '@tskeeper/server/console-api'
+import type { EnsembleEvent, TimelineReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Live } from '../api/live.ts'

@@ -1,4 +1,4 @@
-import { type ClientLoad, type Gathered, type SubtreeSize, type TopReport, TopViewer } from '@tskeeper/server/console-api'
+import { type ClientLoad, type Gathered, type SubtreeSize, type TopReport, TopViewer } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { useReply } from '../api/use-reply.ts'

@@ -1,4 +1,4 @@
-import type { AclEntryView } from '@tskeeper/server/console-api'
+import type { AclEntryView } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { AclForm } from '../edit/acl-form.tsx'
 import { DialogButton } from '../layout/dialog-button.tsx'

@@ -1,6 +1,6 @@
 // The state of the tree view: the loaded children of each expanded node, and the rows to display for them.
 
-import type { ChildrenReply, ChildView } from '@tskeeper/server/console-api'
+import type { ChildrenReply, ChildView } from '@tskeeper/server/internal/admin/console/api'
 
 export interface Branch {
   readonly total: number

@@ -1,4 +1,4 @@
-import type { ChangeKind, TreeChange } from '@tskeeper/server/console-api'
+import type { ChangeKind, TreeChange } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { useSubtreeFeed } from '../api/use-subtree-feed.ts'

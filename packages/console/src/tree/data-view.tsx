@@ -1,4 +1,4 @@
-import type { VisitReply } from '@tskeeper/server/console-api'
+import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import { DataEditor } from '../edit/data-editor.tsx'

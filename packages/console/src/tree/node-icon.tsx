@@ -1,4 +1,4 @@
-import type { NodeKind } from '@tskeeper/server/console-api'
+import type { NodeKind } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 
 export type IconKind = NodeKind | 'locked'

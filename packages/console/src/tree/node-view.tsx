@@ -1,4 +1,4 @@
-import type { NodeReply, QuotaLimitView, QuotaView, StatView, VisitReply } from '@tskeeper/server/console-api'
+import type { NodeReply, QuotaLimitView, QuotaView, StatView, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useReply } from '../api/use-reply.ts'

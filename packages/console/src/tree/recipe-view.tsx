@@ -1,6 +1,6 @@
 // Shows what a recipe's node means: the holders and the line, the shards by owner, or the jobs.
 
-import type { Contender, Gathered, LineState, PartitionerState, QueueState, RecipeReply, SessionAddresses } from '@tskeeper/server/console-api'
+import type { Contender, Gathered, LineState, PartitionerState, QueueState, RecipeReply, SessionAddresses } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { useReply } from '../api/use-reply.ts'

@@ -1,4 +1,4 @@
-import type { StatView } from '@tskeeper/server/console-api'
+import type { StatView } from '@tskeeper/server/internal/admin/console/api'
 import type { ComponentChildren, JSX } from 'preact'
 import { routeHash } from '../route.ts'
 import { agoText, bytesText, countText, timeText, zxidText } from '../text/quantities.ts'

@@ -1,4 +1,4 @@
-import type { VisitReply } from '@tskeeper/server/console-api'
+import type { VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { FindBox } from '../find/find-box.tsx'
 import { SearchResults } from '../find/search-results.tsx'

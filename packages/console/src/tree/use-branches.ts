@@ -1,4 +1,4 @@
-import type { ChildrenReply, StatView } from '@tskeeper/server/console-api'
+import type { ChildrenReply, StatView } from '@tskeeper/server/internal/admin/console/api'
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks'
 import { read } from '../api/request.ts'
 import { type Branches, hasChild, nameOnWay, pathsTo, without, withPage } from './branches.ts'

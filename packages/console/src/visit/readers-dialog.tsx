@@ -1,4 +1,4 @@
-import type { AddIdentityRequest, VisitReply } from '@tskeeper/server/console-api'
+import type { AddIdentityRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useRef } from 'preact/hooks'
 import { useChange } from '../api/use-change.ts'

@@ -1,4 +1,4 @@
-import type { SignInRequest, VisitReply } from '@tskeeper/server/console-api'
+import type { SignInRequest, VisitReply } from '@tskeeper/server/internal/admin/console/api'
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import { change, RequestError } from '../api/request.ts'

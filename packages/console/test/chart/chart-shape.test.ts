@@ -1,4 +1,4 @@
-import type { Sample } from '@tskeeper/server/console-api'
+import type { Sample } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { areaPath, countFrame, gridValues, latencyFrame, linePath, sampleAt } from '../../src/chart/chart-shape.ts'
 

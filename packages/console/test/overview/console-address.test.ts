@@ -1,4 +1,4 @@
-import type { MemberStatus } from '@tskeeper/server/console-api'
+import type { MemberStatus } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { consoleAddress } from '../../src/overview/console-address.ts'
 

@@ -1,4 +1,4 @@
-import type { Overview, QuorumStatus } from '@tskeeper/server/console-api'
+import type { Overview, QuorumStatus } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { ensembleSentence } from '../../src/overview/ensemble-sentence.ts'
 

@@ -1,4 +1,4 @@
-import type { MemberAnswer, SessionsReply, SessionView } from '@tskeeper/server/console-api'
+import type { MemberAnswer, SessionsReply, SessionView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { countSessions, mergeSessions } from '../../src/sessions/merged-sessions.ts'
 

@@ -1,4 +1,4 @@
-import type { ChildrenReply, ChildView } from '@tskeeper/server/console-api'
+import type { ChildrenReply, ChildView } from '@tskeeper/server/internal/admin/console/api'
 import { expect, test } from 'vitest'
 import { type Branches, hasChild, nameOnWay, pathsTo, rowsOf, stepsOf, without, withPage } from '../../src/tree/branches.ts'
 

@@ -52,7 +52,7 @@ function confLines(config: ServerConfig, facts: ConfFacts, serverId: number): st
   ]
 }
 
-/** Formats a listener's address for display: `0.0.0.0:2181`, `[0:0:0:0:0:0:0:1]:2181`. */
+/** Formats a listener's address for display: `0.0.0.0:2181`, `[0:0:0:0:0:0:0:1]:2181`. @public */
 export function describeListener(config: ServerConfig, port: number): string {
   return `${config.clientPortAddress === '' ? '0.0.0.0' : bracketedHost(config.clientPortAddress)}:${port}`
 }

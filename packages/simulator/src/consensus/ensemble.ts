@@ -3,7 +3,7 @@
 import type { QuorumVerifier, Replacement } from '@tskeeper/core'
 import { hexText, type Logger, type SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
 import { PeerState } from '@tskeeper/protocol/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { Machine } from '../world/machine.ts'
 import { machineClock, machineRandom, machineTimers } from '../world/machine-runtime.ts'
 import { VirtualNetwork } from '../world/virtual-network.ts'

@@ -3,7 +3,7 @@
 import { makeQuorumVerifier, parseMembershipText, type QuorumVerifier } from '@tskeeper/core'
 import { type SeededRandom, silentLogger } from '@tskeeper/protocol/basics'
 import { configFromProperties, type ServerConfig } from '@tskeeper/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 
 export const DISK_FAULTS = ['lost-disk', 'copied-disk', 'lost-log', 'set-aside', 'foreign-disk'] as const
 const OTHER_FAULTS = [

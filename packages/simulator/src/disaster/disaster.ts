@@ -4,7 +4,7 @@
 import type { SeededRandom, SessionEnding } from '@tskeeper/core'
 import { asError, epochOf, hexText } from '@tskeeper/protocol/basics'
 import { silentLogger } from '@tskeeper/server'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { epochIn } from '../invariants/epoch-promises.ts'
 import { LockWatch } from '../invariants/lock-watch.ts'
 import { Violation } from '../invariants/violation.ts'

@@ -1,7 +1,7 @@
 // Checks the servers' verdicts on their disks. It knows which bytes were damaged, and what each server has acknowledged.
 
 import { hexText } from '@tskeeper/protocol/basics'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DIRECTORIES, filesOn, historyFileAt, isDurable, loggedZxids } from './durable-log.ts'
 import type { EpochFile } from './epoch-promises.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'

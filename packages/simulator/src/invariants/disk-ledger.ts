@@ -4,7 +4,7 @@
 // A member with a new disk does not count towards a quorum until it has received the history from a leader that the others
 // elected. It does count if every quorum must also include a member that still has its history.
 
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { Hierarchy } from '../scenario/traits.ts'
 import { isDurable } from './durable-log.ts'
 import { type EpochFile, epochIn } from './epoch-promises.ts'

@@ -1,8 +1,8 @@
 // Finds the history that a server would keep if the power failed now: it reads the logs and snapshots on the disk without the
 // unsynced parts.
 
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { LogCursor } from '@tskeeper/server/internals'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 
 /** The first directory has the snapshots; the logs may have a volume of their own. */
 export const DIRECTORIES: readonly string[] = ['/data/version-2', '/logs/version-2']

@@ -1,6 +1,6 @@
 // Checks that a server stores an epoch durably before it promises or adopts that epoch.
 
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { Violation } from './violation.ts'
 
 const DIRECTORY = '/data/version-2'

@@ -2,7 +2,7 @@
 
 import type { SeededRandom } from '@tskeeper/core'
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { AuditLine, Backup, Probe, TransactionBytes } from '../probe/probe.ts'
 import { ReplayWatch } from '../run/replay-watch.ts'
 import type { Scenario, ServerEvent } from '../scenario/scenario.ts'

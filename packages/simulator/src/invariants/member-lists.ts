@@ -2,7 +2,7 @@
 // each change of the lists, it reads them as a start would, both after a kill and after a power failure.
 
 import { counterOf, hexText } from '@tskeeper/protocol/basics'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { CONFIG_DIRECTORY, DATA_DIRECTORY, isOutsiderError, type ServerNode } from '../world/server-node.ts'
 import { Violation } from './violation.ts'
 

@@ -3,7 +3,7 @@
 
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, PeerState } from '@tskeeper/protocol/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { isDurable } from './durable-log.ts'
 import type { ReplicatedHistory } from './replicated-history.ts'
 import { text } from './transaction.ts'

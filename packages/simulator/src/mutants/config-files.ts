@@ -1,8 +1,8 @@
 // Bugs in the files that hold the lists of members.
 
 import type { Membership, QuorumVerifier } from '@tskeeper/core'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DynamicConfigFiles, MembershipStore, TxnLog } from '@tskeeper/server/internals'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { type Mutant, mutant } from './mutant.ts'
 
 interface Store {

@@ -1,8 +1,8 @@
 // Bugs that show when operators handle disks, backups and settings. Each switches off one protection.
 
 import { beginSnapshot, type Database, DiskPolicy, EphemeralMarks, Leader } from '@tskeeper/core'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { MemberLimits, NewDiskPermission, OwnLineage, Replica, SnapshotService, WriteQueue } from '@tskeeper/server/internals'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { insteadOf } from '../probe/instead-of.ts'
 import { type Mutant, mutant } from './mutant.ts'
 

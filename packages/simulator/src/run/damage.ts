@@ -1,7 +1,7 @@
 // Damages the files of a data directory, as a failing disk or a careless operator does.
 
 import { SeededRandom } from '@tskeeper/core'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { DIRECTORIES } from '../invariants/durable-log.ts'
 import type { Fault, Harm } from '../scenario/scenario.ts'
 

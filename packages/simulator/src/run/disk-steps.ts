@@ -2,7 +2,7 @@
 // lose a write by it. After any other action, the servers must keep all data.
 
 import { SeededRandom } from '@tskeeper/core'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { DiskChange, DiskOrigin } from '../invariants/disk-ledger.ts'
 import { lastDurable } from '../invariants/durable-log.ts'
 import type { Invariants } from '../invariants/invariants.ts'

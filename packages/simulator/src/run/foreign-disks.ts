@@ -3,7 +3,7 @@
 
 import { ZooKeeper } from '@tskeeper/client'
 import { silentLogger } from '@tskeeper/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { stopListening } from '../probe/observer.ts'
 import type { Scenario } from '../scenario/scenario.ts'
 import { SHARED_KEYS } from '../scenario/scenario.ts'

@@ -5,8 +5,8 @@
 import { beginSnapshot, Database, type SeededRandom } from '@tskeeper/core'
 import { silentLogger } from '@tskeeper/protocol/basics'
 import type { ByteWriter } from '@tskeeper/protocol/server'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { writeSnapshotNow } from '@tskeeper/server/internals'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
 import type { Transaction } from '../invariants/transaction.ts'
 
 /** The numbers of transactions that a snapshot overlaps. */

@@ -3,7 +3,7 @@
 
 import { ZooKeeper } from '@tskeeper/client'
 import { silentLogger } from '@tskeeper/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { SESSION_TIMEOUT_MS, TICK_MS } from '../scenario/traits.ts'
 import { Machine } from '../world/machine.ts'
 import { machineClientRuntime } from '../world/machine-client-runtime.ts'

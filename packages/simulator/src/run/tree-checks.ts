@@ -3,7 +3,7 @@
 import { NodeField } from '@tskeeper/core'
 import { hexText } from '@tskeeper/protocol/basics'
 import { ByteReader, readTransaction } from '@tskeeper/protocol/server'
-import { OutOfReachError, openHistory, PastTree } from '@tskeeper/server/history'
+import { OutOfReachError, openHistory, PastTree } from '@tskeeper/server/internals'
 import { lastDurable } from '../invariants/durable-log.ts'
 import type { ReplicatedHistory } from '../invariants/replicated-history.ts'
 import { Violation } from '../invariants/violation.ts'

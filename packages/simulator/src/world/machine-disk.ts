@@ -1,7 +1,7 @@
 // The disk of a machine. Calls take time, and a crash keeps all synced data and a random part of the rest.
 
 import type { SeededRandom } from '@tskeeper/core'
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { Machine } from './machine.ts'
 
 /** The shortest and longest time of a sync, in milliseconds. */

@@ -2,9 +2,9 @@
 
 import { SeededRandom } from '@tskeeper/core'
 import type { Clock, FanOut, NetworkConnection, Random, Timers } from '@tskeeper/server'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { ObservedRuntime } from '@tskeeper/server/internals'
 import { Scheduler } from '@tskeeper/server/internals'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { stateObserver } from '../probe/observer.ts'
 import type { Machine } from './machine.ts'
 import type { VirtualNetwork } from './virtual-network.ts'

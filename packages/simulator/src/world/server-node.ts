@@ -12,8 +12,8 @@ import {
   silentLogger,
   startServer,
 } from '@tskeeper/server'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import type { ServerView } from '@tskeeper/server/internals'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
 import { Machine } from './machine.ts'
 import { MachineDisk } from './machine-disk.ts'
 import { machineRuntime } from './machine-runtime.ts'

@@ -8,7 +8,7 @@ import { nodeRuntime as clientRuntime } from '@tskeeper/client'
 import { counterOf } from '@tskeeper/protocol/basics'
 import { Op, TXN_HEADER_SIZE, txnType } from '@tskeeper/protocol/server'
 import { nodeRuntime, type Runtime } from '@tskeeper/server'
-import type { MemoryDisk } from '@tskeeper/server/memory-disk'
+import type { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { vi } from 'vitest'
 import { inlineHistory } from '../../../../tests/integration/inline-history.ts'
 // Imported in advance, because virtual time would pass while `revert` loads.

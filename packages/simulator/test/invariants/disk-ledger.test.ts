@@ -1,4 +1,4 @@
-import { MemoryDisk } from '@tskeeper/server/memory-disk'
+import { MemoryDisk } from '@tskeeper/server/internal/memory-disk'
 import { expect, test } from 'vitest'
 import { DiskLedger, type DiskOrigin } from '../../src/invariants/disk-ledger.ts'
 import { ReplicatedHistory } from '../../src/invariants/replicated-history.ts'

@@ -1,4 +1,4 @@
-import { PastTree } from '@tskeeper/server/history'
+import { PastTree } from '@tskeeper/server/internals'
 import { expect, onTestFinished, test } from 'vitest'
 import { insteadOf } from '../../src/probe/instead-of.ts'
 import { simulate } from '../../src/run/simulation.ts'

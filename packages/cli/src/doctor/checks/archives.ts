@@ -1,4 +1,4 @@
-import { isArchive } from '@tskeeper/server/tools'
+import { isArchive } from '@tskeeper/server/internal/tools'
 import { archivesOf, lossTexts } from '../../survey/archives.ts'
 import type { EnsembleFacts, MemberFacts } from '../../survey/facts.ts'
 import { standingOf } from '../../survey/standing.ts'

@@ -1,4 +1,4 @@
-import { serverNames } from '@tskeeper/server/tools'
+import { serverNames } from '@tskeeper/server/internal/tools'
 import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
 import { separateServersText } from '../../survey/standing.ts'
 import type { Finding } from '../finding.ts'

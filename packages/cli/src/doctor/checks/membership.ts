@@ -1,4 +1,4 @@
-import { parseMembershipText, portClashOf } from '@tskeeper/server/tools'
+import { parseMembershipText, portClashOf } from '@tskeeper/server/internal/tools'
 import { capital, diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
 import type { Finding } from '../finding.ts'
 import { membershipDifferences } from '../membership-differences.ts'

@@ -1,4 +1,4 @@
-import { LOOPBACK_REMEDY } from '@tskeeper/server/tools'
+import { LOOPBACK_REMEDY } from '@tskeeper/server/internal/tools'
 import type { EnsembleFacts } from '../../survey/facts.ts'
 import type { Finding } from '../finding.ts'
 

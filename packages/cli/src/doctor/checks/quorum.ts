@@ -1,4 +1,4 @@
-import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/tools'
+import { type Membership, makeQuorumVerifier, serverNames } from '@tskeeper/server/internal/tools'
 import {
   capital,
   type EnsembleFacts,

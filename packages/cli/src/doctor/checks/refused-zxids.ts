@@ -1,5 +1,5 @@
 import { epochOf, hexText } from '@tskeeper/protocol/basics'
-import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/tools'
+import { AWAITS_RESTORE_TEXT } from '@tskeeper/server/internal/tools'
 import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
 import type { Finding } from '../finding.ts'
 

@@ -1,6 +1,6 @@
 // The checks of `doctor --security`: one for each item of docs/operating/security.md that a server can check itself.
 
-import type { SecurityItem } from '@tskeeper/server/tools'
+import type { SecurityItem } from '@tskeeper/server/internal/tools'
 import { capital, type EnsembleFacts } from '../../survey/facts.ts'
 import type { Check, Finding } from '../finding.ts'
 

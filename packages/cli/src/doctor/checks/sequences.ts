@@ -1,4 +1,4 @@
-import { SEQUENCE_MAX } from '@tskeeper/server/tools'
+import { SEQUENCE_MAX } from '@tskeeper/server/internal/tools'
 import { diagnosed, type EnsembleFacts } from '../../survey/facts.ts'
 import type { Finding } from '../finding.ts'
 

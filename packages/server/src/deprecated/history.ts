@@ -1,4 +1,7 @@
-// Queries about the past: the changes recorded in the logs, and the tree at an earlier time.
+/**
+ * @deprecated `@tskeeper/server/history` remains for existing programs, and gains no exports.
+ * @packageDocumentation
+ */
 
 export { answer } from '@tskeeper/history/answer'
 export { parseAnswerLine } from '@tskeeper/history/answer-text'

@@ -1,1 +1,0 @@
-export * from '@tskeeper/storage/disk/text-file'

@@ -1,0 +1,1 @@
+export function resolveExport(specifier: string, condition: string): string
