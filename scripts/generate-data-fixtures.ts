@@ -1,9 +1,19 @@
-// Uses the servers, recipes and shell of a release (0.6.0 or later) to write the files for tests/integration/data-formats.test.ts:
+// Uses the servers, recipes and shell of a release (0.7.0 or later) to write the files for tests/integration/data-formats.test.ts:
 //
 //   npx tsx scripts/generate-data-fixtures.ts BUILT_CHECKOUT VERSION
 
 import { execFileSync, spawn } from 'node:child_process'
-import { appendFileSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync,
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { createRequire } from 'node:module'
 import { basename, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -116,6 +126,14 @@ async function useRecipes(zk: ZooKeeper): Promise<void> {
   for (const text of ['refused', 'waiting']) await orders.put(text, { deduplicationKey: `order ${text}` })
   await (await orders.take()).fail({ reason: 'out of stock' })
 
+  const reminders = new FifoQueue(zk, '/reminders')
+  await reminders.put('distant', { delayMs: TTL_MS, deduplicationKey: 'distant' })
+  await reminders.put('due', { delayMs: 1000 })
+  const alarms = new PriorityQueue(zk, '/alarms')
+  await alarms.put('distant', { priority: 1, delayMs: TTL_MS, deduplicationKey: 'distant' })
+  await alarms.put('plain', { priority: 9 })
+  await alarms.put('due', { priority: 5, delayMs: 1000 })
+
   const shutdown = new AbortController()
   await new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' }).run(() => shutdown.abort(), {
     signal: shutdown.signal,
@@ -203,20 +221,6 @@ async function lineUpProducer(zk: ZooKeeper, port: number): Promise<void> {
   await until(async () => (await zk.children('/keyed/receipts')).some((name) => name.includes('-lock-')))
 }
 
-/** A consumer runs one job, and so must drain for the last attempt of another, whose first attempt was interrupted. */
-async function drain(zk: ZooKeeper, port: number): Promise<void> {
-  const queue = new PriorityQueue(zk, '/risky', { attemptsMax: 2 })
-  await queue.put('suspect', { priority: 5 })
-  await withClient(port, async (doomed) => {
-    await new PriorityQueue(doomed, '/risky', { attemptsMax: 2 }).take()
-    await queue.put('endless', { priority: 5 })
-    await new Promise<void>((started) => {
-      queue.process(() => new Promise(() => started()), { concurrency: 2 }).catch(() => undefined)
-    })
-  })
-  await until(async () => (await zk.children('/risky/waiting').catch(() => [])).some((name) => name.includes('draining-')))
-}
-
 /** The ephemeral nodes of programs that still run when their server stops. */
 async function stopAmidWork(): Promise<void> {
   const server = await startServer({ target: 'ours', checkout, config: { ...config, snapCount: 1000 } })
@@ -225,7 +229,6 @@ async function stopAmidWork(): Promise<void> {
   await new LeaderLatch(zk, '/named/leader').whenLeading()
   new Partitioner(zk, '/inboxes', ['a', 'b'], { id: 'old' }).run(() => undefined).catch(() => undefined)
   await until(async () => (await zk.children('/inboxes/shards').catch(() => [])).length === 2)
-  await drain(zk, server.port)
   await lineUpProducer(zk, server.port)
   await server.stop()
   keep(join(server.directory, 'data'), 'busy')
@@ -281,6 +284,45 @@ async function restoreIntoNewEnsemble(): Promise<void> {
   await Promise.all([lost.stop(), next.stop()])
   keep(join(next.directory, 'data'), 'restored-1')
   for (const { directory } of [lost, next]) removeServerDirectory(directory)
+}
+
+/** An ensemble from `init --from` elects a leader, and stops before its restore. */
+async function awaitRestore(): Promise<void> {
+  const site = createServerDirectory('awaiting')
+  const ports = await Promise.all(Array.from({ length: 12 }, freePort))
+  const ids = [1, 2, 3]
+  const members = ids.map((id) => `127.0.0.1:${ports.slice(4 * id - 4, 4 * id).join(':')}`).join()
+  const env = { ...process.env }
+  const run = (line: string): void => void execFileSync(process.execPath, [program, ...line.split(' ')], { cwd: site, env })
+  run(`init lost --members ${members}`)
+  appendFileSync(join(site, 'lost/server-1/zoo.cfg'), 'preAllocSize=8\n')
+  run(`init new --members ${members} --from lost/server-1/zoo.cfg`)
+  Object.assign(env, parseEnv(readFileSync(join(site, 'new/admin.env'), 'utf8')))
+  const folderOf = (id: number): string => join(site, `new/server-${id}`)
+  const voters = await Promise.all(
+    ids.map((id) =>
+      launchServer({ target: 'ours', checkout, directory: folderOf(id), port: ports[4 * id - 4] ?? 0, keepsConfig: true }),
+    ),
+  )
+  run('status --wait')
+  await sleep(HEARTBEATS_MS)
+  await Promise.all(voters.map((voter) => voter.stop()))
+  for (const id of ids) keep(join(folderOf(id), 'data'), `awaiting/server-${id}`)
+  removeServerDirectory(site)
+}
+
+/** Puts the files of `alone` under a running server. A standalone server saves its own tree, and a member sets those files aside. */
+async function swapFiles(kind: 'saved' | 'swapped'): Promise<void> {
+  const [server] = await startWithAdmin(kind === 'swapped')
+  await withClient(server.port, (zk) => zk.create('/plain', 'own'))
+  const data = join(server.directory, 'data')
+  cpSync(join(target, 'alone/version-2'), join(server.directory, 'copy'), { recursive: true })
+  renameSync(join(data, 'version-2'), join(server.directory, 'former'))
+  renameSync(join(server.directory, 'copy'), join(data, 'version-2'))
+  await until(() => server.log().includes(`-${kind}`))
+  await server.stop()
+  keep(data, kind)
+  removeServerDirectory(server.directory)
 }
 
 /** Empties the newest log of a running member, which repairs its files and sets that log aside as `damaged`. */
@@ -399,6 +441,9 @@ await ensemble[Symbol.asyncDispose]()
 await shrinkWithoutConfiguration()
 await backUpAcrossLoss()
 await restoreIntoNewEnsemble()
+await awaitRestore()
+await swapFiles('saved')
+await swapFiles('swapped')
 await stopAmidWork()
 await changeMembers()
 

@@ -21,7 +21,7 @@ import {
   ScheduledJob,
   textCodec,
 } from '@tskeeper/recipes'
-import { NodeDisk } from '@tskeeper/server/internal/tools'
+import { generateDigest, NodeDisk } from '@tskeeper/server/internal/tools'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { rotate } from '../../packages/cli/src/backup/backup-files.ts'
 import { runCommand } from '../../packages/cli/src/run-command.ts'
@@ -35,13 +35,16 @@ import { type RawClient, SessionRefusedError } from '../support/raw-client.ts'
 import { frame, RawConnection } from '../support/raw-connection.ts'
 import { fourLetterWord } from '../support/server-process.ts'
 import { until } from '../support/waiting.ts'
+import { ADMIN } from './admin-properties.ts'
 import { EnsembleFixture } from './ensemble-fixture.ts'
 import { HOST, ServerFixture } from './server-fixture.ts'
 import { ShellStage } from './shell-stage.ts'
 
 const GOLDEN = fileURLToPath(new URL('../../packages/storage/test/golden', import.meta.url))
+/** These add delayed jobs, an ensemble that awaits its restore, and the folders `saved` and `swapped`. */
+const WITH_DELAYS = ['0.7.0']
 /** These add `diskRecord`, the marks of a restore and of a replacement, an archive, a `damaged` folder and more nodes of recipes. */
-const WITH_RECORD = ['0.6.0']
+const WITH_RECORD = ['0.6.0', ...WITH_DELAYS]
 /** These add what mishaps leave behind, and the records of `lock --once-per`. */
 const WITH_MISHAPS = ['0.5.0', ...WITH_RECORD]
 /** These add schedules, deduplication keys, resumptions, Keeper's writes and `init`. */
@@ -105,6 +108,14 @@ for (const format of FORMATS) {
     }
     await (await ensemble.connect(1)).create('/next', 'x')
   })
+}
+
+/** The clock runs on from this time until the test ends. */
+function setClock(timeMs: number): void {
+  const { now } = Date
+  const offsetMs = timeMs - now()
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + offsetMs)
+  onTestFinished(() => clock.mockRestore())
 }
 
 async function printed(...words: string[]): Promise<string> {
@@ -208,10 +219,7 @@ test.each(WITH_SCHEDULES)('a scheduled job continues after the period that %s ha
   await using server = await startOn(format)
   await using zk = await connect(`${HOST}:${server.port}`)
   const { timeMs } = JSON.parse((await zk.get('/reports/record')).text())
-  const { now } = Date
-  const offsetMs = timeMs + 10_000 - now()
-  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + offsetMs)
-  onTestFinished(() => clock.mockRestore())
+  setClock(timeMs + 10_000)
   const shutdown = new AbortController()
   const job = new ScheduledJob(zk, '/reports', { schedule: 1000, missed: 'make-up' })
   await job.run(({ time }) => shutdown.abort(time), { signal: shutdown.signal })
@@ -452,8 +460,9 @@ test.each(WITH_RECORD)('a member of %s gets no shard that its stored list lacks'
   expect(owned.sort()).toEqual(shards)
 })
 
-test.each(WITH_RECORD)('while a consumer of %s drains for a last attempt, another runs it beside other jobs', async (format) => {
-  await using server = await startOn(format, {}, 'busy')
+// No other release drains.
+test('while a consumer of 0.6.0 drains for a last attempt, another runs it beside other jobs', async () => {
+  await using server = await startOn('0.6.0', {}, 'busy')
   await using zk = await connect(`${HOST}:${server.port}`)
   const queue = new PriorityQueue(zk, '/risky', { attemptsMax: 2 })
   await queue.put('earlier', { priority: 1 })
@@ -480,4 +489,55 @@ test.each(WITH_RECORD)('producers with keys pass the place of a stalled producer
   await Promise.all([one, other].map(putAll))
   expect(await new FifoQueue(one, '/keyed').size()).toBe(3)
   expect(await one.exists(`/keyed/receipts/${place}`)).not.toBeNull()
+})
+
+test.each(WITH_DELAYS)('the delayed jobs of %s keep their times, priorities and keys', async (format) => {
+  await using server = await startOn(format)
+  await using zk = await connect(`${HOST}:${server.port}`)
+  const { timeMs } = JSON.parse((await zk.get('/reports/record')).text())
+  setClock(timeMs + 10_000)
+  const queues = [
+    [new FifoQueue(zk, '/reminders'), ['due']],
+    [new PriorityQueue(zk, '/alarms'), ['due', 'plain']],
+  ] as const
+  for (const [queue, due] of queues) {
+    for (const text of due) {
+      const entry = await queue.take()
+      expect([decodeText(entry.data), entry.attempt]).toEqual([text, 1])
+      await entry.acknowledge()
+    }
+    expect(await queue.poll()).toBeNull()
+    expect(await queue.cancel({ deduplicationKey: 'distant' })).toBe(true)
+    expect(await queue.size()).toBe(0)
+  }
+})
+
+test.each(WITH_DELAYS)('an ensemble of %s that awaits its restore admits clients only after it', async (format) => {
+  const properties = {
+    ...PROPERTIES,
+    ...ADMIN,
+    awaitRestore: true,
+    'DigestAuthenticationProvider.superDigest': generateDigest('super:secret'),
+  }
+  await using ensemble = await EnsembleFixture.prepare(3, { properties, tellsClientPorts: true })
+  for (const id of ensemble.ids)
+    cpSync(join(GOLDEN, format, `awaiting/server-${id}`), ensemble.dataDirectory(id), { recursive: true })
+  await Promise.all(ensemble.ids.map((id) => ensemble.startServer(id)))
+  const admin = ensemble.adminUrl(await ensemble.whenServing())
+  for (const id of ensemble.ids) await expect(ensemble.connect(id)).rejects.toThrow()
+
+  await printed('restore', join(GOLDEN, format, 'member-1'), '--yes', '--admin', admin, '--auth', 'digest super:secret')
+  await ensemble.whenServing()
+  for (const id of ensemble.ids) await expectWhole(await ensemble.connect(id))
+})
+
+test.each(WITH_DELAYS)('both trees can be read after the files were replaced under a running server of %s', async (format) => {
+  const read = (data: string): Promise<string> => printed('get', '/plain', '--data', data)
+  const currentAndAside = async (kind: string): Promise<string[]> => {
+    const data = join(GOLDEN, format, kind)
+    const folder = readdirSync(join(data, 'set-aside')).find((name) => name.endsWith(`-${kind}`)) ?? ''
+    return [await read(data), await read(join(data, 'set-aside', folder))]
+  }
+  expect(await currentAndAside('saved')).toEqual(['four\n', 'own\n'])
+  expect(await currentAndAside('swapped')).toEqual(['own\n', 'four\n'])
 })

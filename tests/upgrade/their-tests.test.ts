@@ -35,7 +35,7 @@ const PARTS = {
 /** The short form runs these even if they are unchanged: the release's examples and manual, and one file of each other part. */
 const ALWAYS_RUN = [...PARTS.examples, 'packages/recipes/test/every-recipe.test.ts', 'tests/integration/shell-process.test.ts']
 
-/** The files of the short form. It leaves out those that are the same today, because `npm test` runs them. */
+/** The files of the short form. It leaves out those that are the same today, because `npm run test:all` runs them. */
 function changedFiles(release: string, filters: readonly string[]): string[] {
   const folders = ['tests/integration', ...filters.filter((filter) => filter.startsWith('packages/'))]
   const isSame = (file: string): boolean =>
@@ -51,14 +51,14 @@ function changedFiles(release: string, filters: readonly string[]): string[] {
 /**
  * The release's Vitest configuration without its build step, which would compile today's sources with the old settings. The JSON
  * report omits unhandled errors, so a second reporter writes those. In 0.4.0 and 0.5.0, the settings are in the project `main`.
- * Later releases have groups, which run here as one.
+ * Later releases have groups, which run here as one. They are chosen by name, so that a release's default cannot narrow them.
  */
 const CONFIG = `import { writeFileSync } from 'node:fs'
 import theirs from './vitest.config.ts'
 const onTestRunEnd = (_, errors) =>
   writeFileSync('unhandled.json', JSON.stringify(errors.map(({ VITEST_TEST_PATH, stack }) => [VITEST_TEST_PATH ?? '.', stack])))
 const reporters = [['json', { outputFile: 'report.json' }], { onTestRunEnd }]
-const groups = theirs.test.projects?.filter(({ test }) => [theirs.test.project].flat().includes(test.name)) ?? [theirs]
+const groups = theirs.test.projects?.filter(({ test }) => ['main', 'unit', 'simulation', 'integration'].includes(test.name)) ?? [theirs]
 const include = groups.flatMap(({ test }) => test.include)
 const main = groups.find(({ test }) => test.name === 'simulation') ?? groups[0]
 export default { ...main, test: { ...main.test, include, globalSetup: [], reporters, chaiConfig: { truncateThreshold: 0 } } }
