@@ -29,8 +29,11 @@ export interface ProcessOptions {
   /**
    * How many jobs run at once. 1 by default.
    *
-   * With an `attemptsMax` of 2 or more, a job that crashes its process must not use up the attempts of others. So this applies
-   * to a job that was *interrupted*: an attempt had no result, as after a crash or a `release`.
+   * A crash costs every running job of the process an attempt, so several crashing jobs can move a healthy job to `failed`. To
+   * isolate such jobs, run them in processes with one consumer and a `concurrency` of 1, or each in a child process.
+   *
+   * With an `attemptsMax` of 2 or more, these rules limit the harm. They apply to a job that was *interrupted*: an attempt had no
+   * result, as after a crash or a `release`.
    *
    * - It runs beside other jobs, but not beside a last attempt of this call.
    * - After its second interruption, the client runs only one such job at a time.
