@@ -228,15 +228,6 @@ test('The ephemeral nodes of a closed or expired session are deleted on every se
   await expectSameTrees(ensemble)
 })
 
-test('A session stays alive while a follower hears from its client', async () => {
-  await using ensemble = await EnsembleFixture.start(3)
-  const leader = await ensemble.whenServing()
-  const client = await ensemble.connect(ensemble.ids.find((id) => id !== leader) ?? 0, { timeoutMs: 2000 })
-  await client.create('/alive', '', RawCreateMode.ephemeral)
-  await new Promise((resolve) => setTimeout(resolve, 5000))
-  expect(await client.exists('/alive')).not.toBeNull()
-})
-
 test('observers serve reads and writes without voting, and the quorum does not need them', async () => {
   // As many observers as voters. If observers counted, the voters alone would not be a majority.
   await using ensemble = await EnsembleFixture.start(3, { observers: 3 })

@@ -17,6 +17,7 @@ import { connect as connectSocket, createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { PATIENCE_MS } from '../../packages/testing/src/waiting.ts'
 import { assertThreadsStarted, TEST_THREADS } from './io-threads.ts'
 
 export type ServerTarget = 'ours' | 'apache'
@@ -371,7 +372,7 @@ function listenOn(port: number): Promise<Server | null> {
 }
 
 /** Sends a four-letter word and returns the whole answer. */
-export function fourLetterWord(port: number, word: string, timeoutMs = 5000): Promise<string> {
+export function fourLetterWord(port: number, word: string, timeoutMs: number = PATIENCE_MS): Promise<string> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = []
     const socket = connectSocket({ port, host: '127.0.0.1' }, () => socket.write(word))

@@ -18,6 +18,21 @@ function isExpired({ log }: Trio, sessionId: bigint) {
   return log.some((line) => line.startsWith(`Expiring session ${hexText(sessionId)}`))
 }
 
+test('a session stays alive while a follower hears from its client', async () => {
+  const ensemble = await Trio.start()
+  const { old, sessionId } = await ensemble.openSession(ensemble.followerIds[0])
+  old.send(ephemeral(1, '/alive'))
+  for (let ms = 0; ms < 5 * TIMEOUT_MS; ms += TIMEOUT_MS / 3) {
+    await ensemble.pass(TIMEOUT_MS / 3)
+    old.send({ xid: -2, op: Op.ping, path: '' })
+  }
+  old.send(exists(2, '/alive'))
+  await ensemble.pass(ARRIVAL_MS)
+  expect(old.replies.at(-1)).toMatchObject({ xid: 2, err: ErrorCode.OK })
+  await ensemble.pass(2 * TIMEOUT_MS)
+  expect(isExpired(ensemble, sessionId)).toBe(true)
+})
+
 test('with local sessions, a create that arrives after the expiry of its session leaves no ephemeral node', async () => {
   const ensemble = await Trio.start({ ...LOCAL, syncLimit: '100' })
   const [followerId] = ensemble.followerIds

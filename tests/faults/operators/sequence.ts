@@ -272,7 +272,7 @@ class Sequence implements AsyncDisposable {
       await ensemble.launch(id)
       return
     }
-    const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr').catch(() => '')
+    const answer = await fourLetterWord(ensemble.portsOf(id).client, 'srvr', 5000).catch(() => '')
     const mayBePair = this.#site.members.possibleIds.some((ids) => ids.length === 2)
     if (isLasting && (UNDECIDED.test(answer) || (mayBePair && OUTVOTED.test(answer)))) await this.#decide()
     if (!OUTSIDE.test(answer)) return

@@ -1,6 +1,7 @@
 import { retries, type ZooKeeper } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { Barrier, type BarrierRound, DoubleBarrier } from '../../src/index.ts'
+import { manualRetries } from '../support/manual-retries.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/barriers/one'
@@ -186,7 +187,8 @@ test('a participant that enters again does not count the node of its cancelled c
 
 test("the client's retry policy does not shut a gate after the call was cancelled and the gate opened", async () => {
   await using world = await World.start()
-  const zk = await world.proxied(SLOW_RETRIES)
+  const policy = manualRetries()
+  const zk = await world.proxied(policy.options)
   const [barrier, stop] = [new Barrier(zk, '/gate'), new AbortController()]
   const lost = world.proxy.loseRequest(Opcode.create2)
   const shutting = barrier.shut('', { signal: stop.signal })
@@ -194,6 +196,6 @@ test("the client's retry policy does not shut a gate after the call was cancelle
   stop.abort()
   await expect(shutting).rejects.toMatchObject({ code: 'ABORTED' })
   await barrier.open()
-  await new Promise((resolve) => setTimeout(resolve, 600))
+  await policy.elapse()
   expect(await zk.exists('/gate')).toBeNull()
 })

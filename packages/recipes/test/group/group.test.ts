@@ -1,6 +1,7 @@
 import { decodeText, retries, silentLogger } from '@tskeeper/client'
 import { expect, test, vi } from 'vitest'
 import { Group, type GroupView, MaintainedNode } from '../../src/index.ts'
+import { manualRetries } from '../support/manual-retries.ts'
 import { Opcode, until, World } from '../support/test-world.ts'
 
 const PATH = '/workers'
@@ -135,14 +136,15 @@ test('a maintained node survives lost answers', async () => {
 
 test("the client's retry policy does not create a member that has given up", async () => {
   await using world = await World.start()
-  const zk = await world.proxied({ retry: retries.bounded({ delayMs: 600, repeatsAmbiguousWrites: true }) })
+  const policy = manualRetries()
+  const zk = await world.proxied(policy.options)
   await zk.create(PATH)
   const lost = world.proxy.loseRequest(Opcode.create2)
   const node = new MaintainedNode(zk, `${PATH}/a`)
   await lost
   await until(async () => (await zk.exists(PATH, { retry: retries.none }).catch(() => null)) !== null)
   await node.close()
-  await new Promise((resolve) => setTimeout(resolve, 600))
+  await policy.elapse()
   expect(await zk.children(PATH)).toEqual([])
 })
 
