@@ -1,9 +1,10 @@
-// Each project is one suite. Without `--project`, Vitest runs the groups of `npm test`. docs/internals/checks.md describes the others.
+// Each project is one suite. Without `--project`, Vitest runs the groups of `npm run test:all`. docs/internals/checks.md describes the others.
 
 import { existsSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { posix } from 'node:path'
 import { defaultExclude, defineConfig, type TestProjectInlineConfiguration, type TestUserConfig } from 'vitest/config'
+import { parseCLI } from 'vitest/node'
 
 /**
  * The packages are tested as they are compiled: Node then loads and optimises them as it does for users. What Vitest compiles itself gets a
@@ -60,6 +61,8 @@ const COMMON: Settings = {
 /** These tests wait for servers and processes: with no more workers than cores, the cores would be idle for a third of the time. */
 const WITH_SERVERS: Settings = { ...COMMON, ...timeouts(2), maxWorkers: availableParallelism() + 2 }
 
+/** All tests that no other group names. */
+const UNIT = ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts']
 /** These compute for seconds without a pause, which would starve the real servers of other tests. */
 const SIMULATIONS = [
   'packages/simulator/test/**/*.test.ts',
@@ -70,7 +73,7 @@ const SIMULATIONS = [
   'tests/integration/parser-fuzz.test.ts',
   'tests/unit/public-surface.test.ts',
 ]
-/** The playground is not installed with the product, so its tests do not lengthen `npm test`. */
+/** The playground is not installed with the product, so its tests are a suite of their own. */
 const LESSONS = ['packages/playground/test/**/*.test.ts']
 /** These use real servers, sockets, threads or processes. */
 const INTEGRATION = [
@@ -79,18 +82,41 @@ const INTEGRATION = [
   'packages/cli/test/pod/*.test.ts',
   'packages/server/test/{connections/threads,runtime/node,security/tls}/*.test.ts',
   'packages/storage/test/disk/node-file-lock.test.ts',
-  'tests/unit/suite-shell.test.ts',
+  'tests/unit/{suite-shell,test-scripts}.test.ts',
 ]
 
-/** The groups of `npm test`. They take turns, and the quickest comes first. */
+/** The groups of `npm run test:all`. They take turns, and the quickest comes first. */
 export const GROUPS: Readonly<Record<string, Settings>> = {
   unit: {
     ...COMMON,
-    include: ['packages/*/test/**/*.test.ts', 'tests/unit/**/*.test.ts'],
+    include: UNIT,
     exclude: [...EXCLUDED, ...SIMULATIONS, ...INTEGRATION, ...LESSONS],
   },
   simulation: { ...COMMON, include: SIMULATIONS },
   integration: { ...WITH_SERVERS, include: INTEGRATION, exclude: [...EXCLUDED, ...SIMULATIONS] },
+}
+
+/** What `npm test` runs of each group, in three minutes on two cores: every package, and each main guarantee once. */
+const QUICK: Readonly<Record<string, string[]>> = {
+  unit: UNIT,
+  simulation: ['packages/simulator/test/{invariants/*,world/*,leader-change,session-end,run/simulation}.test.ts'],
+  integration: [
+    'packages/bench/test/command-line.test.ts',
+    'packages/recipes/test/{every-recipe,lock/lock,queue/consumer}.test.ts',
+    'packages/testing/test/start-server.test.ts',
+    'tests/integration/{durability,system-calls,data-formats,ensemble,ordering,sessions,watches,multi,access-matrix}.test.ts',
+    'tests/integration/{client/operations,npm-start,script-commands,tracing}.test.ts',
+  ],
+}
+
+/** `--mode quick` runs the files of `QUICK`, and `--mode slow` the others. A file, test or group that is named runs in either mode. */
+function filesOfMode(project: string, { exclude = [] }: Settings): Settings {
+  const quick = QUICK[project]
+  if (quick === undefined || !process.argv.includes('--mode')) return {}
+  const { filter, options } = parseCLI(['vitest', ...process.argv.slice(2)], { allowUnknownOptions: true })
+  if (filter.length > 0 || (options.testNamePattern ?? options.project ?? options.changed) !== undefined) return {}
+  if (options.mode === 'quick') return { include: quick }
+  return options.mode === 'slow' ? { exclude: [...exclude, ...quick] } : {}
 }
 
 function recipesAgainst(line: '3.4' | '3.5'): Settings {
@@ -145,6 +171,7 @@ const test: TestUserConfig = {
       // The projects of one run take turns.
       sequence: { groupOrder: index },
       ...settings,
+      ...filesOfMode(name, settings),
     },
   })),
 }

@@ -30,6 +30,7 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       - run: npm test
+      - run: npm run test:slow
 
   systems:
     name: npm test, ${{ matrix.system }}
@@ -44,6 +45,7 @@ jobs:
       - uses: ./.github/actions/set-up
       # One of the tests runs the script of `npm start` in the system's shell.
       - run: npm test
+      - run: npm run test:slow
 
   table:
     runs-on: ubuntu-latest

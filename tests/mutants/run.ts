@@ -1,4 +1,4 @@
-// Checks that `npm test` finds the planted bugs of table.ts. They are planted in a scratch copy of the repository.
+// Checks that `npm run test:all` finds the planted bugs of table.ts. They are planted in a scratch copy of the repository.
 
 import {
   cpSync,
@@ -110,10 +110,10 @@ async function hunt(vitest: Vitest, { name, file, text, replacement, finder }: M
   return failure !== null
 }
 
-/** Null if the tests pass. Throws if `npm test` has none of them, or if they cannot be loaded. */
+/** Null if the tests pass. Throws if `npm run test:all` has none of them, or if they cannot be loaded. */
 async function firstFailure(vitest: Vitest, { file, tests }: Finder): Promise<{ test: string; message: string } | null> {
   const [found] = await vitest.globTestSpecifications([file])
-  if (found === undefined) throw new Error(`${file} is not part of npm test`)
+  if (found === undefined) throw new Error(`${file} is not part of npm run test:all`)
   const specification = found.project.createSpecification(found.moduleId, { testNamePattern: tests })
   const { testModules } = await vitest.runTestSpecifications([specification])
   const module = testModules.find(({ moduleId }) => moduleId === found.moduleId)

@@ -1,4 +1,4 @@
-// The suites that follow `npm test`. `.ci/run` and the GitHub workflows read this table through `run.ts`.
+// The suites that follow `npm run test:all`. `.ci/run` and the GitHub workflows read this table through `run.ts`.
 
 import { RELEASES } from '../upgrade/releases.ts'
 
@@ -43,7 +43,7 @@ const LIMITS = 'model,limits,silent'
 const NIGHTLY_TOOLS = 'our-shell,zk-cli,snapshot-tools,oracle,locks-command'
 
 /**
- * Every change must pass all of these. Seeds and counts bound them, not minutes, so that a failure repeats. With `npm test` they must
+ * Every change must pass all of these. Seeds and counts bound them, not minutes, so that a failure repeats. With `npm run test:all` they must
  * stay under 60 minutes on two slow cores: if they do not, lower a count, and keep every kind of check.
  */
 export const CHANGE_SUITES: readonly ChangeSuite[] = [
@@ -149,7 +149,7 @@ export const CHANGE_SUITES: readonly ChangeSuite[] = [
   // The other mishaps run at night, with `faults`.
   { stage: 3, lane: 5, name: 'side jobs', command: `${FAULTS} --only 'with little room on all'` },
   { stage: 3, lane: 5, name: 'thread races', command: 'nice -n 10 npm run --silent sim -- --races 10' },
-  // The scenarios that have failed before are part of `npm test`: see `rare-schedules.test.ts`.
+  // The scenarios that have failed before are part of `npm run test:all`: see `rare-schedules.test.ts`.
   { stage: 3, lane: 5, name: 'simulator', command: 'nice -n 10 npm run --silent sim -- --seeds 150 --from "$TSKEEPER_SEED"' },
 
   // These have time limits, so they run alone.

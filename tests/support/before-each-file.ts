@@ -1,4 +1,4 @@
-// Vitest runs this module before each file of `npm test`.
+// Vitest runs this module before each file of `npm run test:all`.
 
 import { statSync } from 'node:fs'
 import { expect } from 'vitest'

@@ -94,8 +94,19 @@ test('each suite of the table has a name of its own, and its scripts and files e
 test('every test script is in the table', () => {
   const { scripts } = JSON.parse(read('package.json')) as { readonly scripts: object }
   const commands = [...CHANGE_SUITES, ...NIGHTLY_SUITES].map(({ command }) => command).join('\n')
-  // `npm test` runs the group of `test:unit`.
-  expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual(['test:unit'])
+  // These run the groups that precede the table.
+  expect(Object.keys(scripts).filter((name) => name.startsWith('test:') && !commands.includes(name))).toEqual([
+    'test:slow',
+    'test:all',
+    'test:unit',
+  ])
+})
+
+test('the slow tests follow npm test in every job, and in .ci/run', () => {
+  const { jobs = {} } = parse(read('.github/workflows/ci.yml')) as Workflow
+  for (const job of [jobs['test'], jobs['systems']])
+    expect(job?.steps?.slice(-2)).toEqual([{ run: 'npm test' }, { run: 'npm run test:slow' }])
+  expect(read('.ci/run')).toContain('\nnpm test\nnpm run test:slow\n')
 })
 
 test('a script runs every project of Vitest', () => {
