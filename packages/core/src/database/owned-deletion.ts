@@ -85,7 +85,7 @@ export class OwnedDeletion {
   private beginRun(parent: number, child: number): void {
     this.endRun()
     const { nodes, quotas } = this.tree
-    this.tree.warnCursors(parent)
+    this.tree.beforeOwnedDeletion(parent, child, this.zxid)
     this.parent = parent
     this.hasOwnQuotas = !nodes.hasFlag(child, FLAG_IN_DIGEST) || quotas.hasBelow(parent)
     this.isWatched = this.areChildrenWatched(parent)

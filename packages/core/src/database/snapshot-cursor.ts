@@ -4,7 +4,7 @@
 // An ACL that is newer than the snapshot's ACL table is written as a placeholder, which the replayed setACL replaces. Apache's
 // server does not replace an ACL when it replays a create, so a node that was created with such an ACL is omitted.
 
-import type { ByteWriter } from '@tskeeper/protocol/server'
+import { ByteWriter } from '@tskeeper/protocol/server'
 import { MISSING_ACL_ID } from '../acl/acl-table.ts'
 import { copyLong } from '../lib/byte-area.ts'
 import { isCompact } from '../nodes/compact-table.ts'
@@ -23,7 +23,7 @@ import {
   VERSION,
 } from '../nodes/node-fields.ts'
 import type { DataTree } from '../tree/data-tree.ts'
-import { TreeWalk } from '../tree/tree-walk.ts'
+import { SnapshotWalk } from './snapshot-walk.ts'
 
 /** The fixed part of an encoded node: the lengths of path and data, the ACL id and StatPersisted. */
 export const FIXED_BYTES: number = 4 + 4 + 8 + 60
@@ -43,7 +43,7 @@ export class SnapshotCursor {
   private readonly start: SnapshotStart
   private readonly dataBytesMax: number
   private readonly onLongData: (path: string, dataBytes: number) => void
-  private readonly walk: TreeWalk
+  private readonly walk: SnapshotWalk
 
   /** See `beginSnapshot`. */
   constructor(tree: DataTree, start: SnapshotStart, dataBytesMax: number, onLongData: (path: string, dataBytes: number) => void) {
@@ -51,15 +51,22 @@ export class SnapshotCursor {
     this.start = start
     this.dataBytesMax = dataBytesMax
     this.onLongData = onLongData
-    this.walk = new TreeWalk(tree, tree.root)
+    this.walk = new SnapshotWalk(tree, (node) => {
+      const out = new ByteWriter(FIXED_BYTES)
+      this.write(node, out)
+      return out.written()
+    })
   }
 
   /** Appends nodes until `out` has grown by about `byteCount`; true when there are no more. */
   writeNodes(out: ByteWriter, byteCount: number): boolean {
     let enough = out.position + byteCount
     const { walk } = this
-    while (walk.next !== 0 && out.position < enough) {
-      if (this.isLeftToLog(walk.next)) {
+    while (walk.next === 0 || out.position < enough) {
+      const deleted = walk.takeDeleted()
+      if (deleted !== undefined) out.writeBytes(deleted)
+      else if (walk.next === 0) break
+      else if (this.isLeftToLog(walk.next)) {
         // Count a skipped node towards the limit, because skipping also takes time.
         enough -= FIXED_BYTES
         walk.leaveOut()

@@ -289,12 +289,15 @@ export class DataTree implements TreeAccess {
   /** Call it before every change of a node, so that long reads and backups can capture the old state. */
   beforeChange(node: number): void {
     if (this.readers.count > 0) this.readers.beforeChangeOf(node)
-    this.warnCursors(node)
+    if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeChanging?.(node)
   }
 
-  /** Like `beforeChange`, but skips the `readers`. The end of a session notifies them once, in advance. */
-  warnCursors(node: number): void {
-    if (this.cursors.size > 0) for (const cursor of this.cursors) cursor.nodeChanging?.(node)
+  /** Like `beforeChange` for a parent whose child goes with its session. The `readers` were notified once, in advance. */
+  beforeOwnedDeletion(parent: number, child: number, zxid: number): void {
+    for (const cursor of this.cursors) {
+      cursor.nodeChanging?.(parent)
+      cursor.ownerEnding?.(child, zxid)
+    }
   }
 
   /** Recomputes the digests of the node and the tree after the node has changed. A compact node's digest is set on insertion. */

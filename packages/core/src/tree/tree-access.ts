@@ -28,4 +28,6 @@ export interface TreeCursor {
   nodeRenumbered?(node: number, successor: number): void
   /** Called before a node's data, ACL or Stat changes, and before a delete transaction removes it. */
   nodeChanging?(node: number): void
+  /** Called before the end of a session removes the node, for at least one child of each parent. */
+  ownerEnding?(node: number, zxid: number): void
 }

@@ -9,7 +9,7 @@ import type { TreeCursor } from './tree-access.ts'
 export class TreeWalk implements TreeCursor {
   /** The node that comes next; 0 at the end. */
   next: number
-  private readonly tree: DataTree
+  protected readonly tree: DataTree
   /** The root of the subtree. */
   private top: number
 

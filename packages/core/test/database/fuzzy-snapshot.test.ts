@@ -7,6 +7,7 @@ import { expect, test } from 'vitest'
 import { MISSING_ACL_ID, OPEN_ACL_ID } from '../../src/acl/acl-table.ts'
 import type { Database } from '../../src/database/database.ts'
 import { beginSnapshot } from '../../src/database/database-snapshot.ts'
+import { SeededRandom } from '../../src/index.ts'
 import { ACL_ID, CZXID } from '../../src/nodes/node-fields.ts'
 import { nextInPreorder } from '../../src/nodes/node-links.ts'
 import { aclIdsIn, pathsIn, restore, SnapshotInProgress, type WholeSnapshot } from '../tree/snapshot-bytes.ts'
@@ -184,6 +185,56 @@ test('a snapshot without a digest, as older releases wrote it, is replayed to th
   )
 })
 
+/** Three sessions at a time create and delete nodes on three levels, and end. Returns the function for one transaction. */
+function sessionChurn(recorded: Recorded, random: SeededRandom): () => void {
+  const { bench } = recorded
+  const sessions = [1n, 2n, 3n]
+  for (const id of sessions) recorded.record(bench.createSession(id, 4000))
+  return () => {
+    const [slot, dice] = [random.below(3), random.below(20)]
+    const id = sessions[slot] as bigint
+    const path = `${random.pick(['', '/a', '/a', '/b', '/a/a'])}/${random.pick(['a', 'b', 'c', 'd'])}`
+    if (dice < 13) recorded.record(bench.create(path, '', random.isLikely(path.endsWith('a') ? 0.2 : 0.7) ? 1 : 0, id))
+    else if (dice < 16) recorded.record(bench.delete(path))
+    else if (dice < 18) recorded.record(bench.setData(path, 'x'.repeat(random.below(300))))
+    else {
+      sessions[slot] = id + 3n
+      recorded.record(bench.closeSession(id), bench.createSession(id + 3n, 4000))
+    }
+  }
+}
+
+test.each([false, true])('replay is exact if sessions end during a snapshot (paths listed: %s)', (isCloseSessionListed) => {
+  const property = fc.property(fc.noBias(fc.nat()), (seed) => {
+    const random = new SeededRandom(seed)
+    const recorded = new Recorded(new Workbench({}, { isCloseSessionListed }))
+    const change = sessionChurn(recorded, random)
+    for (let left = 40; left > 0; left--) change()
+    const first = new SnapshotInProgress(recorded.database)
+    const pace = random.pick([0.1, 0.3, 0.8])
+    for (let left = random.below(40); left > 0; left--) {
+      if (random.isLikely(pace)) first.writeSlice(1)
+      change()
+    }
+    const whole = first.finish()
+    // A learner writes a snapshot of its own while it replays.
+    const learner = restore(whole)
+    const second = new SnapshotInProgress(learner)
+    for (const { entry } of recorded.log.filter(({ header }) => header.zxid > whole.source.zxid)) {
+      if (random.isLikely(pace)) second.writeSlice(1)
+      applyEntry(learner, entry)
+    }
+    for (const snapshot of [whole, second.finish()]) {
+      const paths = pathsIn(snapshot.nodes)
+      expect(paths).toEqual([...new Set(paths)])
+      // A snapshot that ends before the replay does has the digest of a tree that is still fuzzy.
+      if (snapshot.digest.zxid >= whole.digest.zxid) expectSame(snapshot, recorded)
+      else expect(describeDatabase(replayed(snapshot, recorded.log))).toEqual(describeDatabase(recorded.database))
+    }
+  })
+  fc.assert(property, { numRuns: 150, endOnFailure: true })
+})
+
 // --- the cursor's special cases ----------------------------------------------------------------
 
 /** Siblings are walked from the newest to the oldest: /d, /c, /b, /a. */
@@ -332,6 +383,17 @@ test('changes to an ephemeral node do not stay on its successor, if the end of i
   const snapshot = new SnapshotInProgress(recorded.database)
   recorded.record(bench.setData('/e', 'changed'), bench.setAcl('/e', openAcl), bench.closeSession(1n))
   recorded.record(bench.create('/e', 'second', 1, 2n))
+  expectSame(snapshot.finish(), recorded)
+})
+
+test('a snapshot that has written a parent keeps one of the children that the end of a session deletes, in its place', () => {
+  const recorded = new Recorded(new Workbench({}, { isCloseSessionListed: false }))
+  const { bench } = recorded
+  recorded.record(bench.createSession(1n, 4000), bench.create('/p'), bench.create('/p/old'))
+  recorded.record(bench.create('/p/e1', '', 1), bench.create('/p/e2', '', 1), bench.create('/p/new'))
+  const snapshot = writtenUpTo(recorded, '/p')
+  recorded.record(bench.closeSession(1n))
+  expect(below(snapshot.finish())).toEqual(['/p', '/p/new', '/p/e1', '/p/old'])
   expectSame(snapshot.finish(), recorded)
 })
 
