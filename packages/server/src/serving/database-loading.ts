@@ -12,10 +12,9 @@ import {
   TreeWalk,
 } from '@tskeeper/core'
 import type { Logger } from '@tskeeper/protocol/basics'
-import { DIGEST_VERSION, Op, TXN_DIGEST_SIZE, txnTimeMs } from '@tskeeper/protocol/server'
+import { txnTimeMs } from '@tskeeper/protocol/server'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { type Recovery, salvage } from '@tskeeper/storage/directory/recovery'
-import { LOG_PREFIX, parseFileZxid } from '@tskeeper/storage/disk/file-names'
 import type { ServerConfig } from '../config/server-config.ts'
 import type { IoThreads } from '../connections/threads/io-threads.ts'
 import type { Runtime } from '../runtime/runtime.ts'
@@ -24,6 +23,11 @@ import type { ServerMetrics } from '../telemetry/metrics/server-metrics.ts'
 import { closeSystemNodes, findOpenSystemNodes } from './open-system-nodes.ts'
 
 const KIB = 1024
+/** Digests cannot tell these causes apart, so a mismatch refuses no start. */
+const MISMATCH_CAUSES =
+  'If files were copied into the data directory, or only one of two volumes was mounted or restored, the tree may mix unrelated data. ' +
+  "Harmless causes are logs of Apache's server with non-ASCII paths, a large session that ended during a snapshot of Apache's server " +
+  'or of tskeeper before 0.8.0, and a start that removed ephemeral nodes without a session.'
 
 export interface DatabaseParts {
   readonly config: ServerConfig
@@ -37,8 +41,6 @@ export interface DatabaseParts {
 export interface LoadedDatabase extends Recovery<Database> {
   /** The time of the last replayed transaction, or 0. */
   readonly replayedTimeMs: number
-  /** If the files hold two histories, the last zxid of the first. Otherwise null. */
-  readonly seamZxid: number | null
 }
 
 /** Loads the newest snapshot and replays the logs up to any damage. In an ensemble the replayed transactions also fill `window`. */
@@ -52,12 +54,6 @@ export async function recoverDatabase(
   const entryLengthMax = config.juteMaxBuffer + config.juteMaxBufferExtraSize
   let area = byteAreaOf(new Uint8Array(0))
   let replayedTimeMs = 0
-  /** The last replayed transaction whose digest did not contradict the tree. */
-  let agreedZxid = -1
-  /** The last ones with and without a digest. Apache's server gives a failed request none. */
-  let digestedZxid = -1
-  let lastPlainZxid = -1
-  let hadOrphans: boolean | null = null
   const createFresh = (lacksFirstSnapshot: boolean): Database => {
     window.clear()
     const database = newDatabase(parts)
@@ -79,12 +75,8 @@ export async function recoverDatabase(
       replay(database, bytes, start, end): void {
         // The replay reuses one buffer for many entries, so `area` is recreated only when the buffer changes.
         if (bytes !== area.bytes) area = byteAreaOf(bytes)
-        hadOrphans ??= hasOrphans(database, database.lastZxid)
         database.apply(bytes, area.view, start, end)
         replayedTimeMs = txnTimeMs(area.view, start)
-        if (!database.isDigestDifferent) agreedZxid = database.appliedZxid
-        if (area.view.getInt32(end - TXN_DIGEST_SIZE) === DIGEST_VERSION) digestedZxid = database.appliedZxid
-        else if (database.type !== Op.error) lastPlainZxid = database.appliedZxid
         if (!config.isDistributed) return
         window.append(database.appliedZxid, bytes, start, end)
         window.commit(database.appliedZxid)
@@ -97,47 +89,13 @@ export async function recoverDatabase(
     clock: runtime.clock,
     logger,
   })
-  const { database, lacksFirstSnapshot, isSnapshotNeeded, snapshotZxid } = recovery
+  const { database, lacksFirstSnapshot, isSnapshotNeeded } = recovery
   if (config.isDistributed && lacksFirstSnapshot && !isSnapshotNeeded && database.isDigestDifferent) {
     // The tree lacks nodes. With its zxid, this member would seem up to date to a leader that has them.
-    const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0, seamZxid: null }
+    const nothing = { lastZxid: 0, replayedCount: 0, lacksFirstSnapshot: false, replayedTimeMs: 0 }
     return { ...recovery, ...nothing, database: createFresh(false) }
   }
-  // A former member's logs lack digests if its leader has sent none.
-  const endsWithoutDigests = config.isDigestEnabled && lastPlainZxid > digestedZxid && (record?.currentEpoch ?? 0) === 0
-  const seamZxid = endsWithoutDigests
-    ? seamBeforePlainLog(recovery, Math.max(digestedZxid, snapshotZxid))
-    : seamOf(recovery, Math.max(agreedZxid, snapshotZxid), config.isCloseSessionTxnEnabled)
-  return { ...recovery, replayedTimeMs, seamZxid: hadOrphans ? null : seamZxid }
-}
-
-/**
- * Apache's releases before 3.6 log no digests. After a rollback to one of them, its log begins where the files with digests end. A log
- * that begins earlier, and only takes over there, is from another history.
- */
-function seamBeforePlainLog({ snapshot, files }: Recovery<Database>, digestedZxid: number): number | null {
-  const next = files.find(({ lastZxid }) => lastZxid > digestedZxid)
-  if (!snapshot?.digest?.digest || next === undefined || !files.some(({ lastZxid }) => lastZxid === digestedZxid)) return null
-  return parseFileZxid(next.path.slice(next.path.lastIndexOf('/') + 1), LOG_PREFIX) <= digestedZxid ? digestedZxid : null
-}
-
-/**
- * A wrong digest alone proves little, because Apache's servers log some. Files of two histories show as digests that are all wrong from
- * the point at which one file takes over from another.
- */
-function seamOf({ database, snapshot, files }: Recovery<Database>, agreedZxid: number, isReplayExact: boolean): number | null {
-  if (snapshot === null || !database.isDigestDifferent) return null
-  // With closeSessionTxn.enabled=false, a replay over a fuzzy snapshot can go wrong by itself.
-  const isAtSeam =
-    agreedZxid < (snapshot.digest?.zxid ?? 0) ? isReplayExact : files.some(({ lastZxid }) => lastZxid === agreedZxid)
-  return isAtSeam && !hasOrphans(database, agreedZxid) ? agreedZxid : null
-}
-
-/** A start deletes ephemeral nodes without a session. That changes all later digests, and no log shows it. */
-function hasOrphans({ tree: { ephemerals, nodes }, sessions }: Database, createdUpTo: number): boolean {
-  return [...ephemerals].some(
-    ([owner, owned]) => !sessions.has(owner) && [...owned].some((node) => nodes.getNumber(node, NodeField.CZXID) <= createdUpTo),
-  )
+  return { ...recovery, replayedTimeMs }
 }
 
 /** The time up to which the data reach, or 0. A snapshot has none of its own, so its latest change of a node stands for it. */
@@ -180,8 +138,11 @@ export function newDatabase({ config, runtime, metrics, logger, threads }: Datab
     metrics.failures.digestMismatches++
     // After the first mismatch the tree never matches its digests again, so one report is enough.
     if (database.digestMismatchCount > 1) return
+    const advice = config.isDistributed
+      ? "Otherwise this server's data or its leader's are damaged. Run tskeeper doctor, which compares all members,"
+      : 'Otherwise the data is corrupt. Check the files and mounts'
     logger.warn(
-      `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. Either this server's data or its leader's are damaged. Run tskeeper doctor, which compares all members, before you replace any data: see TskeeperDataDiffer in docs/operating/runbook.md`,
+      `The tree after the transaction 0x${zxid.toString(16)} has a digest mismatch. ${MISMATCH_CAUSES} ${advice} before you replace any data: see TskeeperDataDiffer in docs/operating/runbook.md`,
     )
   }
   // The memory guard measures the process, so it sees the freed memory only after a garbage collection.

@@ -17,7 +17,6 @@ import { isEpochStart } from '@tskeeper/protocol/basics'
 import type { DataDirectories } from '@tskeeper/storage/directory/data-directories'
 import { findingsOf, type InspectedDisk, loadRecord, lossText, newestLogOf } from '@tskeeper/storage/directory/disk-inspection'
 import { claimDisk, disownDisk, recordOwner, useOf } from '@tskeeper/storage/directory/disk-owner'
-import { recordPaths } from '@tskeeper/storage/directory/disk-record'
 import { ACCEPTED_EPOCH_FILE, CURRENT_EPOCH_FILE, peekEpochFile, repairEpochs } from '@tskeeper/storage/directory/epoch-files'
 import { type HistoryStore, setFilesAside, storedLineage } from '@tskeeper/storage/directory/lineage-change'
 import { readLineageId, repairLineageId } from '@tskeeper/storage/directory/lineage-id'
@@ -40,7 +39,7 @@ import { type DatabaseParts, firstSnapshotWarning, lastTimeOf, recoverDatabase }
 import { DiskUsage } from './disk-usage.ts'
 import { FileCheck } from './file-check.ts'
 import { RecordKeeper } from './record-keeper.ts'
-import { mixtureError, swapError } from './refusals.ts'
+import { swapError } from './refusals.ts'
 import type { SnapshotService } from './snapshot-service.ts'
 
 const TICK_MS = 1000
@@ -147,9 +146,6 @@ export class DiskKeeper implements LogWatcher {
     this.forgetFiles()
     const recovery = await recoverDatabase(this.parts, directories, window, this.record.current)
     const { database, damage, snapshotZxid } = recovery
-    // A member's logs may have the digests of Apache's leader, and its own leader compares its history.
-    const hasSeam = member === null && recovery.seamZxid !== null
-    if (hasSeam && recordPaths(directories).some((path) => disk.exists(path))) throw mixtureError(directories, recovery)
     const isStarting = this.replica === null
     if (member !== null && isStarting) this.repairIdentity(recovery.lastZxid)
     const wasIncomplete = this.loss !== null
@@ -178,8 +174,7 @@ export class DiskKeeper implements LogWatcher {
       this.report('A file is damaged, but no transaction is lost', damage.message)
       this.repair = { zxid: 0, paths: [], problem: damage.message, isStored: false }
     }
-    // Otherwise the next start, which finds a record, could refuse the files that this one has accepted.
-    return hasSeam ? { ...recovery, isSnapshotNeeded: true } : recovery
+    return recovery
   }
 
   /** Restores the files of the epochs and the history id, before a starting member reads them. */

@@ -1,14 +1,13 @@
 // The messages with which a server refuses its files. Each names the cause, and then the steps, the harmless ones first.
 
 import type { Database, DiskLoss } from '@tskeeper/core'
-import { hexText } from '@tskeeper/protocol/basics'
-import { type DataDirectories, EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
+import { EXIT_DATA_DIRECTORY } from '@tskeeper/storage/directory/data-directories'
 import { acceptanceOf, lossText } from '@tskeeper/storage/directory/disk-inspection'
 import type { HistoryStore } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
 import { savedSnapshotAt } from '@tskeeper/storage/directory/swapped-directory'
 import { StartupError } from '@tskeeper/storage/disk/startup-error'
-import { firstSnapshotWarning, type LoadedDatabase } from './database-loading.ts'
+import { firstSnapshotWarning } from './database-loading.ts'
 
 /** `isMisplaced` is true if the logs seem to be in another directory. */
 export function incompleteDataError(
@@ -39,19 +38,4 @@ export function incompleteDataError(
 /** `swap` says which directory is not the server's own. */
 export function swapError(swap: string): StartupError {
   return new StartupError(`${swap}. The server has changed no file there, and the next start uses them`, EXIT_DATA_DIRECTORY)
-}
-
-export function mixtureError({ snapshotDirectory, logDirectory }: DataDirectories, loaded: LoadedDatabase): StartupError {
-  const { files, seamZxid } = loaded
-  const later = Math.max(
-    files.findIndex(({ lastZxid }) => lastZxid > (seamZxid ?? 0)),
-    1,
-  )
-  const where = [...new Set([snapshotDirectory, logDirectory])].join(' and ')
-  return new StartupError(
-    `the files in ${where} belong to two histories: the transactions after ${hexText(seamZxid ?? 0)} in ${files[later]?.path ?? logDirectory} do not fit ${files[later - 1]?.path}. Nothing was changed. ` +
-      'This happens when a backup is copied into the directory of a running server, or only one of two volumes is mounted or restored. ' +
-      `Check the mounts. To keep the server's own data, move out the files that were copied in. Otherwise move ${where} away, keep the files, and put one whole backup in their place`,
-    1,
-  )
 }

@@ -67,6 +67,16 @@ function expectOneHistory(running: Site, { site, source }: Scene): { own: number
   return { own: own.length, other: other.length }
 }
 
+function reportsMismatch(running: Site): boolean {
+  return /digest mismatch\. If files were copied .* Harmless causes/.test(running.server.logger.text('warn'))
+}
+
+/** Only the files of another installation may cause a mix, and the server must report it. */
+function expectNoSilentMix(running: Site, scene: Scene): void {
+  if (reportsMismatch(running)) expect(scene.source.prefix).toBe('other')
+  else expectOneHistory(running, scene)
+}
+
 function acceptedLoss(refusal: string | null): Settings {
   return { acceptLoss: /the line acceptLoss=(\S+) in zoo\.cfg/.exec(refusal ?? '')?.[1] ?? `none in: ${refusal}` }
 }
@@ -77,20 +87,14 @@ async function followEachStep(stopped: Site, refusal: string, scene: Scene): Pro
   if (saved !== undefined && target !== undefined) {
     const copy = stopped.copy()
     copyFiles(copy.disk, target, new Map([[saved.replace(/.*\//, ''), copy.disk.readFile(saved)]]))
-    const again = await copy.refusal()
-    if (again === null) expect(expectOneHistory(copy, scene).own).toBe(scene.site.count)
-    else expect([scene.source.prefix, again]).toEqual(['other', expect.stringContaining('two histories')])
+    if (reportsMismatch(await copy.start())) expect(scene.source.prefix).toBe('other')
+    else expect(expectOneHistory(copy, scene).own).toBe(scene.site.count)
   }
-  if (refusal.includes('two histories')) {
-    const copy = stopped.copy()
-    const moved = /Otherwise move (.*) away/.exec(refusal)?.[1]?.split(' and ') ?? []
-    for (const directory of moved) swapDirectory(copy.disk, directory, filesOf(scene.source.disk, directory))
-    expect((await copy.start()).served(scene.source)).toHaveLength(scene.source.count)
-  } else expectOneHistory(await stopped.copy({ ...stopped.settings, ...acceptedLoss(refusal) }).start(), scene)
+  expectNoSilentMix(await stopped.copy({ ...stopped.settings, ...acceptedLoss(refusal) }).start(), scene)
 }
 
 test.each(SEEDS.flatMap((seed) => [2 * seed, 2 * seed + 1]))(
-  'after a swap the server changes no file there, saves its tree and exits; the restart serves one history (seed %i)',
+  'after a swap the server changes no file there, saves its tree and exits; the restart serves one history or warns (seed %i)',
   async (seed) => {
     const scene = await sceneOf(seed)
     const { random, site, source, directories } = scene
@@ -117,12 +121,12 @@ test.each(SEEDS.flatMap((seed) => [2 * seed, 2 * seed + 1]))(
       expect(expectOneHistory(restarted, scene).own).toBe(source.prefix === '' ? source.count : 0)
     } else if (refusal !== null) await followEachStep(stopped, refusal, scene)
     else if (source.prefix === '' && withData.length === 2) expect(restarted.missing()).toBe(0)
-    else expectOneHistory(restarted, scene)
+    else expectNoSilentMix(restarted, scene)
   },
 )
 
 describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (name, operate) => {
-  test.each(SEEDS)('nothing stops, no such file counts as damaged, and no start mixes histories (seed %i)', async (seed) => {
+  test.each(SEEDS)('nothing stops, no such file counts as damaged, and no mix goes unreported (seed %i)', async (seed) => {
     const scene = await sceneOf(seed)
     const { random, site, source, directories } = scene
     if (random.isLikely(0.3)) {
@@ -145,7 +149,7 @@ describe.each(Object.entries(FILE_CHANGES))('in its own directory, %s', (name, o
     for (const stopped of [site, killed]) {
       const restarted = stopped.copy()
       const refusal = await restarted.refusal()
-      if (refusal === null) expectOneHistory(restarted, scene)
+      if (refusal === null) expectNoSilentMix(restarted, scene)
       else await followEachStep(stopped, refusal, scene)
     }
   })
@@ -166,7 +170,7 @@ async function siteWith(count: number, settings: Settings = {}, disk = new Memor
   return site
 }
 
-test('a backup that is copied into the emptied directory is refused, also after a kill', async () => {
+test('a backup that is copied into the emptied directory is reported as a digest mismatch', async () => {
   const [site, backup] = [await siteWith(3), Object.assign(await siteWith(0), { prefix: 'other' })]
   backup.write(30)
   await backup.server.stop()
@@ -174,26 +178,13 @@ test('a backup that is copied into the emptied directory is refused, also after 
   await site.pass(4000)
   copyFiles(site.disk, DATA, filesOf(backup.disk, DATA))
 
-  expect(await site.copy().refusal()).toMatch(
-    /two histories: the transactions after 0x4 in \S+log\.1 do not fit \S+snapshot\.4\./,
-  )
-  expect(await site.copy({ 'digest.enabled': 'false' }).refusal()).toBeNull()
+  expect(reportsMismatch(await site.copy().start())).toBe(true)
   const withoutCopies = site.copy()
   for (const name of backup.disk.list(DATA)) withoutCopies.disk.damage(`${DATA}/${name}`, null)
   expect(await withoutCopies.outcome()).toBe(0)
-
-  // Without a record, the files may be Apache's. They also start after a kill.
-  site.disk.damage(`${DATA}/diskRecord`, null)
-  const accepted = site.copy()
-  let killed: Site | null = null
-  accepted.disk.onChange = (operation, path) => {
-    if (operation === 'datasync' && path.endsWith('diskRecord')) killed ??= accepted.copy()
-  }
-  await accepted.start()
-  expect(await (killed as Site | null)?.refusal()).toBeNull()
 })
 
-test('a log without digests is refused if it overlaps the own files, but not if it continues them', async () => {
+test('a log without digests refuses no start, whether it overlaps the own files or continues them', async () => {
   const plain = { 'digest.enabled': 'false' }
   const [site, backup] = [await siteWith(3), await siteWith(30, plain)]
   await backup.server.stop()
@@ -205,11 +196,11 @@ test('a log without digests is refused if it overlaps the own files, but not if 
   await continued.server.stop()
   copyFiles(site.disk, DATA, filesOf(backup.disk, DATA))
 
-  expect(await site.refusal()).toMatch(/two histories: the transactions after 0x4 in \S+log\.1 /)
+  expect(await site.refusal()).toBeNull()
   expect(await continued.copy({}).outcome()).toBe(0)
 })
 
-test('a fuzzy snapshot that does not fit its logs is refused, unless replay alone can cause that', async () => {
+test('a fuzzy snapshot that does not fit its logs is reported, and refuses no start', async () => {
   const site = await siteWith(0, { snapCount: 3000 })
   // The writes go on while the snapshot is written, in several slices.
   const client = site.server.connect()
@@ -231,9 +222,8 @@ test('a fuzzy snapshot that does not fit its logs is refused, unless replay alon
     if (isBusy) reader.bytes[at] = 0
   })
 
-  expect(await site.copy().refusal()).toContain('two histories')
-  const lenient = await site.copy({ 'closeSessionTxn.enabled': 'false' }).start()
-  expect(lenient.server.logger.text('warn')).toContain('digest mismatch')
+  await site.start()
+  expect([reportsMismatch(site), site.missing()]).toEqual([true, 0])
 })
 
 test('digests that go wrong in the middle of a log refuse no start', async () => {
@@ -249,7 +239,7 @@ test('digests that go wrong in the middle of a log refuse no start', async () =>
 })
 
 test.each(['/other', '/orphan'])(
-  'a start that has deleted an orphaned node is no second history, if a client creates %s',
+  'a start that has deleted an orphaned node loses nothing at the next one, if a client creates %s',
   async (path) => {
     const site = await siteWith(1)
     site.server.connect().send(createRequest(1, '/orphan', null, 1))
