@@ -41,6 +41,13 @@ export interface Asked {
   readonly write: number
 }
 
+/** An acknowledged write of a persistent node. `data` is null after a delete. */
+export interface LastingWrite {
+  readonly path: string
+  readonly data: string | null
+  readonly zxid: number
+}
+
 export class ClientPromises {
   private readonly nodes: NodeHistory
   private newestAcknowledged = 0
@@ -48,6 +55,8 @@ export class ClientPromises {
   private readonly ended = new Map<bigint, string>()
   /** The acknowledged writes, by the values that they wrote. */
   readonly acknowledged: Map<string, number> = new Map()
+  /** The last acknowledged write of each path that no delete with an unknown outcome can have removed. */
+  readonly lasting: Map<string, LastingWrite> = new Map()
 
   constructor(nodes: NodeHistory) {
     this.nodes = nodes
@@ -83,6 +92,14 @@ export class ClientPromises {
     this.acknowledged.set(data, zxid)
     this.acknowledge(zxid)
     session.lastSeen = Math.max(session.lastSeen, zxid)
+  }
+
+  mustLast(write: LastingWrite): void {
+    if (write.zxid > (this.lasting.get(write.path)?.zxid ?? 0)) this.lasting.set(write.path, write)
+  }
+
+  lastingAfter(zxid: number): LastingWrite[] {
+    return [...this.lasting.values()].filter((write) => write.zxid > zxid)
   }
 
   private checkOrder({ session, write }: Asked, zxid: number): void {

@@ -25,6 +25,11 @@ export class ReplicatedHistory {
     return this.committed.at(-1) ?? 0
   }
 
+  /** The zxid of the last restore, committed or not; 0 for none. It may undo all earlier writes. */
+  get lastProposedRestore(): number {
+    return Math.max(0, ...[...this.transactions.values()].flatMap(({ restored, zxid }) => (restored === null ? [] : zxid)))
+  }
+
   get lastEpoch(): number {
     return Math.max(0, ...this.epochs.keys())
   }

@@ -2,6 +2,8 @@
 
 import { DataTree, NodeField } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
+import { DiskKeeper } from '@tskeeper/server/internals'
+import { insteadOf } from '../probe/instead-of.ts'
 import { emptyDatabase } from '../run/fuzzy-snapshots.ts'
 import { type Mutant, mutant } from './mutant.ts'
 
@@ -14,7 +16,42 @@ interface Changes {
   readonly tree: DataTree
 }
 
+const STALE_PZXID = mutant(
+  'snapshot-misses-session-end',
+  "a snapshot has a parent from before a session's end, and none of the children that it deletes",
+  DataTree,
+  'beforeOwnedDeletion',
+  () =>
+    function (this: DataTree, parent: number): void {
+      for (const cursor of this['cursors']) cursor.nodeChanging?.(parent)
+    },
+)
+
+function refuseMismatches(): () => void {
+  return insteadOf(
+    DiskKeeper,
+    'load',
+    (own) =>
+      async function (this: DiskKeeper, ...args: unknown[]): Promise<unknown> {
+        const recovery = await (own.apply(this, args) as ReturnType<DiskKeeper['load']>)
+        if (this['inspected'].member === null && recovery.database.isDigestDifferent) throw new Error('the digests do not match')
+        return recovery
+      },
+  )
+}
+
 export const REPLAY: readonly Mutant[] = [
+  STALE_PZXID,
+  {
+    name: 'mismatch-refuses-start',
+    description: 'a standalone server refuses its files for the digest mismatch that a stale pzxid causes',
+    plant() {
+      const undos = [STALE_PZXID.plant(), refuseMismatches()]
+      return () => {
+        for (const undo of undos) undo()
+      }
+    },
+  },
   mutant(
     'successor-keeps-changes',
     'the replayed changes of an ephemeral node stay on the node that has taken its path',

@@ -123,6 +123,8 @@ export const LEADS: Readonly<Record<string, readonly [seed: number, ...features:
   'leader-acks-unsynced': [2],
   'reply-confirms-later-ping': [2],
   'successor-keeps-changes': [11, 'churn'],
+  'snapshot-misses-session-end': [105, 'large-session'],
+  'mismatch-refuses-start': [509, 'standalone', 'large-session'],
   'replay-keeps-acl': [148, 'churn'],
   'replay-keeps-order': [58, 'churn'],
   'replay-skips-pzxid': [17, 'churn'],

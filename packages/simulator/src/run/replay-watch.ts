@@ -73,16 +73,14 @@ export class ReplayWatch {
     for (const { type, bytes: entry } of overlapped)
       applyTo(database, areClosesBare && type === Op.closeSession ? entry.subarray(0, HEADER_BYTES) : entry)
     database.tree.quotas.finishCounts()
-    this.checkTree('replay is exact', `${subject}, with its log,`, database, end, areClosesBare)
-    if (areClosesBare) return
+    this.checkTree('replay is exact', `${subject}, with its log,`, database, end)
     if (database.digestMismatchCount > 0)
       throw new Violation('replay is exact', `${subject} gives a wrong digest at ${hexText(end)}`)
-    if (overlapped.some(({ type }) => type === Op.closeSession))
+    if (!areClosesBare && overlapped.some(({ type }) => type === Op.closeSession))
       await this.replay(`${subject}, without the paths of closed sessions`, snapshot, true)
   }
 
-  /** Without its list, the end of a session cannot raise the pzxid for a node that the snapshot has missed: so `mayPzxidLag`. */
-  private checkTree(invariant: string, subject: string, database: Database, zxid: number, mayPzxidLag = false): void {
+  private checkTree(invariant: string, subject: string, database: Database, zxid: number): void {
     const { model, history } = this
     const { tree } = database
     const check = (what: string, shown: unknown, due: unknown): void =>
@@ -91,9 +89,7 @@ export class ReplayWatch {
     const hasQuotas = czxidsOfChildren(database, '/zookeeper/quota').length > 0
     for (const path of model.paths()) {
       const node = model.at(path, zxid)
-      const shown = nodeOf(database, path)
-      const isLagging = mayPzxidLag && node !== null && shown !== null && shown.stat.pzxid < node.stat.pzxid
-      check(path, isLagging ? { ...shown, stat: { ...shown.stat, pzxid: node.stat.pzxid } } : shown, node)
+      check(path, nodeOf(database, path), node)
       const usage = hasQuotas ? tree.findPath(`/zookeeper/quota${path}/zookeeper_stats`) : 0
       if (usage !== 0 && !tree.quotas.isCounting)
         check(`the usage of ${path}`, text(tree.data(usage)), usageOf(model, path, zxid))

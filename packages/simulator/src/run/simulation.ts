@@ -14,6 +14,7 @@ import { QueueWatch } from '../invariants/queue-watch.ts'
 import { ServiceWatch } from '../invariants/service-watch.ts'
 import { ToolWatch } from '../invariants/tool-watch.ts'
 import { Violation } from '../invariants/violation.ts'
+import { FilesOracle } from '../oracles/files.ts'
 import { databaseOf, listenTo, listenToAudits, listenToMembers, stopListening } from '../probe/observer.ts'
 import { type Fault, hasOperation, type Scenario } from '../scenario/scenario.ts'
 import type { Hierarchy } from '../scenario/traits.ts'
@@ -150,6 +151,7 @@ class Simulation {
   private readonly disks: DiskSteps
   private readonly network: VirtualNetwork
   private readonly service: ServiceWatch
+  private readonly files: FilesOracle
   private readonly lists = new MemberLists()
   private calmSinceMs = 0
   private pastTreeCount = 0
@@ -224,6 +226,12 @@ class Simulation {
     this.administrator = scenario.isReconfigEnabled ? this.makeAdministrator(network, note) : null
     const { ensemble, administrator, invariants } = this
     this.disks = new DiskSteps({ world, network, ensemble, invariants, foreign, note })
+    this.files = new FilesOracle({
+      scenario,
+      nodes: ensemble.nodes,
+      isTampered: (server) => invariants.damage.wasDamaged(server) || invariants.disks.isForeign(server),
+      writes: () => promises.lastingAfter(history.lastProposedRestore),
+    })
     this.backups = new Backups({ history, note, onError: onViolation })
     if (scenario.memoryLimits !== undefined) limitMemory(network, ensemble.nodes, scenario.memoryLimits)
     this.placeBurst(network)
@@ -320,6 +328,8 @@ class Simulation {
   async run(options: SimulationOptions): Promise<Error | null> {
     try {
       await this.runPhases()
+      this.files.copyDisks('at the end')
+      await this.files.judge()
       await this.invariants.replays.checkSnapshots(this.world.forkRandom(), hasOperation(this.scenario, 'churn') ? 80 : 3)
       if (options.isPastCompared === true) await this.comparePast()
       return null
@@ -385,6 +395,7 @@ class Simulation {
     faults.schedule(scenario.faults)
     this.disks.watch()
     await world.runUntil(scenario.calmMs)
+    this.files.copyDisks('before the repair')
     const { network, service, transcript } = this
     if (faults.isTroubleLeft) await proveLiveness({ network, service, faults, transcript }, RECOVERY_LIMIT_MS)
     transcript.note(world.nowMs, 'faults', 'are over')

@@ -53,6 +53,7 @@ export const EXCLUSIONS: readonly Exclusion[] = [
       'masters',
       'forced-snapshots',
       'request-limits',
+      'large-session',
       'closed-roots',
     ],
     'these are documented reasons to close a connection',

@@ -59,6 +59,7 @@ export const LOADS: Features = {
   mortals: [0.15, mortals],
   'stale-member': [0.15, staleMember],
   'torn-writes': [0.015, tornWrites],
+  'large-session': [0.03, largeSession],
   steady: [0.15, steady],
   burst: [0.001, (d) => Object.assign(d.scenario, burstScenario(d.scenario.seed))],
 }
@@ -124,6 +125,19 @@ function churn(d: Draft): void {
   d.clients.push(...d.some(1, 2, () => times.map(series)))
   for (const atMs of times.slice(d.below(3)))
     d.add({ kind: d.pick(['kill', 'crash']), atMs: atMs + d.below(300), durationMs: 20 + d.below(100), server: d.server() })
+}
+
+/** A small `jute.maxbuffer` makes a few paths too long for the transaction that ends their session. */
+function largeSession(d: Draft): void {
+  const { scenario, settings, traits } = d
+  traits.requestBytesMax ??= d.servers.map(() => REQUEST_BYTES_MIN)
+  scenario.snapCount = Math.min(scenario.snapCount, 30)
+  settings.snapshotPauseMs ??= d.pick([8, 20])
+  settings.keepsSlowSlices = true
+  const pathBytes = REQUEST_BYTES_MIN / 2
+  const nodeCount = (2 * Math.min(...traits.requestBytesMax)) / pathBytes + 1
+  const waitMs = Math.max(0, d.moment() - d.below(600))
+  d.clients.push([{ waitMs, kind: 'large-session', nodeCount, pathBytes, writeCount: 10 + d.below(30) }])
 }
 
 /** A client makes many calls at once. Its connection often breaks under them, and now and then it stays away until they give up. */

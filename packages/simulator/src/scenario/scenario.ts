@@ -251,9 +251,18 @@ export type Operation = { readonly waitMs: number } & (
   | { readonly kind: 'churn'; readonly choice: number; readonly count: number }
   | { readonly kind: 'pipeline'; readonly choice: number }
   | RoamingStep
+  | LargeSession
   /** A write to the shared counter or its sequential children. `deadlineMs` replaces the usual deadline. */
   | { readonly kind: 'count'; readonly write: CountingWrite; readonly deadlineMs: number | null }
 )
+
+/** The session creates ephemeral nodes, makes `writeCount` writes so that a snapshot begins, and ends. */
+export interface LargeSession {
+  readonly kind: 'large-session'
+  readonly nodeCount: number
+  readonly pathBytes: number
+  readonly writeCount: number
+}
 
 /** An operation of a raw session, which numbers its requests from 1 on each connection. A client can have several such sessions. */
 export type RoamingStep = {

@@ -14,6 +14,7 @@ import { CountingWork } from './counting-work.ts'
 import { EventFollower } from './event-follower.ts'
 import { GuestWork } from './guest-work.ts'
 import { KeeperWork } from './keeper-work.ts'
+import { endLargeSession } from './large-session-work.ts'
 import { holdLease } from './lease-work.ts'
 import { PipelineWork } from './pipeline-work.ts'
 import { RecipeShelf } from './recipe-shelf.ts'
@@ -22,6 +23,8 @@ import { TreeWork } from './tree-work.ts'
 
 /** The time after which a client gives up an operation, so that it does not hang forever. */
 const DEADLINE_MS = 20_000
+/** Matches `sharedPath`. Nobody deletes these nodes. */
+const SHARED_PATH = /^\/r\d+-*$/
 const LOCK_PATH = '/lock'
 /** With this request limit and path length, only one watch fits into a setWatches. */
 const SPLIT_REQUEST_BYTES = 300
@@ -234,6 +237,8 @@ export class WorkloadClient {
         return this.counting.carryOut(session.zk, session.view, operation.write, operation.deadlineMs)
       case 'churn':
         return churn(this, this.parts.nodes.model, operation.choice, operation.count)
+      case 'large-session':
+        return endLargeSession(this, this.parts.machine, `/large-${this.newValue().slice(1)}`, operation)
       case 'pipeline':
         if (this.pipeline?.isClosed !== false)
           this.pipeline = new PipelineWork(this.parts, this.newValue().slice(1), operation.choice % 2 === 0)
@@ -292,7 +297,7 @@ export class WorkloadClient {
     const { stat } = await (this.parts.hasLogins
       ? this.createOwned(zk, path, data, options)
       : zk.createWithStat(path, data, options))
-    this.wrote(asked, data, stat.czxid)
+    this.wrote(asked, data, stat.czxid, isEphemeral ? [] : [path])
     if (!isEphemeral) this.created.push(path)
     return path
   }
@@ -310,7 +315,7 @@ export class WorkloadClient {
     const data = this.newValue()
     const asked = this.parts.promises.asks(view, true)
     const stat = await zk.set(path, data, { version })
-    this.wrote(asked, data, stat.mzxid)
+    this.wrote(asked, data, stat.mzxid, SHARED_PATH.test(path) ? [path] : [])
     return `${path} ${data}`
   }
 
@@ -330,7 +335,9 @@ export class WorkloadClient {
   private async delete(session: Session): Promise<string> {
     const path = this.created.shift()
     if (path === undefined) return 'nothing'
+    this.parts.promises.lasting.delete(path)
     await this.deleteNode(session, path)
+    this.parts.promises.mustLast({ path, data: null, zxid: Number(session.zk.lastZxid) })
     return path
   }
 
@@ -351,7 +358,7 @@ export class WorkloadClient {
     const zxids = new Set(results.map((result) => (result.type === 'set' ? result.stat.mzxid : -1n)))
     if (zxids.size !== 1)
       throw new Violation('transactions are one', `${view.who} set ${paths.join(' and ')} with different zxids`)
-    for (const zxid of zxids) this.wrote(asked, data, zxid)
+    for (const zxid of zxids) this.wrote(asked, data, zxid, paths)
     return `${paths.join(' ')} ${data}`
   }
 
@@ -400,9 +407,10 @@ export class WorkloadClient {
     return ''
   }
 
-  private wrote(asked: Asked, data: string, zxid: bigint): void {
+  private wrote(asked: Asked, data: string, zxid: bigint, lastingPaths: readonly string[] = []): void {
     this.acknowledgedCount++
     this.parts.promises.wrote(asked, data, Number(zxid))
+    for (const path of lastingPaths) this.parts.promises.mustLast({ path, data, zxid: Number(zxid) })
   }
 
   private sharedPath(key: number): string {
