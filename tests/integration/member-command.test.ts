@@ -140,6 +140,25 @@ test('add, remove the leader, and replace a member at a new address', { timeout:
   expect(await json('status')).toMatchObject({ voters: { upCount: 2 } })
 })
 
+test('remove reports success only after a later transaction, also with local sessions', { timeout: 60_000 }, async () => {
+  const { json, address, start } = await setUp(3, (text) => `${text}localSessionsEnabled=true\n`)
+  await start()
+  await json('move-leader 1')
+  const lastZxid = async () => {
+    const answer = await connect(Number(address(1).split(':')[1]), '127.0.0.1')
+      .end('srvr')
+      .toArray()
+    return Number(/Zxid: (\w+)/.exec(answer.join(''))?.[1])
+  }
+  const before = await lastZxid()
+
+  await json('member remove 3')
+  expect(await lastZxid()).toBe(before + 2)
+  // A second run cannot know how far the first one got. It needs no permission.
+  await json('member remove 3', { TSKEEPER_AUTH: '' })
+  expect(await lastZxid()).toBe(before + 3)
+})
+
 test('a member moves to a new address with its disk', { timeout: 60_000 }, async () => {
   const { run, json, address, path, launch, start, kill } = await setUp(3)
   await start()

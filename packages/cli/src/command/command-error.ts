@@ -2,8 +2,8 @@ import { withoutSecrets } from './secrets.ts'
 
 /** An expected failure. The user sees its message, without a stack trace. */
 export class CommandError extends Error {
-  constructor(message: string) {
-    super(withoutSecrets(message))
+  constructor(message: string, options?: ErrorOptions) {
+    super(withoutSecrets(message), options)
     this.name = 'CommandError'
   }
 }

@@ -28,7 +28,8 @@ export async function openSession(
 
 export function connectFailure(servers: string, error: unknown): unknown {
   if (!isZooKeeperError(error)) return error
-  return new CommandError(error.message.includes(servers) ? error.message : `Cannot connect to ${servers}: ${error.message}`)
+  const message = error.message.includes(servers) ? error.message : `Cannot connect to ${servers}: ${error.message}`
+  return new CommandError(message, { cause: error.code })
 }
 
 /** The second half of `openSession`, for commands that explain the client's errors themselves. */

@@ -138,6 +138,26 @@ export async function openAtMember(id: number, { standing }: View, connector: Co
   })
 }
 
+/**
+ * Commits a transaction that changes nothing. A member acknowledges it only after storing the present list, so a quorum then restarts
+ * without the former members. Returns why it must be repeated, or null.
+ */
+export async function commitNoOp(id: number, view: View, connector: Connector): Promise<string | null> {
+  try {
+    await using client = await openAtMember(id, view, connector)
+    // Opening the session is not enough, because a local session is no transaction.
+    await client.multi([{ type: 'check', path: '/', version: -1 }], { deadlineMs: REQUEST_MS })
+    return null
+  } catch (error) {
+    if (!isZooKeeperError(error) && !(error instanceof CommandError)) throw error
+    const code = isZooKeeperError(error) ? error.code : String(error.cause)
+    // A refused write is a transaction, too.
+    if (code === 'NO_AUTH') return null
+    if (isPassing(code)) return code
+    throw new CommandError(`No transaction has confirmed the list, so keep its former members running: ${error.message}`)
+  }
+}
+
 export function isPassing(code: string): boolean {
   return PASSING.includes(code)
 }

@@ -28,7 +28,7 @@ import { whyNot } from '../survey/facts.ts'
 import { startOf } from '../survey/find-ensemble.ts'
 import { isReliable } from '../survey/standing.ts'
 import { timeoutSeconds } from '../text/moment-text.ts'
-import { askList, type Change, look, lookAt, reconfigure, reliableIds, type View } from './live-ensemble.ts'
+import { askList, type Change, commitNoOp, look, lookAt, reconfigure, reliableIds, type View } from './live-ensemble.ts'
 import { checkRetain, planArchive, RETAIN_DEFAULT } from './new-archive.ts'
 import { lineOf, type Newcomer, planMember, writeFolder } from './new-member.ts'
 import { recordNewDisk, recordOldMachine } from './record-replacement.ts'
@@ -107,6 +107,7 @@ class Job {
   private view: View
   /** Only `reconfigEnabled` gives the list a version. */
   private isManual: boolean
+  private hasSent = false
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
 
@@ -129,13 +130,14 @@ class Job {
       const next = { ...membership, members: new Map([...membership.members].filter(([each]) => each !== id)) }
       const pending = this.isManual ? await this.membersWhere((list) => list.members.has(id)) : []
       if (!standing.hasQuorum) await this.pause('a leader')
-      else if (!membership.members.has(id) && pending.length === 0)
+      else if (!membership.members.has(id) && pending.length === 0) {
+        if (!(await this.confirm())) continue
         return this.report(
           'done',
           next,
           `The list has ${serverNames([...next.members.keys()])}, and no server ${id}. If it still runs, stop it for good.`,
         )
-      else {
+      } else {
         this.requirePlainList()
         this.requireQuorum(next, reliableIds(this.view), `Without server ${id}`)
         // Until their restart, the others count the stopped server.
@@ -197,6 +199,7 @@ class Job {
           : own !== undefined && isReliable(own) && own.lag === 0 && own.role !== 'standalone')
       if (isInSync && isListed && pending.length === 0) {
         if (isReplacement && !this.isManual && !(await this.record(recordNewDisk(id, this.view, this.connector)))) continue
+        if (!(await this.confirm())) continue
         rmSync(unfinishedMarker(files.folder, isReplacement), { force: true })
         return {
           ...this.report('done', membership, `Server ${id} is ${isArchive(member) ? 'an archive' : 'a member'}, and in sync.`),
@@ -373,7 +376,21 @@ While no further voter may fail, each restart interrupts the service.`
     return code === null
   }
 
+  /** Returns false, after a pause, unless a quorum has stored the list. An interrupted run may have changed it. */
+  private async confirm(): Promise<boolean> {
+    if (this.isManual) return true
+    const code = await commitNoOp(this.id, this.view, this.connector).catch((error: unknown) => {
+      // A run that only checks the list needs no session.
+      if (this.hasSent || !(error instanceof CommandError)) throw error
+      this.connector.warn(error.message)
+      return null
+    })
+    if (code !== null) await this.pause(`the new members to commit a transaction (${code})`)
+    return code === null
+  }
+
   private async send(change: Change): Promise<void> {
+    this.hasSent = true
     const code = await reconfigure(change, this.view, this.connector)
     if (code === 'RECONFIG_DISABLED') this.isManual = true
     else if (code !== null) await this.pause(`the leader to accept the change (${code})`)
