@@ -92,4 +92,4 @@ export const create = (xid: number, path: string): Request => ({ xid, op: Op.cre
 export const exists = (xid: number, path: string): Request => ({ xid, op: Op.exists, path })
 export const sync = (xid: number): Request => ({ xid, op: Op.sync, path: '/' })
 export const closeSession = (xid: number): Request => ({ xid, op: Op.closeSession, path: '' })
-export const removeMember = (xid: number, id: number): Request => ({ xid, op: Op.reconfig, path: `${id}` })
+export const removeMember = (xid: number, ...ids: number[]): Request => ({ xid, op: Op.reconfig, path: ids.join() })

@@ -24,7 +24,7 @@ const SETTINGS = {
   'log.dir': '/audit',
 }
 /** The rare operations that may block, by a function on their stack. So may a server that starts or stops. */
-const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot|tryWrite)\b/
+const MAY_BLOCK = /\.(truncateLog|truncate|reload|storeLeaderSnapshot)\b/
 /** The elections that each mishap justifies. */
 const MISHAPS = {
   none: 0,
@@ -100,14 +100,12 @@ async function run(plan: ReturnType<typeof planOf>) {
   seen.electionCount = 0
   const { syncMs, steadiness, callShare, mishap } = plan
   for (const node of nodes) {
-    const isFast = syncMs === 2 || (plan.isLeaderFast && node === inMode('leader'))
-    if (syncMs === 2 || !isFast)
+    if (syncMs === 2 || !plan.isLeaderFast || node !== inMode('leader'))
       Object.assign(node.disk.pace, { syncMinMs: syncMs * steadiness, syncMaxMs: syncMs, callMaxMs: syncMs * callShare })
     node.disk.onBlocking = (method, path) => {
       node.disk.pace.blocks = node.server !== null
       if (node.server === null || node.isStopping || seen.blockingCalls.size >= 20) return
       const stack = deepStack()
-      if (isFast && /activateProposed|commitReconfig/.test(stack)) return
       if (!MAY_BLOCK.test(stack)) seen.blockingCalls.add(`${method} ${path.replace(/\.[\da-f]+$/, '')} ${stack}`)
     }
   }

@@ -14,7 +14,7 @@ export interface ReconfigState {
   readonly committed: QuorumVerifier
   /** The last proposed configuration, or the committed one if none is newer. */
   readonly lastSeen: QuorumVerifier
-  /** Whether the synchronised servers, including the leader, are a quorum of `next`. */
+  /** Whether the synchronised servers, including the leader unless its disk hangs, are a quorum of `next`. */
   isQuorumSynced(next: QuorumVerifier): boolean
   /** Whether the leader would fail to store a list of members. */
   isDiskUnwritable?(): boolean
@@ -34,7 +34,7 @@ export type ReconfigPlan = { readonly next: QuorumVerifier } | { readonly next: 
 export interface ReconfigAuthority {
   /** Checks a request without changing any state. `zxid` becomes the version of the new configuration. */
   plan(request: ReconfigRequest, zxid: number): ReconfigPlan
-  /** A member that cannot store the proposal exits, and the other disks are probably as full. This blocks, so check the ACL first. */
+  /** A member that cannot store the proposal exits, and the other disks are probably as full. Check the ACL first. */
   isDiskUnwritable(): boolean
   /** Records that the transaction for `next` is prepared. Further reconfigurations are refused until it is committed. */
   prepared(next: QuorumVerifier): void

@@ -44,8 +44,6 @@ export interface HandoverEffects<Link, Asker> {
   isOpen(link: Link): boolean
   /** Whether all accepted writes are committed. */
   isDrained(): boolean
-  /** Tests whether this server could store the next epoch. Returns the problem, or null. */
-  tryWriteEpoch(): string | null
   /** `timedOut` must follow after this time, unless `cancelTimer` comes first. There is one timer at most. */
   startTimer(delayMs: number): void
   cancelTimer(): void
@@ -84,12 +82,13 @@ export class Handover<Link extends object, Asker> {
     this.effects = effects
   }
 
-  /** Hands over to `targetId`, or to any follower if that is null. If that is not possible, refuses and keeps leading. */
-  move(targetId: number | null, asker: Asker): void {
+  /**
+   * Hands over to `targetId`, or to any follower if that is null. If that is not possible, refuses and keeps leading. `diskProblem` is
+   * why this server could not store the next epoch.
+   */
+  move(targetId: number | null, asker: Asker, diskProblem: string | null = null): void {
     const obstacle =
-      this.stage.name === 'leading'
-        ? (this.obstacleTo(targetId) ?? this.effects.tryWriteEpoch())
-        : 'the leader is already handing over'
+      this.stage.name === 'leading' ? (this.obstacleTo(targetId) ?? diskProblem) : 'the leader is already handing over'
     if (obstacle !== null) {
       this.effects.refuse(asker, obstacle)
       return

@@ -151,7 +151,7 @@ export class Leader<Link extends object> {
   }
 
   /** Members hold their logs while they store a new configuration, so their acknowledgements are late even if their disks work. */
-  get isConfigFresh(): boolean {
+  private get isConfigFresh(): boolean {
     return this.storing.beats > 0
   }
 
@@ -231,8 +231,8 @@ export class Leader<Link extends object> {
   }
 
   /** Whether enough members of a configuration are connected to propose it. */
-  isQuorumSynced(next: QuorumVerifier): boolean {
-    return this.voters.isQuorumSynced(next)
+  isQuorumSynced(next: QuorumVerifier, countsSelf = true): boolean {
+    return this.voters.isQuorumSynced(next, countsSelf)
   }
 
   // Events that the server's leader role passes in.

@@ -117,7 +117,7 @@ export class LifeSigns<Link extends object> {
   }
 
   /**
-   * Call before the leader goes silent on purpose, and must keep leading or win the next election. Until its next sign, its followers
+   * Only for a restore, where the leader goes silent on purpose and must win the next election. Until its next sign, its followers
    * then wait for `syncLimit`, instead of giving it up and passing it over.
    */
   forbidFailover(): void {
@@ -142,22 +142,19 @@ export class LifeSigns<Link extends object> {
   }
 
   private noteProgress(): void {
-    const { lastCommitted, lastProposed, committed, lastSeen, isConfigFresh } = this.leader
-    // A pending reconfiguration does not count as a stall. It needs acknowledgements from the new members too, so a new leader
-    // would not help.
-    if (
-      lastCommitted !== this.committedZxid ||
-      lastCommitted === lastProposed ||
-      lastSeen.version > committed.version ||
-      isConfigFresh
-    )
-      this.progressIn = this.interval
+    const { lastCommitted, lastProposed } = this.leader
+    if (lastCommitted !== this.committedZxid || lastCommitted === lastProposed) this.progressIn = this.interval
     this.committedZxid = lastCommitted
   }
 
   private awaitsStalledCommit(link: Link): boolean {
-    const isStalled = this.interval - this.progressIn > NO_COMMIT_MS / LIFE_SIGN_INTERVAL_MS
-    return isStalled && (this.ackedZxids.get(link) ?? -1) > this.leader.lastCommitted
+    const { leader } = this
+    if (this.interval - this.progressIn <= NO_COMMIT_MS / LIFE_SIGN_INTERVAL_MS) return false
+    const waiting = leader.forwarding.filter((each) => (this.ackedZxids.get(each) ?? -1) > leader.lastCommitted)
+    // If they are a quorum, the proposal waits for the other list of a reconfiguration, and so would a new leader.
+    return (
+      waiting.includes(link) && !leader.committed.containsQuorum(new Set(waiting.flatMap((each) => leader.sidOf(each) ?? [])))
+    )
   }
 
   private sign(): void {

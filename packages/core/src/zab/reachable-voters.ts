@@ -80,9 +80,11 @@ export class ReachableVoters<Link extends object> {
    * acknowledge nothing. A server that leads alone cannot add members while its absent partner is a voter, because the new quorum
    * would need the partner.
    */
-  isQuorumSynced(next: QuorumVerifier): boolean {
+  isQuorumSynced(next: QuorumVerifier, countsSelf: boolean): boolean {
     const partner = this.replacedPartner()
-    return next.containsQuorum(this.acknowledgingSids()) && (partner === null || !next.voters.has(partner))
+    const sids = this.acknowledgingSids()
+    if (!countsSelf) sids.delete(this.sid)
+    return next.containsQuorum(sids) && (partner === null || !next.voters.has(partner))
   }
 
   /** This server, its active followers, and a partner for which it acts. */

@@ -44,7 +44,6 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     closesConnections: (link) => (link?.sid ?? 1) === ensemble.closing,
     isOpen: ({ isOpen }) => isOpen,
     isDrained: () => isDrained,
-    tryWriteEpoch: () => ensemble.diskProblem ?? null,
     startTimer: (delayMs) => {
       expect(timer).toBeNull()
       timer = { delayMs }
@@ -63,7 +62,7 @@ function play(ensemble: Ensemble, script: readonly Step[]): Step[] {
     resign: (reason) => void effects.push(`resign: ${reason}`),
   })
   const inputs: Record<string, (ids: number[]) => void> = {
-    move: ([id]) => handover.move(id ?? null, null),
+    move: ([id]) => handover.move(id ?? null, null, ensemble.diskProblem),
     begin: () => handover.begin('why'),
     shutdown: () => handover.begin('why', true),
     retire: () => handover.retire('why', links),

@@ -102,14 +102,15 @@ test.for([
   { when: 'a voter is silent for two intervals', heard: [2, 3, 4], intervals: 2, unheard: [5] },
   { when: 'no quorum is heard for 1.5 s', heard: [2], intervals: 15, unheard: [3, 4, 5] },
   { when: 'no quorum is heard for longer', heard: [2], intervals: 16, unheard: ALL },
-  { when: 'a commit stalls for 1.5 s', heard: ALL, acknowledger: 3, intervals: 16, unheard: [] },
-  { when: 'a commit stalls for longer', heard: ALL, acknowledger: 3, intervals: 17, unheard: [3] },
-  { when: 'a reconfiguration stalls', heard: ALL, acknowledger: 3, isReconfig: true, intervals: 17, unheard: [] },
+  { when: 'a commit stalls for 1.5 s', heard: ALL, acked: [3], intervals: 16, unheard: [] },
+  { when: 'a commit stalls for longer', heard: ALL, acked: [3], intervals: 17, unheard: [3] },
+  { when: 'a reconfiguration stalls', heard: ALL, acked: [3], isReconfig: true, intervals: 17, unheard: [3] },
+  { when: 'only the new members are late', heard: ALL, acked: [3, 4, 5], isReconfig: true, intervals: 17, unheard: [] },
 ])('when $when, the voters $unheard get the unheard flag, and a silent observer never', (row) => {
   const { signs, leader, links, sent, ...time } = lead(['new', 'new', 'new', 'new'], ['new'])
-  if (row.acknowledger !== undefined) leader.lastProposed = 8
+  if (row.acked !== undefined) leader.lastProposed = 8
   if (row.isReconfig === true) leader.lastSeen = makeConfig([1, 2, 3], { version: 8 })
-  for (const link of links) if (link.sid === row.acknowledger) signs.acknowledged(link, 8)
+  for (const link of links) if (row.acked?.includes(link.sid)) signs.acknowledged(link, 8)
 
   time.pass(row.intervals, row.heard)
 

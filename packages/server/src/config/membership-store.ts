@@ -5,7 +5,7 @@
 // transaction is logged or acknowledged before the lists that preceded it. Any other member blocks.
 
 import { ConfigError, type Membership, type QuorumVerifier } from '@tskeeper/core'
-import { type Clock, counterOf, silentLogger } from '@tskeeper/protocol/basics'
+import { counterOf, silentLogger } from '@tskeeper/protocol/basics'
 import { DiskError } from '@tskeeper/storage/disk/disk'
 import { ask, type DiskJob, runLater, runNow } from '@tskeeper/storage/disk/disk-job'
 import { directoryOf } from '@tskeeper/storage/disk/file-names'
@@ -24,7 +24,6 @@ export interface MembershipStoreParts extends DynamicConfigFilesOptions {
   readonly timers: Pick<Timers, 'after'>
   readonly sideJobs: SideJobs
   readonly dataDir: string
-  readonly clock: Pick<Clock, 'monotonicMs'>
   /** Null until the member has adopted its leader's epoch. */
   readonly servingLog: () => HeldLog | null
   /** Gets the error of a background write. A blocking one throws. */
@@ -34,8 +33,6 @@ export interface MembershipStoreParts extends DynamicConfigFilesOptions {
 type HeldLog = Pick<TxnLog, 'hold' | 'release'>
 
 const RETRY_MS = 10_000
-/** If a proposal was stored within this time, its commit blocks, so that a script finds the new files when its `reconfig` returns. */
-const QUICK_MS = 100
 
 export class MembershipStore {
   private readonly parts: MembershipStoreParts
@@ -53,7 +50,6 @@ export class MembershipStore {
   private readonly waiters: (() => void)[] = []
   /** Every election calls `nextDone`, which must then make no file call. */
   private mayHaveNext: boolean
-  private isDiskQuick = true
 
   constructor(parts: MembershipStoreParts, committed: Membership, next: Membership | null) {
     this.parts = parts
@@ -91,39 +87,34 @@ export class MembershipStore {
   activated({ membership }: QuorumVerifier): void {
     const clash = portClashOf(membership)
     if (clash !== null) this.parts.logger.warn(`The committed list of members needs a reconfig: ${clash}`)
-    this.run(this.store({ committed: membership }, this.writeCommitted()), this.isDiskQuick)
+    this.run(this.store({ committed: membership }, this.writeCommitted()))
   }
 
   nextDone(): void {
     if (!this.mayHaveNext) return
     this.mayHaveNext = false
-    this.run(this.store({ next: null }, this.files.nextDone()), this.isDiskQuick)
+    this.run(this.store({ next: null }, this.files.nextDone()))
   }
 
-  /** Calls back, perhaps at once, when all changes are durable. The next vote or role must wait for that. */
+  /** Calls back, perhaps at once, when all changes are durable. The next vote or role, and the reply to a reconfig, must wait for that. */
   whenIdle(onIdle: () => void): void {
     if (this.jobs.length === 0) onIdle()
     else this.waiters.push(onIdle)
   }
 
-  private run(job: DiskJob, mayBlock = false): void {
-    const log = mayBlock ? null : this.parts.servingLog()
-    if (this.jobs.length === 0 && log === null) {
-      const beganMs = this.parts.clock.monotonicMs()
-      runNow(job)
-      this.isDiskQuick &&= this.parts.clock.monotonicMs() - beganMs < QUICK_MS
-    } else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
+  private run(job: DiskJob): void {
+    const log = this.parts.servingLog()
+    if (this.jobs.length === 0 && log === null) runNow(job)
+    else if (this.jobs.push(job) === 1 && log !== null) this.runInBackground(log)
   }
 
   private runInBackground(log: HeldLog): void {
     const { jobs, parts } = this
-    const beganMs = parts.clock.monotonicMs()
     function* all(): DiskJob {
       for (; jobs[0] !== undefined; jobs.shift()) yield* jobs[0]
     }
     const done = (error: Error | null): void => {
       if (error !== null) return parts.onFailure(error)
-      this.isDiskQuick = parts.clock.monotonicMs() - beganMs < QUICK_MS
       log.release()
       for (const onIdle of this.waiters.splice(0)) this.whenIdle(onIdle)
     }

@@ -130,10 +130,10 @@ export class SessionService {
   }
 
   /** Closes a connection, and does not report its session's last activity to the leader. */
-  disconnect(connection: ClientConnection): void {
+  disconnect(connection: ClientConnection, how: 'destroy' | 'end' = 'destroy'): void {
     const { session } = connection
     connection.session = null
-    connection.destroy()
+    connection[how]()
     if (session?.attachment !== connection) return
     session.attachment = null
     this.parts.silent?.disconnected(session, this.parts.clock.monotonicMs())

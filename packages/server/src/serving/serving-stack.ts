@@ -72,6 +72,8 @@ export interface ServingStackParts<Writes extends WritePath> {
    * moved.
    */
   readonly onMoved?: (connection: ClientConnection) => void
+  /** See `CommitStageParts`. */
+  readonly onReconfigured?: (connection: ClientConnection) => void
   /**
    * Returns the zxid of the newest proposal that a learner has received. If the disk is slow, this zxid is ahead of both the log
    * and the tree.
@@ -129,6 +131,7 @@ export class ServingStack<Writes extends WritePath = WritePath> {
       scheduler,
       frame: changing,
       onCleanupDue: () => this.cleanup.wake(),
+      onReconfigured: parts.onReconfigured,
       onSessionCreated: (connection, arrivedMs) => this.handshake.created(connection, arrivedMs),
       onSessionResumed: (id, zxid) => {
         const left = this.handshake.resumptionApplied(id, zxid)

@@ -59,6 +59,8 @@ export interface CommitStageParts {
   readonly onSessionCreated: (connection: ClientConnection, arrivedMs: number) => void
   /** Called when the record of a session's resumption is applied, on whichever server the client has resumed it. */
   readonly onSessionResumed: (sessionId: bigint, zxid: number) => void
+  /** Called before the reply to a successful reconfig is written. */
+  readonly onReconfigured?: ((connection: ClientConnection) => void) | undefined
   /** Called when a closeSession is applied. `connection` and `reply` are null unless a client of this server sent it. */
   readonly onSessionClosed: (sessionId: bigint, connection: ClientConnection | null, reply: (() => void) | null) => void
 }
@@ -180,6 +182,7 @@ export class CommitStage {
     if (database.tree.quotas.hasNewCount) this.awaitCount(connection)
     if (database.tree.compaction.isDue) this.parts.onCleanupDue()
     if (database.type === Op.createSession) this.connectCount++
+    if (database.type === Op.reconfig && connection !== null) this.parts.onReconfigured?.(connection)
     // Handle closeSession even if no local client sent it, because a learner has no other way to learn that a session has ended.
     if (database.type === Op.closeSession) this.sessionClosed(connection, request, nowMs)
     else if (database.type === Op.createSession && txnCxid(request.view, request.start) === RESUMPTION_CXID)

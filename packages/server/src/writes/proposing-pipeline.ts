@@ -69,6 +69,7 @@ export class ProposingPipeline implements WritePath {
   private readonly transaction = new CommittedTransaction()
   private readonly appliedWaiters = new AppliedWaiters()
   private isFlushScheduled = false
+  private pauseCount = 0
   private isClosed = false
   private isStopped = false
   private hasFailed = false
@@ -189,7 +190,17 @@ export class ProposingPipeline implements WritePath {
 
   /** A handover must not wait for this server's disk, and has a bounded number of writes left. */
   private throttle(): void {
-    this.prepare.queue.throttle(!this.isClosed && this.parts.log.isBacklogged(this.committedZxid))
+    this.prepare.queue.throttle(this.pauseCount > 0 || (!this.isClosed && this.parts.log.isBacklogged(this.committedZxid)))
+  }
+
+  /** Prepares no write until the returned function is called. */
+  pause(): () => void {
+    this.pauseCount++
+    this.throttle()
+    return () => {
+      this.pauseCount--
+      this.throttle()
+    }
   }
 
   /** See `WriteQueue.hold`. */

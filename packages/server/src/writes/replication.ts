@@ -1,6 +1,7 @@
-import type { Requester, Session } from '@tskeeper/core'
+import type { Session } from '@tskeeper/core'
 import { ErrorCode } from '@tskeeper/protocol/server'
 import type { ClientConnection } from '../connections/listener/client-connection.ts'
+import type { RequestCursor } from '../connections/listener/request-cursor.ts'
 import type { StateObserver } from '../telemetry/state-observer.ts'
 import type { CommittedTransaction } from './commit-stage.ts'
 import type { WriteBatch } from './write-batch.ts'
@@ -24,8 +25,8 @@ export interface Replication {
   answering(transaction: CommittedTransaction): void
   /** Called when a write needs a zxid above `zxidMax`. The pipeline drops it and all later ones. */
   exhausted(): void
-  /** Returns true if this reconfig must wait for a later epoch. The role has then begun to end, and has closed the pipeline. */
-  postponesReconfig?(requester: Requester): boolean
+  /** May pause the pipeline. Returns true if this reconfig must wait for a later epoch: the role has then closed the pipeline. */
+  postponesReconfig?(request: RequestCursor): boolean
 }
 
 /** The replication of a standalone server: each sync commits. It has no epochs, so its counter carries into the upper half of the zxid. */

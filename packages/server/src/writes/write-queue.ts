@@ -2,7 +2,7 @@
 //
 // - The writes in process are already as much work as one turn of the event loop can apply.
 // - A long write is waiting or in process. It is prepared and applied in steps, with no other write in process.
-// - A leader is about to restore a backup.
+// - A leader is about to restore a backup, or tests its disk for a reconfiguration.
 // - A leader's log is too far behind those of its followers.
 
 import { assert, type Preparer, Ring, type Steps } from '@tskeeper/core'

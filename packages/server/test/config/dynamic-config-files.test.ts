@@ -183,7 +183,6 @@ function storeOn(disk: MemoryDisk) {
     dataDir: '/data',
     sideJobs,
     timers: { after },
-    clock: { monotonicMs: () => 0 },
     servingLog: () => null,
     onFailure: (error: Error) => expect.unreachable(error.message),
   }

@@ -107,7 +107,6 @@ export class Leading implements LeaderEffects<Wire>, WireHost {
       closesConnections: (wire) => wire?.greeting?.enclosure.hasClients === false,
       isOpen: (wire) => wire.isOpen,
       isDrained: () => this.proposals.length === 0,
-      tryWriteEpoch: () => null,
       refuse: (_asker, reason) => this.report(reason),
       closeWrites: () => {
         this.acceptsWrites = false

@@ -40,7 +40,7 @@ function* openInPlace(disk: Disk, path: string, length: number): DiskJob<DiskFil
   return yield* ask(disk, 'open', path, 'update')
 }
 
-function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
+export function* fillAndClose(file: DiskFile, bytes: Uint8Array): DiskJob {
   try {
     yield* ask(file, 'write', bytes, 0, bytes.length, 0)
     yield* ask(file, 'datasyncNow')

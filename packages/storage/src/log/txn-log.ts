@@ -236,12 +236,6 @@ export class TxnLog {
     return runNow(this.findOverwritten())
   }
 
-  /** Whether the last sync was slow, or one in progress already is. */
-  get isSlow(): boolean {
-    const nowMs = this.options.clock.monotonicMs()
-    return this.lastSyncMs >= SLOW_MS || this.syncs.some(({ startMs }) => nowMs - startMs >= SLOW_MS)
-  }
-
   /** Whether a sync is in progress, or entries wait for one. Always false after a failure. */
   get isSyncing(): boolean {
     return (this.syncs.length > 0 || this.syncedBytes < this.appendedBytes) && this.failure === null

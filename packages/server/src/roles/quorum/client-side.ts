@@ -4,6 +4,7 @@
 
 import { type ConnectionEffects, KeptConnections, type LeaderTerm, NOT_KEPT, type NotKept } from '@tskeeper/core'
 import { type ClientConnection, ConnectionState } from '../../connections/listener/client-connection.ts'
+import type { OutputSlot } from '../../connections/listener/client-output.ts'
 import type { LeaseGrantor } from '../../requests/session-leases.ts'
 import type { SessionAuthority } from '../../requests/session-service.ts'
 import type { TimerHandle } from '../../runtime/runtime.ts'
@@ -38,6 +39,10 @@ export class ClientSide {
   private leaderlessTimer: TimerHandle | null = null
   /** The connections that were closed since the last line in the log. */
   private readonly closedCounts = new Map<NotKept, number>()
+  /** Each slot holds back the reply to a committed reconfig. */
+  private readonly reconfigs = new Map<OutputSlot, ClientConnection>()
+  /** The connections whose reply waits only for this server's disk, each with the reason to close it afterwards. */
+  private readonly awaitingDisk = new Map<ClientConnection, NotKept | null>()
 
   constructor(parts: MemberParts) {
     this.parts = parts
@@ -74,6 +79,7 @@ export class ClientSide {
     return new ServingStack({
       ...stackPartsOf(parts),
       onMoved: (connection) => this.moved(connection),
+      onReconfigured: (connection) => this.holdReply(connection),
       receivedZxid: () => this.leader?.receivedZxid?.() ?? 0,
       heartbeatZxidMax: () => (parts.config.forceSync ? Number.POSITIVE_INFINITY : parts.replica.log.readableZxid),
       isBehindObserverMaster: () => this.kept.servedTerm?.isBehindObserverMaster === true,
@@ -84,6 +90,35 @@ export class ClientSide {
       syncsOf: (writes) => writes,
       makeWrites: (commits) => new ForwardedRequests(commits, parts.runtime.clock, parts.metrics.slowRequests),
     })
+  }
+
+  // --- the reply to a reconfig -----------------------------------------------------------------
+
+  /** After the reply, an operator may switch off the removed servers. A restart would need them until a member has stored the activation. */
+  private holdReply(connection: ClientConnection): void {
+    const slot = connection.reserveSlot()
+    this.reconfigs.set(slot, connection)
+    // During a synchronisation, the activation follows the transaction. `attach` then continues.
+    if (this.leader !== null) this.awaitActivation(slot, connection, this.leader)
+  }
+
+  /**
+   * A removed member asks its leader, which confirms only after storing. Any other waits for its own disk. So does a removed one whose
+   * role ends, because it may never have a leader again.
+   */
+  private awaitActivation(slot: OutputSlot, connection: ClientConnection, { grantor }: ClientLeader): void {
+    const { membership, serverId, runtime } = this.parts
+    const release = (): void => {
+      const reason = this.awaitingDisk.get(connection)
+      this.awaitingDisk.delete(connection)
+      if (this.reconfigs.delete(slot)) slot.close()
+      // A reset could discard the reply.
+      if (reason != null) this.close(connection, reason, 'end')
+    }
+    if (membership.committed.member(serverId) === null && !membership.endsRole) return grantor.confirm([], release)
+    this.awaitingDisk.set(connection, null)
+    // Deferred, because the connection may handle its next requests, and the caller is in the middle of a commit.
+    runtime.timers.soon(() => membership.whenStored(release))
   }
 
   // --- losing a leader -------------------------------------------------------------------------
@@ -128,14 +163,16 @@ export class ClientSide {
     this.current?.sessions.detach()
   }
 
-  private close(connection: ClientConnection, reason: NotKept): void {
+  private close(connection: ClientConnection, reason: NotKept, how?: 'end'): void {
     const { metrics } = this.parts
+    // A reconfig that moves the leader still gets its reply. The next role waits for the same writes, so it never sees this connection.
+    if (reason !== 'moved' && this.awaitingDisk.has(connection)) return void this.awaitingDisk.set(connection, reason)
     if (connection.isOpen) {
       metrics.connections.notKept++
       metrics.stateObserver?.closing(connection.socket.remotePort, reason)
       this.closedCounts.set(reason, (this.closedCounts.get(reason) ?? 0) + 1)
     }
-    this.current?.sessions.disconnect(connection)
+    this.current?.sessions.disconnect(connection, how)
   }
 
   private discard(): void {
@@ -196,6 +233,7 @@ export class ClientSide {
       stack.writes.attach(sender, term.epoch)
       if (!config.quorum.isArchive) stack.leases.attach(grantor)
       if (isServing) endpoints.serve(stack, 'serving')
+      for (const [slot, connection] of this.reconfigs) this.awaitActivation(slot, connection, leader)
     })
   }
 

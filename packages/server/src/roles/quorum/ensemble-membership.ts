@@ -42,6 +42,8 @@ export class EnsembleMembership {
   committed: QuorumVerifier
   lastSeen: QuorumVerifier
   role: MemberRole
+  /** The last result of `activate`. */
+  endsRole = false
   private readonly parts: EnsembleMembershipParts
 
   constructor(committed: QuorumVerifier, lastSeen: QuorumVerifier, role: MemberRole, parts: EnsembleMembershipParts) {
@@ -82,7 +84,8 @@ export class EnsembleMembership {
    * configuration changes the role or the leader.
    */
   activate(config: QuorumVerifier, suggestedLeader: number | null, zxid: number): boolean {
-    return this.change(config, suggestedLeader, zxid, true).isMajor
+    this.endsRole = this.change(config, suggestedLeader, zxid, true).isMajor
+    return this.endsRole
   }
 
   /** Adopts a configuration from a peer while this server looks for a leader. Returns true if the set of members has changed. */

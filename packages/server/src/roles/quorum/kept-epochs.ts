@@ -2,8 +2,8 @@ import { assert, type Epochs, remainingEpoch } from '@tskeeper/core'
 import { utf8Bytes } from '@tskeeper/protocol/server'
 import { hasServedAlone } from '@tskeeper/storage/directory/disk-owner'
 import { loadEpochs, raiseEpochs, syncEpochFiles, writeEpochFile } from '@tskeeper/storage/directory/epoch-files'
-import { ATOMIC_SUFFIX, replaceSector } from '@tskeeper/storage/disk/atomic-file'
-import { type Disk, DiskError } from '@tskeeper/storage/disk/disk'
+import { replaceSector } from '@tskeeper/storage/disk/atomic-file'
+import type { Disk } from '@tskeeper/storage/disk/disk'
 import { type DiskJob, runLater } from '@tskeeper/storage/disk/disk-job'
 import type { RecordKeeper } from '../../serving/record-keeper.ts'
 
@@ -95,28 +95,5 @@ export class KeptEpochs {
   whenIdle(onIdle: () => void): void {
     if (this.pending === null) onIdle()
     else this.pending.onIdle = onIdle
-  }
-
-  /**
-   * Returns why the data directory takes no small file, or null. A member ends if it cannot store an epoch or a list of members,
-   * and members have equal disks. So a leader tries its own before it lets an operator begin such a change. This blocks, so it syncs
-   * only on a fast disk.
-   */
-  tryWrite(isSynced: boolean): string | null {
-    try {
-      const path = `${this.directory}/acceptedEpoch${ATOMIC_SUFFIX}`
-      const file = this.disk.open(path, 'create')
-      try {
-        file.write(new Uint8Array(1), 0, 1, 0)
-        if (isSynced) file.datasyncNow()
-      } finally {
-        file.close()
-        this.disk.remove(path)
-      }
-      return null
-    } catch (error) {
-      if (!(error instanceof DiskError)) throw error
-      return `the leader cannot write to its dataDir (${error.code})`
-    }
   }
 }

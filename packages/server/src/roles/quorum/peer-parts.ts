@@ -15,6 +15,7 @@ import {
 } from '@tskeeper/core'
 import { isAwaitingLeader } from '@tskeeper/storage/directory/lineage-change'
 import type { Recovery } from '@tskeeper/storage/directory/recovery'
+import { directoryOf } from '@tskeeper/storage/disk/file-names'
 import { MembershipStore } from '../../config/membership-store.ts'
 import { ownMember } from '../../config/own-member.ts'
 import type { ServerConfig } from '../../config/server-config.ts'
@@ -26,6 +27,7 @@ import type { ServerParts } from '../../serving/running-server.ts'
 import type { ServerMetrics } from '../../telemetry/metrics/server-metrics.ts'
 import { Archive, type MemberPolicy, ORDINARY_MEMBER } from './archive.ts'
 import { ClientSide } from './client-side.ts'
+import { DiskProbe } from './disk-probe.ts'
 import { type ElectionOracle, ElectionService, electionAddressesOf, electionSettingsOf } from './election/election-service.ts'
 import { Oracle } from './election/oracle.ts'
 import { EnsembleMembership } from './ensemble-membership.ts'
@@ -89,6 +91,7 @@ export class PeerParts implements MemberFacts {
   readonly replacement: DataReplacement
   private readonly start: PeerStart
   private readonly host: PeerHost
+  private readonly diskProbe: DiskProbe
   private readonly limits: MemberLimits
   private readonly oracle: Oracle | null
   private readonly addresses: MemberAddresses
@@ -113,6 +116,8 @@ export class PeerParts implements MemberFacts {
     this.limits = new MemberLimits(config)
     this.epochs = new KeptEpochs(runtime.disk, directories.snapshotDirectory, replica.database.lastZxid, replica.disk.record)
     this.membershipStore = membershipStoreOf(start, member.id, host)
+    const configDirectory = config.reconfigEnabled && config.configPath !== null ? directoryOf(config.configPath) : null
+    this.diskProbe = new DiskProbe(runtime, directories.snapshotDirectory, configDirectory)
     this.membership = this.makeMembership(member.role)
     this.followMembers()
     this.lineage = new OwnLineage({
@@ -225,6 +230,7 @@ export class PeerParts implements MemberFacts {
       oracle: this.oracle,
       limits: this.limits,
       epochs: this.epochs,
+      diskProbe: this.diskProbe,
       lineage: this.lineage,
       admission: election.machine.admission,
       newDiskPermission: this.newDiskPermission,

@@ -5,6 +5,7 @@ import type { LeaderReadings } from '../../telemetry/metrics/metric-readings.ts'
 import type { Contact, EnsemblePhase } from '../../telemetry/server-view.ts'
 import type { MemberPolicy } from './archive.ts'
 import type { ClientSide } from './client-side.ts'
+import type { DiskProbe } from './disk-probe.ts'
 import type { Oracle } from './election/oracle.ts'
 import type { MemberLimits } from './feeding/member-limits.ts'
 import type { ObserverLink } from './feeding/observer-link.ts'
@@ -24,6 +25,7 @@ export interface RoleParts extends MemberParts {
   /** The packet size limits of the other members. */
   readonly limits: MemberLimits
   readonly epochs: KeptEpochs
+  readonly diskProbe: DiskProbe
   /** The transactions of this server, for comparisons with those of others. */
   readonly lineage: OwnLineage
   readonly admission: Admission

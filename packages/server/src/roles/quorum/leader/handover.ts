@@ -10,19 +10,13 @@ import type { RoleParts } from '../role-parts.ts'
 /** An operator's request is the function that takes its refusal. */
 export type LeaderHandover = Handover<QuorumLink, (reason: string) => void>
 
-/** See `HandoverEffects`. */
-export interface DiskFacts {
-  readonly tryWriteEpoch: () => string | null
-  readonly lastAckMs: (link: QuorumLink) => number
-}
-
 /** `end` ends the role. */
 export function makeHandover(
   parts: RoleParts,
   leader: Leader<QuorumLink>,
   pipeline: ProposingPipeline,
   end: (reason: string) => void,
-  disks: DiskFacts,
+  lastAckMs: (link: QuorumLink) => number,
 ): LeaderHandover {
   const { timers } = parts.runtime
   const { keepsConnections, areLocalSessionsEnabled } = parts.config.quorum
@@ -33,7 +27,7 @@ export function makeHandover(
       link === null ? !keepsConnections || areLocalSessionsEnabled : parts.limits.of(link).closesConnections === true,
     isOpen: (link) => link.isOpen,
     isDrained: () => pipeline.inProcess === 0,
-    ...disks,
+    lastAckMs,
     startTimer: (delayMs) => {
       timer = timers.after(delayMs, () => handover.timedOut())
     },

@@ -26,6 +26,7 @@ import { OPEN_ROOT_ADVICE } from '../../../serving/replica.ts'
 import type { LeaderReadings } from '../../../telemetry/metrics/metric-readings.ts'
 import type { Contact } from '../../../telemetry/server-view.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
+import { PROBE_MS } from '../disk-probe.ts'
 import type { ObserverLink } from '../feeding/observer-link.ts'
 import { beginSynchronisation, recordSyncs } from '../feeding/sync-sender.ts'
 import { Heartbeats } from '../heartbeats.ts'
@@ -161,8 +162,12 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
   }
 
   moveLeader(targetId: number | null, refuse: (reason: string) => void): void {
-    if (this.phase.name !== 'serving') refuse('the leader is not serving')
-    else this.phase.serving.handover.move(targetId, refuse)
+    const { diskProbe } = this.parts
+    if (this.phase.name !== 'serving') return refuse('the leader is not serving')
+    // If the role ends meanwhile, the asking member reports the next leader.
+    diskProbe.run(PROBE_MS, () => {
+      if (this.phase.name === 'serving') this.phase.serving.handover.move(targetId, refuse, diskProbe.problem)
+    })
   }
 
   finish(): void {
@@ -436,7 +441,7 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
       zxid,
       (batch) => this.propose(batch),
       (reason) => this.end(reason),
-      { tryWriteEpoch: () => this.tryWriteEpoch(), lastAckMs: (link) => this.links.lastAckMs(link) },
+      (link) => this.links.lastAckMs(link),
     )
     this.phase = { name: 'serving', serving, sinceMs }
     this.parts.member.synchronised(this.leader.epoch, false)
@@ -446,13 +451,6 @@ export class LeaderRole implements Role, LeaderEffects<QuorumLink> {
     serving.start(this.termOf(this.leader.epoch), () => this.heartbeats.lastDelayMs() + config.tickTimeMs)
     this.lifeSigns.start()
     logger.info(`LEADING in epoch ${this.leader.epoch}, last zxid 0x${zxid.toString(16)}`)
-  }
-
-  private tryWriteEpoch(): string | null {
-    const { isSlow } = this.parts.replica.log
-    // Even without a sync, the calls can outlast the followers' patience. The next sign of life allows a failover again.
-    if (isSlow) this.lifeSigns.forbidFailover()
-    return this.parts.epochs.tryWrite(!isSlow)
   }
 
   /** Reports the batch to the state machine and sends it to the learners. The pipeline calls this at the end of the turn. */

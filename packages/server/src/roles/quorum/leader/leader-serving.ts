@@ -9,12 +9,13 @@ import {
   localOwner,
   type Preparer,
   type QuorumVerifier,
-  type Requester,
   type Session,
   type SessionOwner,
 } from '@tskeeper/core'
-import { ErrorCode, ReservedPath, utf8Bytes } from '@tskeeper/protocol/server'
+import { DecodeError, ErrorCode, ReservedPath, readReconfigRequest, utf8Bytes } from '@tskeeper/protocol/server'
+import { DiskError, HUNG_MS } from '@tskeeper/storage/disk/disk'
 import type { ClientConnection } from '../../../connections/listener/client-connection.ts'
+import type { RequestCursor } from '../../../connections/listener/request-cursor.ts'
 import type { LeaseGrantor } from '../../../requests/session-leases.ts'
 import { Scheduler } from '../../../runtime/scheduler.ts'
 import type { ServingStack } from '../../../serving/serving-stack.ts'
@@ -25,15 +26,19 @@ import { ProposingPipeline } from '../../../writes/proposing-pipeline.ts'
 import type { Replication } from '../../../writes/replication.ts'
 import { readableBytesMax, transactionBytesMaxOf } from '../../../writes/transaction-limits.ts'
 import type { WriteBatch } from '../../../writes/write-batch.ts'
+import { PROBE_MS } from '../disk-probe.ts'
 import { adviceOn, type MemberLimit } from '../feeding/member-limits.ts'
 import { QuorumLink } from '../link/quorum-link.ts'
 import { idByteOf } from '../member-parts.ts'
-import { type RoleParts, store } from '../role-parts.ts'
+import type { RoleParts } from '../role-parts.ts'
 import { ArchiveWatch } from './archive-watch.ts'
-import { type DiskFacts, type LeaderHandover, makeHandover } from './handover.ts'
+import { type LeaderHandover, makeHandover } from './handover.ts'
 import { LearnerBroadcast } from './learner-broadcast.ts'
 import { LearnerRequests } from './learner-requests.ts'
 import { OwnDiskCheck } from './own-disk-check.ts'
+
+/** The time that a disk gets, beyond its last sync, if the new members need it. Longer than a test write with syncs of 2 s. */
+const NEEDED_DISK_MS = 3000
 
 /**
  * The parts of a leader that exist only while a quorum follows it: the write pipeline, its entrances for learners and for the leader's own
@@ -47,8 +52,7 @@ export class LeaderServing {
   readonly handover: LeaderHandover
   readonly archives: ArchiveWatch
   private readonly parts: RoleParts
-  /** See `KeptEpochs.tryWrite`. */
-  private readonly tryWriteEpoch: () => string | null
+  private readonly authority: LeaderReconfigAuthority
   private readonly leader: Leader<QuorumLink>
   private readonly reaper: ContainerReaper
   private readonly diskCheck: OwnDiskCheck
@@ -70,17 +74,14 @@ export class LeaderServing {
     zxid: number,
     propose: (batch: WriteBatch) => void,
     resign: (reason: string) => void,
-    disks: DiskFacts,
+    lastAckMs: (link: QuorumLink) => number,
   ) {
-    this.tryWriteEpoch = disks.tryWriteEpoch
     this.parts = parts
     this.leader = leader
     this.archives = new ArchiveWatch(parts)
     const { config, replica, endpoints, runtime, metrics } = parts
-    const preparer = replica.newPreparer(
-      endpoints.authentication,
-      config.reconfigEnabled ? this.makeReconfigAuthority() : undefined,
-    )
+    this.authority = this.makeReconfigAuthority()
+    const preparer = replica.newPreparer(endpoints.authentication, config.reconfigEnabled ? this.authority : undefined)
     this.preparer = preparer
     this.diskCheck = new OwnDiskCheck(leader, replica.log, runtime.timers, resign, (reason) => this.handover.begin(reason, true))
     this.diskCheck.synced(zxid)
@@ -105,7 +106,7 @@ export class LeaderServing {
       onFailure: parts.onFailure,
     })
     this.pipeline = pipeline
-    this.handover = makeHandover(parts, leader, pipeline, resign, disks)
+    this.handover = makeHandover(parts, leader, pipeline, resign, lastAckMs)
     this.broadcast = new LearnerBroadcast(
       { audience: leader, window: replica.window, metrics, isProposalDue: () => pipeline.isFlushDue },
       zxid,
@@ -125,7 +126,9 @@ export class LeaderServing {
       // A learner with leases may answer a PING before its clients are attached to this leader, but asks for leases only afterwards.
       confirm: (link, confirmed) => {
         this.joined(link)
-        this.confirm(link, confirmed)
+        if (leader.committed.member(link.learnerId ?? -1) !== null) this.confirm(link, confirmed)
+        // A removed member answers its reconfig after this confirmation: see `ClientSide.awaitActivation`.
+        else parts.membership.whenStored(() => this.isStopped || this.confirm(link, confirmed))
       },
       // One without leases has closed all its connections before it came.
       onReport: (link) => {
@@ -349,24 +352,54 @@ export class LeaderServing {
         assert(write.connection === connection && write.xid === xid, 'the pipeline must answer the oldest unanswered write')
       },
       exhausted: () => this.handover.begin('the counter of this epoch is used up'),
-      postponesReconfig: (requester) => this.postponesReconfig(requester),
+      postponesReconfig: (request) => this.postponesReconfig(request),
     }
   }
 
-  /** The member that sent the request sends it again to the next leader, whose epoch exceeds the one that this server accepts. */
-  private postponesReconfig(requester: Requester): boolean {
-    const { epochs } = this.parts
+  private postponesReconfig(request: RequestCursor): boolean {
+    const { diskProbe, replica } = this.parts
+    if (!this.preparer.mayReconfigure(request)) return false
+    if (this.skipsEpochs()) return true
+    const limitMs = this.needsOwnDisk(request) ? Math.min(NEEDED_DISK_MS + replica.log.lastSyncMs, HUNG_MS) : PROBE_MS
+    // Later writes wait too, because each member expects its writes in order.
+    diskProbe.run(limitMs, this.pipeline.pause())
+    return false
+  }
+
+  /** Whether the requested members have no quorum without this server. If its disk hung, their proposal would stop all writes. */
+  private needsOwnDisk({ record }: RequestCursor): boolean {
+    const { position } = record
+    try {
+      const { next } = this.authority.plan(readReconfigRequest(record), this.pipeline.lastZxid + 1)
+      return next !== null && !this.leader.isQuorumSynced(next, false)
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error
+      return false
+    } finally {
+      record.position = position
+    }
+  }
+
+  /** The member that sent the reconfig sends it again to the next leader, whose epoch exceeds the one that this server accepts. */
+  private skipsEpochs(): boolean {
+    const { epochs, logger } = this.parts
     const epoch = epochToExceed(this.leader.lastSeen, this.pipeline.lastZxid + 1)
-    if (epoch === null || !this.preparer.mayReconfigure(requester) || this.tryWriteEpoch() !== null) return false
-    this.pipeline.close()
-    if (store(this.parts, () => epochs.storeNow('acceptedEpoch', Math.max(epoch, epochs.accepted))))
-      this.handover.begin('a reconfig needs an epoch after that of the list of members')
+    if (epoch === null) return false
+    try {
+      // If this blocks for long, the followers elect the next leader themselves.
+      epochs.storeNow('acceptedEpoch', Math.max(epoch, epochs.accepted))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      logger.warn(`A reconfig is refused: ${error.message}`)
+      return false
+    }
+    this.handover.begin('a reconfig needs an epoch after that of the list of members')
     return true
   }
 
   private makeReconfigAuthority(): LeaderReconfigAuthority {
     const { leader } = this
-    const { config } = this.parts
+    const { config, diskProbe } = this.parts
     return new LeaderReconfigAuthority(
       {
         get committed(): QuorumVerifier {
@@ -375,9 +408,9 @@ export class LeaderServing {
         get lastSeen(): QuorumVerifier {
           return leader.lastSeen
         },
-        isQuorumSynced: (next) => leader.isQuorumSynced(next),
+        isQuorumSynced: (next) => leader.isQuorumSynced(next, !diskProbe.isOverdue),
         isDiskUnwritable: () => {
-          const problem = this.tryWriteEpoch()
+          const { problem } = diskProbe
           if (problem !== null) this.parts.logger.warn(`A reconfig is refused: ${problem}`)
           return problem !== null
         },
