@@ -107,7 +107,8 @@ class Job {
   private view: View
   /** Only `reconfigEnabled` gives the list a version. */
   private isManual: boolean
-  private hasSent = false
+  /** The view from which this run has last sent a change. */
+  private sentFrom: View | null = null
   /** The members whose lists `membersWhere` could not read. */
   private unreadIds: number[] = []
 
@@ -380,8 +381,10 @@ While no further voter may fail, each restart interrupts the service.`
   private async confirm(): Promise<boolean> {
     if (this.isManual) return true
     const code = await commitNoOp(this.id, this.view, this.connector).catch((error: unknown) => {
+      if (!(error instanceof CommandError)) throw error
+      // The removed server may be the only one with a verified client port. It still forwards writes.
+      if (this.sentFrom !== null) return commitNoOp(this.id, this.sentFrom, this.connector)
       // A run that only checks the list needs no session.
-      if (this.hasSent || !(error instanceof CommandError)) throw error
       this.connector.warn(error.message)
       return null
     })
@@ -390,7 +393,7 @@ While no further voter may fail, each restart interrupts the service.`
   }
 
   private async send(change: Change): Promise<void> {
-    this.hasSent = true
+    this.sentFrom = this.view
     const code = await reconfigure(change, this.view, this.connector)
     if (code === 'RECONFIG_DISABLED') this.isManual = true
     else if (code !== null) await this.pause(`the leader to accept the change (${code})`)
