@@ -32,7 +32,7 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
   const [operators, users] = [nodes.map(connect), nodes.map(connect)]
   await pass(500)
   lines.length = 0
-  const at = (rank: number) => nodes[rank] as ServerNode
+  const at = (rank: number) => nodes.at(rank) as ServerNode
   let xid = 0
   return {
     world,
@@ -42,13 +42,13 @@ async function ensemble(size: number, properties: Record<string, string> = {}) {
     connect,
     log: () => lines.join('\n'),
     remove(asked: number, ranks: readonly number[]) {
-      const operator = operators[asked] as RawClient
+      const operator = operators.at(asked) as RawClient
       operator.send(removeMember(++xid, ...ranks.map((rank) => at(rank).id)))
       return operator
     },
     /** The longest time for which a busy client of this server gets no reply. */
     async longestGapMs(rank: number, durationMs: number, request = create) {
-      const user = users[rank] as RawClient
+      const user = users.at(rank) as RawClient
       let longestMs = 0
       for (const endMs = world.nowMs + durationMs; world.nowMs < endMs; await pass(200)) {
         const sentMs = world.nowMs

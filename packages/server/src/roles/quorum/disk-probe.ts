@@ -55,7 +55,7 @@ export class DiskProbe {
       // Some disks report ENOSPC only at the sync.
       yield* fillAndClose(yield* ask(disk, 'open', this.path, 'create'), new Uint8Array(1))
     } catch (error) {
-      this.problem = `the leader cannot write to its dataDir (${error instanceof DiskError ? error.code : error})`
+      this.problem = `the leader cannot write to its dataDir (${error instanceof DiskError ? error.code : String(error)})`
     }
     yield* orNull(ask(disk, 'remove', this.path))
   }
